@@ -1,4 +1,4 @@
-/** Matches locks to workloads by the pod names of their holders. Pure. */
+/** Matches locks to workloads by the pod names of their holders. A workload's key is `KIND/NAMESPACE/NAME`. Pure. */
 import type { Deployment } from '../../kube-client/objects.ts';
 import type { Resource } from '../../kube-client/paths.ts';
 import { daemonSets, deployments, statefulSets } from '../../kube-client/resources.ts';
@@ -9,12 +9,11 @@ import type { DiagnosisFactOfKind, LockLoss } from './evidence.ts';
 import { roundingMs } from './timing.ts';
 
 /**
- * LIMIT: a workload's new lock counts as the replacement of its old lock if it appears within ten minutes, the time after which Kubernetes
- * calls a stalled rollout failed.
+ * LIMIT: a new lock replaces a workload's old one if it appears within ten minutes, after which Kubernetes calls a stalled rollout failed.
  */
 const rolloutMs = 600_000;
 
-/** StatefulSets and DaemonSets can share the TypeScript type of a Deployment, because all fields of that type are optional. */
+/** All can share the type of a Deployment, because its fields are optional. */
 export const apiResourceByWorkloadKind: Readonly<Record<Workload['kind'], Resource<Deployment>>> = {
   Deployment: deployments,
   StatefulSet: statefulSets,
@@ -30,25 +29,22 @@ export function namespacedWorkloadKey(namespace: string, { kind, name }: Workloa
   return `${kind}/${namespace}/${name}`;
 }
 
-/** Guesses `KIND/NAMESPACE/NAME` of a pod's workload from the pod's `NAMESPACE/NAME`; null if the name suggests no workload. */
+/** Takes `NAMESPACE/NAME`. Null if the name suggests no workload. */
 export function workloadKeyFromPodName(pod: string | null): string | null {
   const [namespace = '', name = ''] = pod?.split('/') ?? [];
   const workload = workloadOf(name);
   return workload && namespacedWorkloadKey(namespace, workload);
 }
 
-/**
- * Whether the names of two pods show that they belong to different Deployments. Pod names of other forms prove nothing, because static pods
- * of one program have different names on different nodes.
- */
+/** Pod names of other forms prove nothing, because the static pods of one program have different names on different nodes. */
 export function arePodsOfDifferentDeployments(a: string | null, b: string | null): boolean {
   const keys = [a, b].map(workloadKeyFromPodName);
-  // Only the Deployments' names are compared, because a log or a holder identity may not tell the namespace of a pod.
+  // A log or an identity may not tell a pod's namespace, so only the names are compared.
   const [ofA, ofB] = keys.map((key) => key?.split('/')[2]);
   return keys.every((key) => key?.startsWith('Deployment/') === true) && ofA !== ofB;
 }
 
-/** Whether two pods' names show different ReplicaSets. Only a Deployment's pods have a revision hash in their names. */
+/** Only a Deployment's pods have a revision hash in their names. */
 export function arePodsOfDifferentReplicaSets(a: string, b: string): boolean {
   const [ofA = '', ofB = ''] = [a, b].map((pod) => pod.slice(pod.indexOf('/') + 1));
   const randomLength = 5;
@@ -57,7 +53,7 @@ export function arePodsOfDifferentReplicaSets(a: string, b: string): boolean {
   );
 }
 
-/** Builds the evidence that `pod`'s workload holds an unexpired lock; empty if the pod's name suggests no workload. */
+/** The fact that `pod`'s workload holds an unexpired lock; empty if the name suggests no workload. */
 export function factThatWorkloadHoldsLock(
   pod: string | null,
   known: Pick<DiagnosisFactOfKind<'holds'>, 'lock' | 'atMs' | 'earlierPods'>,
@@ -80,16 +76,14 @@ export function factThatWorkloadHoldsLockFromState(
 }
 
 /**
- * Whether the workload that lost a lock has moved to another lock, as when a rollout renames the lock. A lock that was in use at the same
- * time as the lost lock does not count, because the shards of a workload hold one lock each.
+ * As when a rollout renames the lock. A lock that was in use together with the lost one does not count, because shards hold one lock each.
  */
 export function hasWorkloadMovedToOtherLock(
   holding: DiagnosisFactOfKind<'holds'>,
   { lock, pod, atMs, vacantMs }: Pick<LockLoss, 'lock' | 'pod' | 'atMs' | 'vacantMs'>,
 ): boolean {
   const { workload, holderPod, earlierPods, seenMs = Infinity } = holding;
-  // Evidence that the workload held another lock before the lost lock was last seen without a leader proves nothing: the workload may have
-  // given the other lock up since, as when a rollout that renamed the lock is rolled back.
+  // An older sighting proves nothing: the workload may have given the other lock up since, as in a rollback.
   if (seenMs < (vacantMs ?? atMs)) return false;
   if (pod === null || holding.lock === lock || workload !== workloadKeyFromPodName(pod)) return false;
   const laterMs = holding.atMs + roundingMs - atMs;

@@ -1,6 +1,4 @@
-/**
- * The advice for each cause of a lost lock: what the user should change or, if the cause is unknown, which evidence would reveal it. Pure.
- */
+/** The advice for each cause of a loss: what to change or, if the cause is unknown, which evidence would reveal it. Pure. */
 import { lockKindPatterns } from '../../core/kind-names.ts';
 import { annotationLockKinds } from '../../core/lock.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
@@ -14,7 +12,7 @@ import { webhookOrPolicyNamedInError, connectFailureMessagePattern } from './fai
 import { isLockNameIncomplete, describePartlyNamedLock } from './lock-names.ts';
 import { slowEtcdReadThresholdMs } from './meanwhile.ts';
 
-/** Extra advice for Apache Camel's Leases, which are recognised by their default name, because the evidence has no labels. */
+/** Apache Camel's Leases are recognised by their default name, because the evidence has no labels. */
 function ifCamel({ lock }: LockLoss): string {
   return /^lease\/[^/]+\/leaders-/.test(lock)
     ? ' Camel does this on purpose if the holder is not ready.'
@@ -94,7 +92,7 @@ export const adviceByLockLossCause: Readonly<Record<LockLossCause, (around: Circ
   Unknown: missing,
 };
 
-/** Names the admission webhook or admission policy that blocked requests for the lock; null if no error or log line names any. */
+/** The webhook or admission policy that blocked the requests; null if no error or log line names one. */
 export function blockerOf(around: Circumstances): string | null {
   const witnesses = [clearestFailure(around), errorBehindTimeouts(around), controlPlaneSign(around)];
   return witnesses.flatMap((each) => webhookOrPolicyNamedInError(each?.message ?? '') ?? [])[0] ?? null;
@@ -109,8 +107,8 @@ function grant(around: Circumstances): string {
   if (message.includes('managed-namespaces-limitation'))
     return 'GKE Autopilot manages this namespace, and no role helps. Configure the program to keep its lock in its own namespace.';
   const { lock } = around.loss;
-  // The advice names the resource from the Forbidden error, because a client may keep one election in two objects (a ConfigMap and a Lease)
-  // and lack permissions for only one of them.
+  // The resource comes from the error, because a client may keep one election in a ConfigMap and a Lease, and lack permissions for only
+  // one.
   const [, verb = '', resource] =
     new RegExp(String.raw`cannot (\w+) (?:resource ")?(${lockKindPatterns.resource})`).exec(message) ?? [];
   const verbs = [...new Set(['get', 'create', 'update', verb || 'get'])].join(', ');
@@ -137,7 +135,7 @@ function previousLog({ loss, end }: Circumstances): string {
   return `: \`kubectl logs --previous -n ${namespace ?? ''} ${name} -c ${end.container}\``;
 }
 
-/** Whether the only evidence of an API server outage is a pause in an audit log, which may just be a missing piece of the log. */
+/** Whether the only evidence of an outage is a pause in an audit log, which may just lack a piece. */
 export function mayBeAuditGap({ outage, failures, othersFailed, signs, loss }: Circumstances): boolean {
   const hasWitness = failures.length + othersFailed.length + signs.length > 0 || loss.gaveUpMs !== null;
   return outage?.isAudited === true && !hasWitness;
@@ -159,7 +157,6 @@ function checkControlPlane(around: Circumstances): string {
     : 'Check the API server and etcd at that time.';
 }
 
-/** Returns the advice to remove a leader annotation that cannot be parsed, which frees the lock for the next candidate. */
 export function unparsableLeaderAnnotationAdvice(lock: string): string {
   const [kind = '', namespace = '', name = ''] = lock.split('/');
   const object = annotationLockKinds.some((each) => each.toLowerCase() === kind) ? kind : 'configmap';
@@ -175,7 +172,6 @@ export function unparsableLeaderAnnotationAdvice(lock: string): string {
   return `If the record is still unreadable, nobody can lead until it is removed: \`${command}\`${other}. Find what wrote it, such as a deployment tool or a restore.`;
 }
 
-/** Returns the advice for a lock that was lost for an unknown reason: which further evidence would reveal the reason. */
 function missing(around: Circumstances): string {
   const { loss, end } = around;
   if (loss.owner !== undefined) return waitForOwner(loss.owner, loss.lock);
@@ -197,12 +193,11 @@ function missing(around: Circumstances): string {
   return wouldTell(around, holderLog, 'the status of its pod', auditLog);
 }
 
-// These phrases name the command `diagnose` and not only its flag, because the advice also appears in Events and in the output of
-// `lockwarden replay` and `lockwarden review`.
+// These name the command and not only its flag, because the advice also appears in Events, `replay` and `review`.
 const holderLog = 'the holder’s log (diagnose --log)';
 const auditLog = 'the audit log (diagnose --audit-log)';
 
-/** Returns a sentence that names the sources that would reveal why the lock was lost, except logs that were read already. */
+/** Leaves out the logs that were read already. */
 function wouldTell({ isAudited, loss }: Circumstances, ...sources: readonly string[]): string {
   const read = [isAudited && auditLog, loss.process !== null && holderLog];
   const unread = sources.filter((each) => !read.includes(each));

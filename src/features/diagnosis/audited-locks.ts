@@ -1,6 +1,6 @@
 /**
- * Collects evidence about lost locks from the requests in an audit log, which must come in time order. Besides the ends of leadership
- * terms, it records what only an audit log shows: the requests that failed, and the periods in which the API server worked. Never throws.
+ * Collects evidence from the requests in an audit log, which must come in time order: the ends of terms, failed requests, and the periods
+ * in which the API server worked. Never throws.
  */
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { formatDurationInSeconds } from '../../core/message.ts';
@@ -46,11 +46,11 @@ type Failure = DiagnosisFactOfKind<'failed'>;
 export interface RequestTimingInAuditLog {
   readonly arrivedMs: number;
   readonly doneMs: number;
-  /** How long the request spent in the API server's queue, in webhooks and in etcd. Audit logs have this only for slow requests. */
+  /** Audit logs have this only for slow requests. */
   readonly spentMs: Readonly<Record<'queue' | 'webhooks' | 'etcd', number>>;
 }
 
-/** A lock, with its history of holders after an audited write. `key` is `lease/NAMESPACE/NAME`. */
+/** A lock's history after a write. `key` is `lease/NAMESPACE/NAME`. */
 interface WrittenLock {
   readonly lock: LockRef;
   readonly key: string;
@@ -63,11 +63,11 @@ interface FailedLockRequestInAuditLog extends RequestTimingInAuditLog {
   readonly status: number;
   readonly message: string;
   readonly isRead: boolean;
-  /** The holder identity in the body of the failed request; empty if the audit log does not have it. */
+  /** The holder in the request body; empty if the audit log lacks it. */
   readonly sentHolder: string;
 }
 
-/** A run of consecutive writes by one client to a lock, which the audit log shows without request bodies. */
+/** One client's consecutive writes to a lock, which were audited without content. */
 export interface ConsecutiveLockWritesByClient {
   readonly lock: string;
   readonly writer: string;
@@ -78,69 +78,54 @@ export interface ConsecutiveLockWritesByClient {
 
 interface Followed {
   history: LockLeadershipHistory;
-  /** The latest run of one client's writes to this lock that the audit log shows without request bodies. */
+  /** The latest run of writes without content. */
   blind: ConsecutiveLockWritesByClient | null;
-  /** When the lock was created, in Unix milliseconds; 0 if the audit log does not show the creation. */
+  /** 0 if the audit log does not show the creation. */
   createdMs: number;
-  /** Whether the last write to the lock was a deletion that followed a release. */
+  /** Whether the last write was a deletion after a release. */
   isCleanedUp: boolean;
-  /** The most recent pods that have written the lock as its holder, oldest first. */
+  /** The latest holders, oldest first. */
   pods: readonly string[];
-  /** The Kubernetes user names that have held the lock, or whose requests for the lock failed. */
+  /** Who has held the lock, or failed in a request for it. */
   readonly users: Set<string>;
-  /** The requests for the lock that have failed since its last renewal. */
+  /** Since the last renewal. */
   failures: Failure[];
 }
 
-/**
- * LIMIT: to bound memory, 20,000 locks are tracked, as in `lockwarden replay`, and 200,000 lost locks or failed requests are kept, which is
- * more than anybody reads.
- */
+/** LIMIT: bounds memory. `lockwarden replay` tracks as many locks, and nobody reads more losses or failed requests. */
 const [locksMax, foundMax] = [20_000, 200_000];
 /**
- * LIMIT: the number of failed requests kept per lock between two renewals, which is more than a leader and a few candidates make within a
- * lease. Of any further failures, only the latest is kept.
+ * LIMIT: for each lock between two renewals. A leader and a few candidates make fewer within a lease. Of further ones, only the latest is
+ * kept.
  */
 const failuresMax = 60;
 /**
- * LIMIT: a period without writes counts as an API server outage only if three leaders missed a renewal in it, because two may stop together
- * by chance, or with their node.
+ * LIMIT: a period without writes is an outage only if three leaders missed a renewal in it. Two may stop together by chance, or with their
+ * node.
  */
 const silentLeadersMin = 3;
-/**
- * LIMIT: a period without lock writes must last five seconds to count as an API server outage. The shortest outage that costs a typical
- * leader its lock is twice as long.
- */
+/** LIMIT: a shorter period without writes is no outage. It takes twice as long to cost a typical leader its lock. */
 const holeMinMs = 5_000;
-/**
- * LIMIT: an audited request counts as slow from three seconds on, which is longer than lockwarden's webhook timeout and shorter than the
- * five seconds that client-go waits.
- */
+/** LIMIT: longer than lockwarden's webhook timeout, and shorter than the five seconds that client-go waits. */
 const slowMs = 3_000;
-/** LIMIT: this many holder pods are remembered per lock, enough to include the holders from before a rollout. */
+/** LIMIT: enough holders of a lock to include those from before a rollout. */
 const podsMax = 8;
-/**
- * LIMIT: an unknown lease duration is estimated as five renewal intervals of at most 30 s, because typical clients renew five times per
- * lease, and the slowest every 26 s.
- */
+/** LIMIT: to guess an unknown lease. Typical clients renew five times per lease, and the slowest every 26 s. */
 const [renewalsPerLease, retryMaxMs] = [5, 30_000];
 
 export class AuditLogEvidenceCollector {
   readonly writers: ConsecutiveLockWritesByClient[] = [];
   readonly #evidence = emptyDiagnosisEvidence();
   readonly #followed = new Map<string, Followed>();
-  /** The pods that have written a lock. Only deletions of these pods are recorded as evidence. */
+  /** The pods that have written a lock. Only their deletions are evidence. */
   readonly #pods = new Map<string, true>();
   readonly #goneWorkloads = new Map<string, DiagnosisFactOfKind<'gone'>>();
   readonly #contact = new ApiServerAvailability({ isAudited: true, periodsMax: 100_000 });
   readonly #ownNamespace: string;
-  /**
-   * When admission last rejected or failed a request for a lock. A webhook can stop all lock writes while the API server works, so a period
-   * without lock writes around that time is not taken for an API server outage.
-   */
+  /** When admission last rejected or failed a request. A webhook can stop all writes to locks, so a pause around that time is no outage. */
   #admissionMs = 0;
   #slowEtcdMs = 0;
-  /** Whether evidence from the audit log was dropped, because the log had too many lost locks or failed requests. */
+  /** Whether evidence was dropped, because there was too much. */
   isCut = false;
 
   constructor(ownNamespace: string) {
@@ -156,22 +141,18 @@ export class AuditLogEvidenceCollector {
   }
 
   /**
-   * Returns the locks that any ServiceAccount of the namespace has held, or failed to get. ServiceAccounts are used because every audit log
-   * names them, but not every audit log names pods.
+   * The locks that a ServiceAccount of the namespace has held, or failed to get. Every audit log names ServiceAccounts, but not every one
+   * names pods.
    */
   locksUsedFrom(namespace: string): readonly string[] {
     const isOwn = (user: string): boolean => user.startsWith(`system:serviceaccount:${namespace}:`);
     return [...this.#followed].filter(([, { users }]) => [...users].some(isOwn)).map(([key]) => key);
   }
 
-  /**
-   * Records that the API server stored a write to any lock or liveness Lease, as evidence that the API server worked at that time. Call
-   * this method before passing the same write to the method `wrote`.
-   */
+  /** A stored write to any lock or liveness Lease shows that the API server worked. Call this before passing the same write to `wrote`. */
   stored(times: RequestTimingInAuditLog): void {
     this.#timed(times);
-    // Only fast writes count as evidence that the API server worked: a write that took seconds does not show that a leader could have
-    // renewed in time.
+    // A write that took seconds does not show that a leader could have renewed in time.
     if (times.doneMs - times.arrivedMs < slowMs) this.#served(times.doneMs);
   }
 
@@ -244,7 +225,7 @@ export class AuditLogEvidenceCollector {
     else this.#goneWorkloads.delete(workload);
   }
 
-  /** Returns all evidence that was collected, once the whole audit log is read. `endMs` is the time of the log's last event. */
+  /** Call this after the whole log is read. `endMs` dates its last event. */
   evidence(endMs: number): DiagnosisEvidence {
     const { losses, facts } = this.#evidence;
     const all = [...this.#followed];
@@ -302,10 +283,7 @@ export class AuditLogEvidenceCollector {
     this.#add('facts', { kind: 'sign', atMs: doneMs, about: 'etcd', pod: null, message });
   }
 
-  /**
-   * Records that the API server stored a write at `atMs`. If no write was stored for a while before, although several leaders were due to
-   * renew, that period is recorded as an API server outage.
-   */
+  /** If nothing was stored for a while before `atMs`, although several leaders were due to renew, that period is an outage. */
   #served(atMs: number): void {
     const lastMs = this.#contact.servedMs ?? atMs;
     if (atMs - lastMs >= holeMinMs && this.#admissionMs < lastMs) {
@@ -323,7 +301,6 @@ export class AuditLogEvidenceCollector {
   }
 }
 
-/** Whether a holder's term has a lease that can expire. False for a lock record without a lease duration. */
 function hasLease(term: LeadershipTerm | null): boolean {
   return term !== null && term.leaseMs !== Infinity;
 }
@@ -349,8 +326,8 @@ function lossAtEnd(
 ): LockLoss | null {
   const term = mostRecentlyRenewedTerm(history);
   if (term === null || !hasLease(term)) return blockedLoss(key, failures);
-  // A lock that is deleted and not created again was cleaned up, not lost. In an audit log without request bodies, the only releases that
-  // can be recognised are deletions.
+  // A lock that is deleted and not created again was cleaned up, not lost. Without request bodies, deletions are the only releases that can be
+  // recognised.
   if (term.release !== null && (term.release.by === 'deleter' || term.record === null)) return null;
   if (isCleanedUp && failures.length === 0) return null;
   const isHidden = history.contest?.rivals.some((each) => mayHaveTaken(each, term, endMs)) === true;
@@ -366,9 +343,9 @@ function lossAtEnd(
 }
 
 /**
- * Attaches the period of the holder's failed renewals to a lost lock whose lease duration is unknown, if the lock was not renewed until
- * `untilMs`. Without that period, only failures within client-go's default lease of 15 s would count, and slower leaders have not even
- * tried by then. If the holder's renewal interval is unknown, the time until its first failure serves as that interval.
+ * Adds the period of the holder's failed renewals to a loss with an unknown lease, if the lock was not renewed until `untilMs`. Otherwise
+ * only failures within client-go's default of 15 s would count, and slower leaders have not even tried by then. The time until the first
+ * failure stands in for an unknown renewal interval.
  */
 function withFailures(
   loss: LockLoss | null,
@@ -389,17 +366,14 @@ function withFailures(
 }
 
 /**
- * Whether another client's later write, which was audited without its request body, may have been a takeover. If so, the lock cannot be
- * reported as expired. It can still be reported that writes have stopped, once the other client's lease is over too.
+ * A rival's later write without content may have been a takeover, so the lock cannot be called expired. Once the rival's lease is over too,
+ * it can still be said that the writes have stopped.
  */
 function mayHaveTaken(rival: LeadershipTerm, term: LeadershipTerm, endMs: number): boolean {
   return rival.renewedMs > term.renewedMs && (term.record !== null || !hasLeaseOfTermExpiredAt(rival, endMs));
 }
 
-/**
- * Reports a blocked candidate for a lock that nobody was seen to hold, if requests were rejected more than once or kept failing for a
- * minute. Null otherwise.
- */
+/** For a lock that nobody was seen to hold. Null unless requests were rejected more than once, or kept failing for a minute. */
 function blockedLoss(lock: string, failures: readonly Failure[]): LockLoss | null {
   const lasting = failures.filter(({ error }) => isPermanentError(error));
   const recent = failures.slice(-4).map(({ atMs }) => atMs);
@@ -427,8 +401,8 @@ const errorsBySpent = [
 ] as const;
 
 /**
- * Classifies the error of an audited request; null if the error is part of a normal election, such as a conflict. For a timeout, the audit
- * log tells whether the request hung in a queue, a webhook or etcd, which the client never learns.
+ * `error` is null if it is normal in an election, as a conflict is. For a timeout, the audit log tells where the request hung, which the
+ * client never learns.
  */
 function errorOf({ status, message, spentMs }: FailedLockRequestInAuditLog): {
   readonly error: LockRequestErrorKind | null;

@@ -1,6 +1,6 @@
 /**
- * Finds the leadership terms that were ended by a write which the API server stored without lockwarden's approval. Replicas do not report
- * all of these, because a replica takes a deletion that it has not checked for a cleanup. Pure.
+ * Finds the terms that were ended by a bypass: a write that the API server stored without lockwarden's approval. Replicas do not report all
+ * of them, because they take an unchecked deletion for a cleanup. Pure.
  */
 import type { Circumstances } from './circumstances.ts';
 import { causesOfLockLoss } from './classify.ts';
@@ -13,21 +13,12 @@ import {
 
 type Bypass = DiagnosisFactOfKind<'bypass'>;
 
-/**
- * The kinds of write that end a holder's term when they get past the webhook unchecked. Any other such write is undone by the holder's next
- * renewal, unless somebody takes the lock, and a replica reports that takeover itself.
- */
+/** Any other bypass is undone by the holder's next renewal, unless somebody takes the lock, which a replica reports itself. */
 const endsOfTerms: readonly Bypass['change'][] = ['delete', 'create', 'takeover'];
-/**
- * LIMIT: writes that bypassed the webhook and ended the same holder's lease count as one theft of the lock if they lie within a minute. A
- * theft happens within one lease, and few leases are longer.
- */
+/** LIMIT: bypasses against one holder within a minute are one theft. A theft happens within one lease, and few leases are longer. */
 const sameTermMs = 60_000;
 
-/**
- * Returns one lost lock for each leadership term that was ended by a write that got past the webhook unchecked, unless an incident in
- * `known` already covers that term.
- */
+/** One loss for each such term, unless an incident in `known` covers it. */
 export function lockLossesFromWebhookBypasses(
   facts: readonly DiagnosisFact[],
   known: readonly Circumstances[],
@@ -39,7 +30,7 @@ export function lockLossesFromWebhookBypasses(
     .flatMap(lossIn);
 }
 
-/** Groups the writes that got past the webhook unchecked by the holder's term that they affected, oldest first. */
+/** Groups the bypasses by term, oldest first. */
 function termsOf(bypasses: readonly Bypass[]): readonly (readonly Bypass[])[] {
   const terms: Bypass[][] = [];
   const latest = new Map<string, Bypass[]>();

@@ -20,10 +20,10 @@ import { evidenceWithLockNamesCompleted } from './lock-names.ts';
 import { mergeDuplicateLockLosses } from './merge.ts';
 import { namespacedPodName, defaultTerminationGracePeriodMs } from './pod-facts.ts';
 
-/** A pod that was listed in the cluster. Its state is `gone` if the pod has finished or is being deleted. */
+/** A pod that was listed in the cluster. It is `gone` if it has finished or is being deleted. */
 export interface PodWithWorkloadAndState extends Pick<ElectionCandidatePod, 'pod' | 'workload'> {
   readonly state: 'runs' | 'gone';
-  /** The name of the pod's node; empty if it is not known. */
+  /** Empty if it is not known. */
   readonly node: string;
 }
 
@@ -38,7 +38,7 @@ export function podWithWorkloadAndState(pod: Pod): PodWithWorkloadAndState {
   };
 }
 
-/** The kind and name of the workload that controls a pod, such as its Deployment; null for a bare pod or a static pod. */
+/** Null for a bare pod or a static pod. */
 export function workloadOwningPod({
   metadata,
 }: Pod): { readonly kind: string; readonly name: string } | null {
@@ -53,10 +53,7 @@ export function workloadOwningPod({
     : { kind, name };
 }
 
-/**
- * Returns `KIND/NAMESPACE/NAME` of the workload in a pod's ownerReferences. The result equals the key that is guessed from the pod's name,
- * wherever that name shows the owner.
- */
+/** Equals the key that is guessed from the pod's name, wherever that name shows the owner. */
 function ownerKeyOf(pod: Pod): string {
   const owner = workloadOwningPod(pod);
   if (owner === null) return `Pod/${namespacedPodName(pod)}`;
@@ -65,7 +62,6 @@ function ownerKeyOf(pod: Pod): string {
   return byName ?? `${kind === 'DaemonSet' ? 'Generated' : kind}/${pod.metadata?.namespace ?? ''}/${name}`;
 }
 
-/** Whether any candidate pod that may still exist has waited for the lock, or failed to get it, since `sinceMs`. */
 export function isLockWantedByCandidate(
   candidates: readonly ElectionCandidatePod[],
   sinceMs: number,
@@ -76,8 +72,8 @@ export function isLockWantedByCandidate(
 }
 
 /**
- * Returns the candidate that one piece of evidence reveals: a pod that waits for the lock, or whose request failed. A conflict and the
- * rejection of a second pod with the holder's identity are ignored, because both occur in a working election.
+ * A pod that waits for the lock, or whose request failed. Conflicts and rejections for a shared identity are ignored, because both occur in
+ * a working election.
  */
 export function candidatePodFromDiagnosisFact(fact: DiagnosisFact): readonly ElectionCandidatePod[] {
   if (fact.kind === 'stands')
@@ -98,10 +94,7 @@ function signOf(pod: string, did: ElectionCandidatePod['did'], atMs: number): El
   };
 }
 
-/**
- * Returns the candidate pods of each lock in the evidence. `isListed` tells whether `pods` contains all pods of a namespace; by default,
- * that is assumed for every namespace that occurs in `pods`.
- */
+/** `isListed` tells whether `pods` has all pods of a namespace. By default, that is assumed for every namespace in `pods`. */
 export function findCandidatesByLock(
   found: DiagnosisEvidence,
   pods: readonly PodWithWorkloadAndState[] = [],
@@ -137,7 +130,7 @@ interface LockEvidence {
   readonly facts: readonly DiagnosisFact[];
 }
 
-/** LIMIT: caps the pods of one workload that count as a lock's candidates: a DaemonSet may have thousands, each with a lock. */
+/** LIMIT: for each workload and lock. A DaemonSet may have thousands of pods, each with a lock. */
 const replicasMax = 200;
 
 function candidatesOf(evidence: LockEvidence, census: Census): readonly ElectionCandidatePod[] {
@@ -172,8 +165,7 @@ function signsIn(evidence: LockEvidence): readonly ElectionCandidatePod[] {
     ...taken.map(({ pod, atMs, untilMs }) => signOf(pod ?? '', 'held', untilMs ?? atMs)),
     ...losses.map(({ pod, ending, atMs, next }) => {
       const did = ending === 'blocked' ? 'failed' : ending === 'waiting' ? 'waited' : 'held';
-      // A former holder is taken to have held the lock at most until just before its successor's takeover, even if its log says otherwise,
-      // because a frozen holder notices its loss only afterwards.
+      // A term ends before the takeover, whatever the holder's log says: a frozen holder notices its loss only afterwards.
       return signOf(pod ?? '', did, Math.min(atMs, (next?.atMs ?? Infinity) - 1));
     }),
   ];
@@ -186,10 +178,7 @@ function signsIn(evidence: LockEvidence): readonly ElectionCandidatePod[] {
   return [...past, { ...signOf(holder, 'held', lastMs), isHolder: true }];
 }
 
-/**
- * Returns the acquisition by the holder that the lock object in the cluster names; null if that holder has stopped renewing, or the object
- * was not read.
- */
+/** The acquisition by the holder in the lock object; null if it has stopped renewing, or the object was not read. */
 function liveTermOf({ taken, losses }: LockEvidence): LockAcquisition | null {
   const stored = taken.find(({ untilMs }) => untilMs !== undefined);
   const isOver = losses.some(
@@ -199,8 +188,8 @@ function liveTermOf({ taken, losses }: LockEvidence): LockAcquisition | null {
 }
 
 /**
- * Returns the current holder as a candidate if the holder is no known pod, such as a program on a laptop. Many identities of pods name no
- * pod either, so the holder counts as such an outsider only if all pods of a workload are waiting for the lock.
+ * A holder that is no known pod, such as a program on a laptop. Many identities of pods name no pod either, so all pods of a workload must
+ * be waiting for the lock.
  */
 function outsiderOf(
   evidence: LockEvidence,
@@ -213,8 +202,7 @@ function outsiderOf(
   const waiting = signs.filter(
     ({ did, state, workload }) => did === 'waited' && state === 'runs' && workload !== own?.workload,
   );
-  // The waiting pods must have run for a whole grace period, because the holder could otherwise be a terminating pod that they replace,
-  // which may renew for that long.
+  // The waiting pods must have run for a whole grace period. Otherwise the holder could be a terminating pod that they replace.
   const startedMs = untilMs - defaultTerminationGracePeriodMs;
   const isOutlasted = ({ pod }: PodWithWorkloadAndState): boolean =>
     waiting.some((each) => each.pod === pod) && census.ranBetween(pod, startedMs, startedMs);
@@ -223,10 +211,7 @@ function outsiderOf(
   return [{ ...signOf(holder, 'held', Math.max(untilMs, own?.atMs ?? 0)), workload, isHolder: true }];
 }
 
-/**
- * Whether the lock is used as a mutex rather than for leader election. A leader renews its lock and releases it only on exit, whereas the
- * user of a mutex releases the lock and keeps running.
- */
+/** A leader renews its lock and releases it only on exit. The user of a mutex releases it and keeps running. */
 function isMutex({ losses, taken, facts }: LockEvidence, census: Census): boolean {
   if (![...losses, ...taken].some(({ isElection }) => isElection))
     return !facts.some(({ kind }) => kind === 'stands');
@@ -244,13 +229,12 @@ function namespaceOf(pod: string): string {
   return pod.slice(0, Math.max(0, pod.indexOf('/')));
 }
 
-/** Looks up whether the pods and workloads of a lock's candidates still exist, and when the pods ran. */
+/** Knows which pods and workloads still exist, and when the pods ran. */
 class Census {
   readonly #pods: ReadonlyMap<string, PodWithWorkloadAndState>;
   readonly #byWorkload: ReadonlyMap<string, readonly PodWithWorkloadAndState[]>;
   /**
-   * Maps the workload that a listed pod's name suggests to the workload that really owns the pod. The two can differ, because Kubernetes
-   * truncates long names, and operators name pods as they like.
+   * From the workload that a pod's name suggests to its real owner. Kubernetes truncates long names, and operators name pods as they like.
    */
   readonly #owners: ReadonlyMap<string | null, string>;
   readonly #facts: ReadonlyMap<string, readonly DiagnosisFact[]>;
@@ -301,10 +285,7 @@ class Census {
     return this.#isListed(namespaceOf(pod)) || this.#about(pod).some(({ kind }) => kind === 'deleted');
   }
 
-  /**
-   * Whether the candidate's workload has since moved to another lock, as when a rollout renamed the lock. False for a pod that still runs
-   * and tries to get the old lock.
-   */
+  /** Whether the workload has since moved to another lock. False for a pod that still runs and tries to get the old one. */
   hasMovedOn(lock: string, { pod, did, atMs, state, isHolder }: ElectionCandidatePod): boolean {
     if (isHolder === true || (state !== 'gone' && did !== 'held')) return false;
     return this.#about(workloadKeyFromPodName(pod) ?? pod).some(

@@ -1,6 +1,6 @@
 /**
- * Reads evidence about lost locks from lockwarden's log lines about rule violations and changes of holder. Every version of lockwarden logs
- * these lines, including versions that do not diagnose lost locks.
+ * Reads evidence from lockwarden's log lines about violations and changes of holder. Every version logs these, even one that does not
+ * diagnose losses.
  */
 import { resolveHolderPod } from '../../core/holder-pod.ts';
 import { serviceAccountOf } from '../../core/identity.ts';
@@ -18,7 +18,7 @@ import {
 import { holderProtectingRejectionReasons } from './failure.ts';
 import { guessPodFromHolderIdentity } from './pod-facts.ts';
 
-/** The fields that name the lock and its holder in a line of lockwarden's log, as docs/review.md describes them. */
+/** docs/review.md describes these fields of the log. */
 interface Judged {
   readonly lockKind: string;
   readonly namespace: string;
@@ -29,7 +29,7 @@ interface Judged {
 export interface LoggedViolatingWrite extends Judged {
   readonly enforcement: string;
   readonly wouldBeHolder: string | null;
-  /** The name of the pod that sent the violating write, according to its ServiceAccount token. */
+  /** The name of the sender's pod, from its ServiceAccount token. */
   readonly pod?: string | null;
   readonly rule?: string;
   readonly reason: string;
@@ -55,8 +55,7 @@ export function lockNameInLogRecord({ lockKind, namespace, name }: Omit<Judged, 
 }
 
 /**
- * Converts a logged rejection into evidence of failed requests, dated at the rejection's first and last occurrence. Returns an empty list
- * unless the rejection may have kept a legitimate client from renewing or taking the lock.
+ * Dated at the rejection's first and last occurrence. Empty unless it may have kept a legitimate client from renewing or taking the lock.
  */
 export function failedRequestsFromRejection(
   record: LoggedViolatingWrite,
@@ -93,10 +92,7 @@ export function failedRequestsFromRejection(
   }));
 }
 
-/**
- * Whether a rejected write came from a thief that tried to shorten the lease or remove its timestamps. Such a write leaves the holder's
- * identity in place, so it could be mistaken for a rejected renewal.
- */
+/** A thief that shortens the lease or removes its timestamps leaves the identity in place, so its write looks like a renewal. */
 function isStepOfTheft(record: LoggedViolatingWrite): boolean {
   const { holder, wouldBeHolder, reason, pod = null } = record;
   if (holder === null || holder !== wouldBeHolder) return false;
@@ -108,10 +104,7 @@ function isStepOfTheft(record: LoggedViolatingWrite): boolean {
   );
 }
 
-/**
- * Tells whether a logged violation is a release (`stranger`) or a deletion (`deleter`) of another client's lock that lockwarden let
- * through. Null for rejected writes, dry runs and other violations.
- */
+/** For a release (`stranger`) or deletion (`deleter`) of another client's lock that lockwarden let through; null otherwise. */
 export function classifyReleaseOrDeleteByNonHolder({
   reason,
   enforcement,
@@ -134,8 +127,8 @@ export function addEvidenceFromViolation(
 }
 
 /**
- * LIMIT: the time of the last renewal counts as known if the minimum and maximum that lockwarden logged for the lease's age are at most 2.5
- * s apart. The managedFields timestamp and the API server's current time are each known only to a second.
+ * LIMIT: the last renewal is known if the logged bounds of the lease's age are this close. The managedFields timestamp and the API server's
+ * time are each known only to a second.
  */
 const exactMs = 2_500;
 
@@ -174,10 +167,7 @@ function releaseNoteOf({ requester, releaseReason }: Change): Partial<LockLoss> 
   return { releaseNote: printable(`${requester} freed it by hand: ${releaseReason}`, evidenceTextMaxLength) };
 }
 
-/**
- * Returns the requester's pod as the holder's pod, if the holder's identity contains that pod's name. The pod's namespace is taken from its
- * ServiceAccount, and may differ from the lock's namespace.
- */
+/** The requester's pod, if the holder's identity names it. Its namespace is that of its ServiceAccount, and may not be the lock's. */
 function ownPodOf({ holder, pod, requester }: Change): Partial<LockLoss> {
   const account = serviceAccountOf({ username: requester, groups: [], pod: null });
   if (account === null || pod === null || !identityContainsPodName(holder ?? '', pod)) return {};
@@ -185,8 +175,7 @@ function ownPodOf({ holder, pod, requester }: Change): Partial<LockLoss> {
 }
 
 /**
- * Tells who released the lock if the holder did not: lockwarden, or another client (`stranger`). Another pod of the holder's workload
- * counts as another client, even if the replica never saw a write by the holder's pod.
+ * Null if the holder released the lock. Another pod of its workload is a `stranger`, even if the replica never saw the holder's pod write.
  */
 function releaserOf(change: Change): LockLoss['releaser'] {
   const { holder, pod, releaseReason, requester } = change;

@@ -1,7 +1,4 @@
-/**
- * Tells leader-election locks from Leases that are known to serve another purpose, and reads what a lock object reveals about its past
- * holders.
- */
+/** Tells elections from Leases with another purpose, and reads what a lock object reveals about its past holders. */
 import { describeLock, type LockRef, type LockState } from '../../core/lock.ts';
 import { serverTimeOfLastRenewal, lockRecordOf } from '../../core/stamps.ts';
 import { builtInSettings, isExcludedNamespace, nodeLeaseNamespace } from '../../policy/built-in.ts';
@@ -19,18 +16,14 @@ export function isNodeOrApiServerLease({ namespace, name }: Pick<LockRef, 'names
 }
 
 /**
- * Whether a lock may be used for leader election, and so is worth diagnosing. True also for the control plane's locks, whose writes
- * lockwarden does not check. False for lockwarden's own locks, about which lockwarden reports separately.
+ * True also for the control plane's locks, whose writes lockwarden does not check. False for lockwarden's own, which it reports separately.
  */
 export function mayBeElectionLock(lock: LockRef, ownNamespace: string): boolean {
   if (isNodeOrApiServerLease(lock)) return false;
   return isExcludedNamespace(lock.namespace) || builtInSettings(lock, ownNamespace) !== null;
 }
 
-/**
- * Adds the evidence that a lock object holds: when its holder acquired it, and that it lost its leader if it is free or has expired at
- * `nowMs`.
- */
+/** Adds the holder's acquisition, and a loss if the lock is free or has expired at `nowMs`. */
 export function addEvidenceFromLockObject(
   evidence: DiagnosisEvidence,
   ref: LockRef,
@@ -56,8 +49,7 @@ export function addEvidenceFromLockObject(
     return;
   }
   if (leaseMs === null) return;
-  // A lock counts as renewed only if renewTime is at least a second after acquireTime, because some clients write both times anew with each
-  // write.
+  // Some clients write both times anew with each write, so they must be a second apart to show a renewal.
   const isElection = acquiredMs !== null && renewedMs !== null && renewedMs - acquiredMs >= roundingMs;
   const pod = guessPodFromHolderIdentity(lock, holder);
   if (isElection && !isClockOff) {

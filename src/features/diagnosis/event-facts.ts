@@ -1,7 +1,4 @@
-/**
- * Reads evidence about lost locks from Kubernetes Events: lockwarden's own reports, client-go's "became leader", and the kubelet's Events
- * about killed containers and evicted pods.
- */
+/** Reads evidence from Events: lockwarden's own reports, client-go's "became leader", and the kubelet's kills and evictions. */
 import type { CoreEvent } from '../../kube-client/objects.ts';
 import { parseJson } from '../../core/locks/json.ts';
 import { printable } from '../../text/print/text.ts';
@@ -20,7 +17,6 @@ import {
   defaultTerminationGracePeriodMs,
 } from './pod-facts.ts';
 
-/** Adds the evidence in a Kubernetes Event. `isGone` tells from a pod's uid whether the pod is known to be deleted. */
 export function addEvidenceFromKubernetesEvent(
   evidence: DiagnosisEvidence,
   event: CoreEvent,
@@ -42,7 +38,6 @@ export function addEvidenceFromKubernetesEvent(
   const { reason, message = '' } = event;
   const atMs = parseOptionalTimestampMs(event.lastTimestamp) ?? parseOptionalTimestampMs(event.eventTime);
   if (atMs === null) return;
-  // client-go records an Event with the message "IDENTITY became leader" when a candidate acquires a Lease.
   // SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/resourcelock/leaselock.go (RecordEvent)
   if (reason === 'LeaderElection' && kind === 'Lease' && message.endsWith(' became leader')) {
     const holder = printable(message.slice(0, -' became leader'.length), evidenceTextMaxLength);
@@ -57,10 +52,7 @@ export function addEvidenceFromKubernetesEvent(
   if (kind === 'Pod') addStop(evidence, event, atMs, isGone(uid));
 }
 
-/**
- * Adds to the evidence a lockwarden Event which reports that several processes renew a lock under one identity. The evidence is dated at
- * the last time that a replica observed the sharing.
- */
+/** The loss is dated at the last time that a replica observed the sharing. */
 export function addSharedIdentityFromEvent({ losses }: DiagnosisEvidence, event: CoreEvent): void {
   const { kind = '', namespace = '', name = '' } = event.involvedObject ?? {};
   const sharing = printable(
@@ -77,14 +69,14 @@ export function addSharedIdentityFromEvent({ losses }: DiagnosisEvidence, event:
 }
 
 /**
- * Adds the evidence in the kubelet's Events about a pod: a container killed for a failed probe, a deletion, or an eviction.
+ * Reads the kill after a failed probe, a deletion, or an eviction.
  * SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/kuberuntime/kuberuntime_container.go (killContainer)
  */
 function addStop({ facts }: DiagnosisEvidence, event: CoreEvent, atMs: number, isGone: boolean): void {
   const [reason, message] = [event.reason, printable(event.message ?? '', evidenceTextMaxLength)];
   const pod = `${event.involvedObject?.namespace ?? ''}/${event.involvedObject?.name ?? ''}`;
   if (reason === 'Killing' && /failed (?:liveness|startup) probe/.test(message)) {
-    // Kubernetes merges repeated kills of a container into one Event, which dates only the first and the last kill.
+    // Kubernetes merges repeated kills into one Event, which dates only the first and the last.
     const times = [
       atMs,
       parseOptionalTimestampMs(event.firstTimestamp),

@@ -1,10 +1,10 @@
 /**
- * The types of evidence from which lockwarden diagnoses why a leader lost its lock. A loss is the end of one holder's term, and a fact is
- * something that happened around that time, such as a failed request. Logs, audit logs, the cluster and the replicas all produce these
- * types, so one classification serves them all.
+ * The evidence from which lockwarden diagnoses why a leader lost its lock. A loss is the end of one holder's term, and a fact is something
+ * that happened around that time, such as a failed request. Logs, audit logs, the cluster and the replicas all produce these types, so one
+ * classification serves them all.
  *
- * The types are zod schemas, because replicas write losses and facts into their logs, from which they are read again as untrusted input.
- * Locks are named `lease/NAMESPACE/NAME` and pods `NAMESPACE/NAME`. Times are Unix milliseconds.
+ * They are zod schemas, because they are read back from the replicas' logs as untrusted input. Locks are named `lease/NAMESPACE/NAME`, and
+ * pods `NAMESPACE/NAME`. Times are Unix milliseconds.
  */
 import { z } from 'zod';
 import { lockKindPatterns } from '../../core/kind-names.ts';
@@ -39,21 +39,15 @@ export const lockLossCauses = [
 
 export type LockLossCause = (typeof lockLossCauses)[number];
 
-/**
- * LIMIT: each text in the evidence is truncated to this length, which is enough for a namespace and a name, or for an error message of the
- * API server.
- */
+/** LIMIT: enough for a namespace and a name, or for an error of the API server. */
 export const evidenceTextMaxLength = 400;
 
 const text = z.string().transform((each) => printable(each, evidenceTextMaxLength));
-/** LIMIT: times are accepted up to the year 9999, so that every time can be printed as a date. */
+/** LIMIT: up to the year 9999, so that every time can be printed as a date. */
 const ms = z.number().min(0).max(253_402_300_799_000);
 
 const period = { fromMs: ms, toMs: ms };
-/**
- * Identifies the process from whose log a piece of evidence was read. This key, like every key with a default, is missing from the evidence
- * that older replicas write.
- */
+/** The process whose log was read. Older replicas do not write this key, nor any other with a default. */
 const process = text.nullable().default(null);
 
 export const lockLossSchema = z.object({
@@ -63,31 +57,26 @@ export const lockLossSchema = z.object({
     .pipe(text),
   holder: text.nullable(),
   pod: text.nullable(),
-  /** Whether `pod` is known from a ServiceAccount token or a lookup in the cluster, and not guessed from the holder's identity. */
+  /** Whether `pod` comes from a token or a lookup, and is not guessed from the identity. */
   isPodKnown: z.boolean().optional(),
   process,
-  /** The pod, or the user and address, that wrote the lock. Reports show it where an audit log lacks the holder's identity. */
+  /** The pod, or the user and address, that wrote the lock. Reports show it where an audit log lacks the identity. */
   writer: text.optional(),
-  /**
-   * The next three keys come from the process's own log: its election library (see logs/wordings.ts), its container, and whether the
-   * process tried to get the lock and never won.
-   */
+  /** From the process's own log: its election library (see logs/wordings.ts), its container, and whether it tried and never won. */
   client: text.optional(),
   container: text.optional(),
   isCandidate: z.boolean().optional(),
-  /** Whether the holder's log shows that the same process rejoined the election as a candidate after it lost the lock. */
+  /** Whether the holder's log shows that the same process became a candidate again after the loss. */
   hasStoodAgain: z.boolean().optional(),
   /** Whether coordinated leader election had asked the holder to step down, by setting preferredHolder. */
   wasAskedToLeave: z.boolean().optional(),
-  /** Whether coordinated leader election assigned the lock to a candidate that never renewed it, and so never led. */
+  /** Whether coordinated leader election gave the lock to a candidate that never renewed it, and so never led. */
   wasOnlyGranted: z.boolean().optional(),
-  /**
-   * Set if a candidate waits for a leader-for-life lock, as with operator-lib: the pod that owns the lock for as long as that pod exists.
-   */
+  /** If a candidate waits for a leader-for-life lock, as with operator-lib: the pod that owns the lock for as long as it exists. */
   owner: text.optional(),
-  /** If two pods renewed the lock under one holder identity, the name of the second pod. */
+  /** The second pod that renewed under the holder's identity. */
   otherPod: text.optional(),
-  /** The text in which a lockwarden replica described its evidence that several processes use the holder's identity. */
+  /** A replica's description of its evidence that several processes use the identity. */
   sharing: text.optional(),
   /**
    * How the holder's term ended, or what else went wrong with the lock.
@@ -120,36 +109,30 @@ export const lockLossSchema = z.object({
     'silent',
     'shared',
   ]),
-  /** The time of the holder's last renewal if that is known; otherwise the earliest evidence that the lock was lost. */
+  /** The holder's last renewal if that is known; otherwise the earliest evidence of the loss. */
   atMs: ms,
   isLastRenewal: z.boolean(),
-  /** A time at which the holder is known to have still held the lock that it later lost. */
+  /** A time at which the holder is known to have still held the lock. */
   heldMs: ms.nullable(),
   leaseMs: ms.nullable(),
-  /** The usual interval between the holder's renewals of the lock; null if it is not known. */
+  /** The usual interval between renewals; null if it is not known. */
   everyMs: ms.nullable(),
-  /**
-   * Whether the Lease is known to be used for leader election, because its holder renews it. A Lease that is written only once is a mutex
-   * or a timer, and may expire by design.
-   */
+  /** Whether the holder is known to renew. A Lease that is written only once is a mutex or a timer, and may expire by design. */
   isElection: z.boolean(),
   /** Whether the holder's clock disagrees with the API server's, so that the times in its pod's status may be wrong too. */
   isClockOff: z.boolean(),
   releasedMs: ms.nullable(),
   /** How long the holder had held the lock when it released it. */
   termMs: ms.optional(),
-  /**
-   * `releaserPod` is the pod that released the lock. `releaser` is set if the lock was not freed by its holder, but by lockwarden, by
-   * another client (`stranger`), or by a deletion (`deleter`).
-   */
+  /** `releaser` is null unless somebody else than the holder freed the lock: lockwarden, another client (`stranger`), or a deletion. */
   releaserPod: text.nullable().default(null),
   releaser: z.enum(['lockwarden', 'stranger', 'deleter']).nullable().default(null),
   /** Who ran `lockwarden release`, and why. */
   releaseNote: text.optional(),
   gaveUpMs: ms.nullable(),
-  /** The period from the first to the last of the consecutive failed requests that the process logged. */
+  /** From the first to the last of the consecutive failed requests that the process logged. */
   failing: z.object(period).nullable().default(null),
-  /** Whether the holder's own log was read, so that the evidence has every one of the holder's failed requests. */
+  /** Whether the holder's own log was read, so that all its failed requests are known. */
   isLogged: z.boolean(),
   next: z
     .object({
@@ -159,13 +142,13 @@ export const lockLossSchema = z.object({
       writer: text.optional(),
     })
     .nullable(),
-  /** The latest time at which the lost lock was observed to be still without a leader. */
+  /** When the lock was last seen without a leader. */
   vacantMs: ms.nullable(),
 });
 
 export type LockLoss = Readonly<z.infer<typeof lockLossSchema>>;
 
-/** Builds the record of a lost lock. Holder identities are truncated here, because any tenant can make them arbitrarily long. */
+/** Truncates the identities, because any tenant can make them arbitrarily long. */
 export function lockLossWithDefaults(
   known: Pick<LockLoss, 'lock' | 'ending' | 'atMs'> & Partial<LockLoss>,
 ): LockLoss {
@@ -192,10 +175,7 @@ export function lockLossWithDefaults(
   };
 }
 
-/**
- * Whether the holder logged that it gave up only after its successor had taken the lock. A running leader gives up before its lease
- * expires, so such a holder was frozen, or its lock was stolen.
- */
+/** A running leader gives up before its lease expires, so such a holder was frozen, or its lock was stolen. */
 export function hasGivenUpOnlyAfterTakeover({ gaveUpMs, next }: LockLoss): boolean {
   return (
     gaveUpMs !== null &&
@@ -209,10 +189,7 @@ export function truncatedIdentity(holder: string | null): string | null {
 }
 
 export const diagnosisFactSchema = z.discriminatedUnion('kind', [
-  /**
-   * Evidence that a request for a lock failed. failure.ts explains the values of `error`. `isAfterRead` marks a write that came right after
-   * a successful read.
-   */
+  /** A request for a lock failed. failure.ts explains `error`. `isAfterRead` marks a write right after a successful read. */
   z.object({
     kind: z.literal('failed'),
     atMs: ms,
@@ -236,14 +213,14 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
       'noNamespace',
       'noLock',
       'brokenRecord',
-      // Replicas never log the error kind `invalid`; only the CLI produces it. So an older CLI, which could not parse it, never meets it.
+      // Only the CLI produces `invalid`, because an older CLI could not parse it in a replica's log.
       'invalid',
       'conflict',
       'other',
     ]),
     message: text,
   }),
-  /** Evidence from a pod's log that the pod waits for the lock, and perhaps for which holder. Only the CLI produces this evidence. */
+  /** A pod's log shows that it waits for the lock. Only the CLI produces this. */
   z.object({
     kind: z.literal('stands'),
     atMs: ms,
@@ -261,13 +238,13 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
     message: text,
   }),
   /**
-   * Evidence that a write ended an unexpired lease although no lockwarden replica had allowed the write. Only the CLI produces this
-   * evidence, because an older CLI could not parse it in a replica's log line or Event.
+   * A write ended an unexpired lease although no replica had allowed it. Only the CLI produces this, because an older CLI could not parse
+   * it in a replica's log or Event.
    */
   webhookBypassSchema.extend({ kind: z.literal('bypass') }),
   /** The kubelet began to kill a container, because its liveness or startup probe had failed. */
   z.object({ kind: z.literal('probeKill'), atMs: ms, pod: text, message: text }),
-  /** The control plane's health, as a lockwarden replica measured it while the renewal of `lock` was late (see meanwhile.ts). */
+  /** The control plane's health, as a replica measured it while the renewal of `lock` was late (see meanwhile.ts). */
   z.object({
     kind: z.literal('meanwhile'),
     lock: text,
@@ -307,10 +284,7 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
     lock: text,
     holderPod: text,
     earlierPods: z.array(text).readonly().nullable(),
-    /**
-     * When the workload was seen to hold the lock, if this evidence comes from a replica's earlier report. If absent, the workload still
-     * holds the lock at the end of the diagnosed period.
-     */
+    /** Set if the fact comes from a replica's earlier report. Otherwise it holds at the end of the diagnosed period. */
     seenMs: ms.optional(),
   }),
   /** How many pods the last holder's workload has, or is to have, that could take `lock`. */
@@ -318,11 +292,11 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
   /** A workload was deleted or scaled to zero. `workload` is `KIND/NAMESPACE/NAME`, as abandoned.ts builds it. */
   z.object({ kind: z.literal('gone'), atMs: ms, workload: text, isScaledDown: z.boolean() }),
   /**
-   * The API server stored other clients' writes, or answered a lockwarden replica, during the period. `isAudited` means that an audit log
-   * covers the period, so every failed request that reached the API server is known.
+   * The API server stored other clients' writes, or answered a replica. `isAudited`: an audit log covers the period, so every failed
+   * request that reached the API server is known.
    */
   z.object({ kind: z.literal('served'), isAudited: z.boolean(), ...period }),
-  /** During the period, the API server did not answer a lockwarden replica, or its audit log has no write to any lock. */
+  /** The API server did not answer a replica, or its audit log has no write to any lock. */
   z.object({ kind: z.literal('outage'), isAudited: z.boolean(), ...period }),
 ]);
 
@@ -341,17 +315,17 @@ export interface LockAcquisition {
   readonly holder: string | null;
   readonly pod: string | null;
   readonly process?: string | null;
-  /** The time until which the new holder is known to have kept the lock. */
+  /** Until when the new holder is known to have kept the lock. */
   readonly untilMs?: number;
-  /** Whether the acquisition is known to be part of a leader election, as when an election library reported it. */
+  /** Whether it is known to be part of an election, as when an election library reported it. */
   readonly isElection: boolean;
-  /** Whether the acquisition was read from the log of the process that took the lock. */
+  /** Whether it comes from the new holder's own log. */
   readonly isLogged: boolean;
 }
 
 /**
- * Looks up in a cluster the pod that held `lock` under the identity `holder` at `heldMs`. In the result, `told` is `judged` if the webhook
- * saw the pod's ServiceAccount token in an admission request, and `identity` if only the holder identity points to the pod.
+ * Looks up the pod that held `lock` as `holder` at `heldMs`. `told` is `judged` if the webhook saw the pod's token, and `identity` if only
+ * the identity points to it.
  */
 export type HolderPodFinder = (
   lock: string,
@@ -370,21 +344,21 @@ export interface ObservedCandidateLockout extends Pick<
   'lock' | 'reason' | 'isReleasable' | 'refusedAtMs'
 > {
   readonly sinceMs: number;
-  /** The time of the lock's last renewal before lockwarden began to reject its candidates, if that is known. */
+  /** The last renewal before the lockout, if it is known. */
   readonly renewedAtMs?: number | undefined;
-  /** The user or the pod that lockwarden rejected while nobody led; null if the log does not name it. */
+  /** The rejected user or pod; null if the log does not name it. */
   readonly candidate: string | null;
-  /** When lockwarden stopped rejecting the lock's candidates; null if it still did so at the end of the log or report. */
+  /** Null if the lockout lasted until the end of the log or report. */
   readonly endedAtMs: number | null;
 }
 
-/** The evidence from logs, audit logs, Events and the cluster. The lists are unsorted and may contain duplicates. */
+/** The lists are unsorted, and may have duplicates. */
 export interface DiagnosisEvidence {
   readonly losses: LockLoss[];
   readonly facts: DiagnosisFact[];
   readonly acquisitions: LockAcquisition[];
   lockouts?: ObservedCandidateLockout[];
-  /** Looks up the pod that belongs to a holder identity. Absent unless the evidence was read from a cluster. */
+  /** Absent unless the evidence was read from a cluster. */
   findPod?: HolderPodFinder;
 }
 

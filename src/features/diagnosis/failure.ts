@@ -3,7 +3,7 @@ import { lockKindPatterns } from '../../core/kind-names.ts';
 import type { DiagnosisFactOfKind } from './evidence.ts';
 
 /**
- * The kinds of error with which a request for a lock can fail. The less obvious kinds:
+ * The less obvious kinds:
  * - `unavailable`: the API server answered that it or etcd is unavailable.
  * - `refused`: nothing listened at the API server's address.
  * - `noAnswer`: a timeout or a broken connection, which the API server, a webhook or the network may cause.
@@ -12,17 +12,13 @@ import type { DiagnosisFactOfKind } from './evidence.ts';
  * - `brokenRecord`: the client cannot parse the lock.
  * - `invalid`: the API server or the client rejects the lock's name or settings.
  * - `conflict`: somebody else wrote the lock first.
- * - `other`: the error is not recognised.
  */
 export type LockRequestErrorKind = DiagnosisFactOfKind<'failed'>['error'];
 
 const admitter =
   /(?:admission webhook|failed calling webhook) \\{0,7}"{1,2}([^"\\]+)|ValidatingAdmissionPolicy '([^']+)'/;
 
-/**
- * The reasons with which lockwarden rejects a write that comes before the holder's lease has expired. Such a rejection protects a healthy
- * holder, so a diagnosis does not count it as a failure.
- */
+/** These rejections by lockwarden protect a healthy holder, so they do not count as failures. */
 export const holderProtectingRejectionReasons: readonly string[] = [
   'PrematureTakeover',
   'PrematureRecreation',
@@ -34,15 +30,11 @@ const protectsHolder = new RegExp(holderProtectingRejectionReasons.join('|'));
 export const connectFailureMessagePattern =
   /dial tcp|no route to host|network is unreachable|no such host|UnknownHost|connect timed out|ConnectTimeout|NewConnectionError|dns error/i;
 
-/**
- * The patterns that classify a failed request by its error message. The first match wins. Errors of webhooks and etcd come first, because
- * they quote connection errors of their own.
- */
+/** The first match wins. Errors of webhooks and etcd come first, because they quote connection errors of their own. */
 const patterns: readonly (readonly [LockRequestErrorKind | null, RegExp])[] = [
   [null, protectsHolder],
   ['admission', admitter],
-  // The rate limiter's "context deadline" error is a timeout, not throttling: client-go reports it when an earlier request hung and used up
-  // the deadline.
+  // A timeout, not throttling: client-go reports this when an earlier request hung and used up the deadline.
   ['noAnswer', /rate limiter Wait returned an error: context deadline/],
   ['limiter', /rate: Wait\(n=\d+\) would exceed|client-side throttling/],
   [
@@ -64,19 +56,18 @@ const patterns: readonly (readonly [LockRequestErrorKind | null, RegExp])[] = [
     'noNamespace',
     /because it is being terminated|an empty namespace may not be set|unable to find leader election namespace/,
   ],
-  // An invalid resourceVersion or uid does not count as an invalid lock, because the client succeeds after its next read.
+  // After an invalid resourceVersion or uid, the client succeeds with its next read.
   ['invalid', /is invalid: (?!\[?metadata\.(?:resourceVersion|uid))|invalid resource name/],
   [
     'invalid',
     /(?:leaseDuration|renewDeadline) must be greater than|Lock identity is empty|lock is removed, migrate|LeaderElectionID must be/,
   ],
-  // Errors of Go's encoding/json about an unparsable lock record. An error that quotes `<` is about a proxy's HTML page.
+  // Errors of Go's encoding/json. One that quotes `<` is about a proxy's HTML page.
   [
     'brokenRecord',
     /invalid character '[^<]{1,6}' |cannot unmarshal \w+ into Go .{0,20}(?:LeaderElectionRecord|resourcelock)|parsing time .{0,80} as /,
   ],
-  // The error "resource name may not be empty" shows no misconfiguration if it comes from a release or an update, because client-go forgets
-  // the lock's name after a failed read.
+  // In a release or an update this is no misconfiguration, because client-go forgets the lock's name after a failed read.
   ['invalid', /^(?!.*(?:release|update) l(?:ock|ease)).*resource name may not be empty/i],
   ['admission', /exceeded quota/],
   ['other', /is forbidden: (?!User)/],
@@ -100,7 +91,7 @@ const patterns: readonly (readonly [LockRequestErrorKind | null, RegExp])[] = [
     /deadline (?:exceeded|has elapsed)|time(?:d ?)?out(?!=|Seconds)|time allotted|connection (?:reset|lost|closed)/i,
   ],
   ['noAnswer', /\bEOF\b|GOAWAY|broken pipe|closed network connection|request canceled/],
-  // Matches the timeouts and broken connections that Patroni and Python's HTTP client log.
+  // As Patroni and Python's HTTP client log them.
   [
     'noAnswer',
     /Exceeded retry deadline|Connection (?:broken|aborted)|RemoteDisconnected|Max retries exceeded|No more API server nodes/,
@@ -118,8 +109,8 @@ const byStatus: Readonly<Partial<Record<number, LockRequestErrorKind>>> = {
 };
 
 /**
- * Classifies the error of a failed request for a lock; null if lockwarden rightly rejected the request to protect the holder. If the
- * message is not recognised, the HTTP status decides, because some clients log only that.
+ * Null if lockwarden rightly protected the holder. If the message is not recognised, the HTTP status decides, because some clients log only
+ * that.
  */
 export function classifyLockRequestError(
   message: string,
@@ -135,7 +126,7 @@ function statusIn(message: string): number {
   );
 }
 
-/** Whether requests keep failing with this kind of error until somebody repairs the cause, such as a missing permission. */
+/** Whether requests keep failing until somebody repairs the cause, such as a missing permission. */
 export function isPermanentError(kind: LockRequestErrorKind | null): boolean {
   return (
     kind !== null &&
@@ -145,21 +136,20 @@ export function isPermanentError(kind: LockRequestErrorKind | null): boolean {
   );
 }
 
-/** Whether lockwarden rejected a pod because another pod already leads under the same identity. SOURCE: core/second-pod.ts */
+/** SOURCE: core/second-pod.ts */
 export function wasRejectedForDuplicateIdentity({ message }: DiagnosisFactOfKind<'failed'>): boolean {
   return message.includes('two pods go by one identity');
 }
 
 /**
- * Whether a failed request may succeed when retried a little later. A 401 and a failed webhook call count as transient, because an API
- * server in trouble also fails to look up tokens and to call webhooks.
+ * A 401 and a failed webhook call count as transient, because an API server in trouble also fails to look up tokens and to call webhooks.
  */
 export function isTransientFailure({ error, message }: DiagnosisFactOfKind<'failed'>): boolean {
   if (error === 'admission') return message.includes('failed calling webhook');
   return !isPermanentError(error) && error !== 'other' && error !== 'conflict';
 }
 
-/** Returns who rejected a request, as `the webhook NAME` or `the admission policy NAME`; null if the error names neither. */
+/** `the webhook NAME` or `the admission policy NAME`; null if the error names neither. */
 export function webhookOrPolicyNamedInError(message: string): string | null {
   const [, webhook, policy] = admitter.exec(message) ?? [];
   if (webhook !== undefined) return `the webhook ${webhook}`;

@@ -6,5 +6,5 @@
 export const lockFlappingEventReason = 'LockFlapping';
 
 export const twoWorkloadsOneLockEventReason = 'TwoWorkloads';
-/** The Event annotation with the `NAMESPACE/NAME` of the pod that held a lock before another workload took it. */
+/** Has the `NAMESPACE/NAME` of the pod that held the lock before another workload took it. */
 export const formerHolderPodAnnotation = 'lockwarden.dev/former-pod';

@@ -1,6 +1,6 @@
 /**
- * Builds and parses the log line and the Event with which a replica reports that a lock lost its leader. Both carry the raw evidence as
- * JSON, so that the CLI can combine it with evidence of its own.
+ * Builds and parses the log line and the Event with which a replica reports a loss. Both carry the raw evidence as JSON, so that the CLI
+ * can combine it with its own.
  */
 import { z } from 'zod';
 import { truncateEventNote, type EventContent } from '../../kube-client/event.ts';
@@ -17,7 +17,7 @@ import { isOnlyAbandoned, describeLeaderlessTime, type LockLossIncident } from '
 import { slowFailoverWarning } from './remedy/durations.ts';
 
 export const leaderLostLogMessage = 'lock lost its leader';
-/** The message that a replica logs when a lock has a leader again, after the replica reported the lock as having no leader. */
+/** Logged only for a lock that the replica has reported as having no leader. */
 export const leaderRegainedLogMessage = 'lock has a leader again';
 export const lockLossEventAnnotation = 'lockwarden.dev/incident';
 
@@ -26,7 +26,7 @@ export interface LockLossWithFacts {
   readonly facts: readonly DiagnosisFact[];
 }
 
-/** Returns the fields of a lost lock's log line, except `time`. They are not nested, so that log stores can index them. */
+/** All fields except `time`. They are not nested, so that log stores can index them. */
 export function leaderLostLogFields(incident: LockLossIncident, observed: LockLossWithFacts): object {
   const { lock, cause, time: since, holder, pod, nextHolder, leaderlessMs, ongoing, abandoned } = incident;
   const advice = adviceOf(incident);
@@ -49,7 +49,7 @@ export function leaderRegainedLogFields(loss: LockLoss): object {
   return { lock: loss.lock, nextHolder: loss.next?.holder ?? null, observed };
 }
 
-/** Builds the Event for a lost lock. All replicas pass the same `id` for the same loss, so that only one creates the Event. */
+/** All replicas pass the same `id` for the same loss, so that only one creates the Event. */
 export function kubernetesEventForLockLoss(
   incident: LockLossIncident,
   observed: LockLossWithFacts,
@@ -75,16 +75,13 @@ export function kubernetesEventForLockLoss(
   };
 }
 
-// Evidence that cannot be parsed is skipped, because a later version of lockwarden may log kinds that this one does not know.
+// Facts that cannot be parsed are skipped, because a later version may log new kinds.
 const observedSchema = z.object({
   loss: lockLossSchema,
   facts: z.array(diagnosisFactSchema.nullable().catch(null)),
 });
 
-/**
- * Parses a lost lock and its evidence from the JSON that a replica put into the `observed` field of a log line, or into an Event's
- * annotation. Null if the value is not valid.
- */
+/** Parses the `observed` field of a log line, or an Event's annotation. Null if it is not valid. */
 export function parseLockLossWithFacts(value: unknown): LockLossWithFacts | null {
   const { data } = observedSchema.safeParse(value);
   return data === undefined ? null : { loss: data.loss, facts: data.facts.filter((each) => each !== null) };

@@ -1,6 +1,6 @@
 /**
- * Decides which pod to name as the holder of a lost lock. A pod name guessed from a holder identity may really be a node's name, or have
- * the wrong namespace. So a guess is accepted only if other evidence shows that pod, or if only a pod could have such a name. Pure.
+ * Decides which pod to name as a holder. A name that is guessed from an identity may really be a node's, or have the wrong namespace. So a
+ * guess is accepted only if other evidence shows that pod, or if only a pod could have such a name. Pure.
  */
 import { parseLockRef } from '../../core/lock.ts';
 import { possiblePodNamesInIdentity } from '../../core/holder-pod.ts';
@@ -21,7 +21,7 @@ type Mention = Pick<LockLoss, 'lock' | 'pod' | 'atMs'> &
   Pick<DiagnosisFactOfKind<'stands'>, 'process'>;
 
 export class GuessedPodNameVerifier {
-  /** The `NAMESPACE/NAME` of every pod that the evidence shows to have existed, indexed by the pod's name alone. */
+  /** The `NAMESPACE/NAME` of every pod that the evidence shows to have existed, by its name alone. */
   readonly #byName: ReadonlyMap<string, readonly string[]>;
   readonly #find: HolderPodFinder | undefined;
 
@@ -36,14 +36,14 @@ export class GuessedPodNameVerifier {
     this.#find = findPod;
   }
 
-  /** Returns the piece of evidence with its guessed pod replaced by a confirmed pod, or by null if none can be confirmed. */
+  /** Replaces a guessed pod with a confirmed one, or with null. */
   corrected<Item extends Mention>(item: Item): Item {
     if (item.pod === null) return item;
     if (isFromFile(item)) return { ...item, pod: this.#ofFile(item, item.pod) };
     return isGuess(item) ? { ...item, pod: this.ofHolder(item) } : item;
   }
 
-  /** Returns the record of a lost lock with the holder's pod filled in, if no source of evidence has named the pod. */
+  /** Fills in the holder's pod if no source has named it. */
   completed(loss: LockLoss): LockLoss {
     return loss.pod === null ? { ...loss, pod: this.ofHolder(loss) } : loss;
   }
@@ -64,7 +64,7 @@ export class GuessedPodNameVerifier {
       : null;
   }
 
-  /** Finds the real namespace of a pod that a log file names without one. The lock's namespace is only a first guess. */
+  /** A log file names a pod without its namespace, and the lock's is only a first guess. */
   #ofFile({ lock, atMs }: Mention, pod: string): string {
     if (this.#has(pod) || isLockNameIncomplete(lock)) return pod;
     const name = nameOf(pod);
@@ -78,8 +78,8 @@ export class GuessedPodNameVerifier {
   }
 
   /**
-   * Finds a known pod of this name in a namespace other than the lock's. Tenants often run StatefulSets of the same name, so such a pod is
-   * normally accepted as the holder only if its name has a random suffix.
+   * A known pod of this name in another namespace. Tenants often run StatefulSets of the same name, so the name normally needs a random
+   * suffix.
    */
   #elsewhere(lock: string, name: string): string | null {
     const [only = null, ...others] = this.#byName.get(name) ?? [];
@@ -88,10 +88,7 @@ export class GuessedPodNameVerifier {
   }
 }
 
-/**
- * Whether a host name from a holder identity has the form of a pod's name. A name such as `worker-1` may be a node's, so it counts only if
- * the lock is named after `worker`.
- */
+/** A name such as `worker-1` may be a node's, so it counts only if the lock is named after `worker`. */
 export function looksLikePodName(name: string, lock: string): boolean {
   const workload = workloadOf(name);
   return (
@@ -99,10 +96,7 @@ export function looksLikePodName(name: string, lock: string): boolean {
   );
 }
 
-/**
- * Returns the evidence with guessed pod names verified, and with the real namespaces of the pods that log files name. Failed requests are
- * corrected too, because they are matched to lost locks by pod.
- */
+/** Failed requests are corrected too, because they are matched to losses by pod. */
 export function evidenceWithPodNamesCorrected(evidence: DiagnosisEvidence): DiagnosisEvidence {
   const pods = new GuessedPodNameVerifier(evidence);
   return {
@@ -113,10 +107,7 @@ export function evidenceWithPodNamesCorrected(evidence: DiagnosisEvidence): Diag
   };
 }
 
-/**
- * Whether the evidence names a pod that was only guessed from the holder's identity. Older replicas do not mark their guesses, so this
- * function makes the same guess and compares the names.
- */
+/** Older replicas do not mark their guesses, so this makes the same guess and compares. */
 function isGuess({ lock, holder = null, pod, process = null, isPodKnown }: Mention): boolean {
   return (
     isPodKnown !== true &&
@@ -126,7 +117,7 @@ function isGuess({ lock, holder = null, pod, process = null, isPodKnown }: Menti
   );
 }
 
-/** Whether a piece of evidence comes from a log file. For a log that was read from the cluster, `process` equals `pod`. */
+/** For a log that was read from the cluster, `process` equals `pod`. */
 function isFromFile({ pod, process = null }: Mention): boolean {
   return process !== null && process !== pod;
 }

@@ -1,6 +1,6 @@
 /**
- * Handles the names of locks that a candidate's log gives only in part, or not at all. Such a name has `?` for a missing kind, namespace or
- * name, until other evidence supplies that part. Pure.
+ * A candidate's log may name its lock only in part, or not at all. Such a name has `?` for a missing kind, namespace or name, until other
+ * evidence supplies it. Pure.
  */
 import { isFailedRequestOrWaitingFact, type DiagnosisEvidence } from './evidence.ts';
 
@@ -17,7 +17,7 @@ export function isLockNameIncomplete(lock: string): boolean {
   return lock.includes(missing);
 }
 
-/** Whether two lock names of the form `KIND/NAMESPACE/NAME` may mean the same lock, where `?` matches any part. */
+/** Compares two `KIND/NAMESPACE/NAME`, where `?` matches any part. */
 export function mayBeSameLock(a: string, b: string): boolean {
   const others = b.split('/');
   return a
@@ -36,9 +36,7 @@ interface Mention {
   readonly pod: string | null;
 }
 
-/**
- * Fills in the unknown parts of lock names in the evidence, if exactly one fully named lock has the same name or was used by the same pod.
- */
+/** Fills in the missing parts if exactly one fully named lock has the same name, or was used by the same pod. */
 export function evidenceWithLockNamesCompleted(evidence: DiagnosisEvidence): DiagnosisEvidence {
   const { losses, facts, acquisitions } = evidence;
   const mentions: readonly Mention[] = [
@@ -59,7 +57,7 @@ export function evidenceWithLockNamesCompleted(evidence: DiagnosisEvidence): Dia
     const ofPod = pod === null || pod === '' ? [] : byPod.get(lastPart(pod));
     const known = (name === missing ? ofPod : byName.get(name)) ?? [];
     const fitting = [...new Set(known.map((each) => each.lock))].filter((each) => mayBeSameLock(each, lock));
-    // If only the lock's kind is unknown, a Lease is assumed: the default of every client that logs a namespace and a name.
+    // If only the kind is unknown, a Lease is assumed: the default of every client that logs a namespace and a name.
     const usual = lock.slice(1).includes(missing) ? lock : lock.replace(missing, 'lease');
     const named = fitting.length === 1 ? (fitting[0] ?? usual) : usual;
     const namespace = named.split('/')[1] ?? missing;

@@ -1,6 +1,6 @@
 /**
- * Reports as incidents the periods in which lockwarden rejected a lock's candidates while nobody led (lockouts). The evidence comes from
- * lockwarden's replicas and from the logs of candidates. Pure.
+ * Turns lockouts into incidents. In a lockout, lockwarden rejects a lock's candidates while nobody leads. The evidence comes from replicas
+ * and from the candidates' logs. Pure.
  */
 import {
   lockoutReportExpiryMs,
@@ -22,10 +22,7 @@ export function toObservedCandidateLockout(
   return { lock, reason, isReleasable, candidate: requester, ...times };
 }
 
-/**
- * Returns one incident for each period in which lockwarden rejected candidates while nobody led, unless `known` already reports that
- * period. `renewedMsOf` looks up in the cluster when a holder last renewed a lock.
- */
+/** Leaves out the lockouts that `known` already reports. `renewedMsOf` looks up a lock's last renewal in the cluster. */
 export function incidentsForLockedOutCandidates(
   { lockouts = [], acquisitions }: DiagnosisEvidence,
   known: readonly LockLossIncident[],
@@ -40,7 +37,7 @@ export function incidentsForLockedOutCandidates(
   });
 }
 
-/** Merges the reports of the same period of rejected candidates. The latest rejection's reason is kept, as it decides the advice. */
+/** Merges the reports of one lockout. The latest rejection's reason is kept, because it decides the advice. */
 function merged(accounts: readonly ObservedCandidateLockout[]): readonly ObservedCandidateLockout[] {
   const all: ObservedCandidateLockout[] = [];
   for (const each of accounts.toSorted((a, b) => a.sinceMs - b.sinceMs)) {
@@ -50,8 +47,7 @@ function merged(accounts: readonly ObservedCandidateLockout[]): readonly Observe
       continue;
     }
     const latest = each.refusedAtMs > last.refusedAtMs ? each : last;
-    // When two reports of the same period of rejected candidates are merged, the period stays ended only if neither report has a rejection
-    // after that end.
+    // The lockout stays ended only if neither report has a later rejection.
     const endMs = Math.max(last.endedAtMs ?? 0, each.endedAtMs ?? 0);
     const endedAtMs = endMs >= latest.refusedAtMs ? endMs : null;
     all[all.length - 1] = {
@@ -64,10 +60,7 @@ function merged(accounts: readonly ObservedCandidateLockout[]): readonly Observe
   return all;
 }
 
-/**
- * Marks a period of rejected candidates as ended once the lock is next taken or renewed. The end must be inferred, because a candidate that
- * does not win the lock logs nothing when the rejections stop.
- */
+/** Infers the end from the next acquisition or renewal, because a candidate that does not win logs nothing when the rejections stop. */
 function withEnd(
   lockout: ObservedCandidateLockout,
   takenMs: readonly number[],
@@ -77,8 +70,7 @@ function withEnd(
   const nextMs = takenMs.reduce((min, ms) => (ms >= refusedAtMs ? Math.min(min, ms) : min), Infinity);
   const endMs = Math.min(nextMs, endedAtMs ?? Infinity);
   if (endMs < Infinity) return { ...lockout, endedAtMs: endMs };
-  // A renewal after the last rejection shows that the lock has a leader again. A second is added to the renewal's time, because it comes
-  // from managedFields, whose timestamps are rounded down to seconds.
+  // A second is added to the renewal's time, because managedFields round it down.
   return (renewedMs ?? 0) + 1_000 > refusedAtMs ? { ...lockout, endedAtMs: refusedAtMs } : lockout;
 }
 

@@ -1,7 +1,4 @@
-/**
- * Merges what several sources of evidence say about the same lost lock, and infers the losses that show only in a new holder's acquisition.
- * Pure.
- */
+/** Merges what several sources say about the same loss, and infers the losses that show only in a new holder's acquisition. Pure. */
 import { smallestPeriodContainingAll } from '../summary/coverage.ts';
 import { arePodsOfDifferentDeployments } from './abandoned.ts';
 import {
@@ -15,20 +12,17 @@ import { isLockNameIncomplete } from './lock-names.ts';
 import { TimeSortedList, usualLeaseMs } from './timing.ts';
 
 /**
- * LIMIT: times this close together count as the same event. Sources date a write by managedFields, which have whole seconds, by its
- * arrival, or by the holder's clock.
+ * LIMIT: times this close are the same event. Sources date a write by managedFields, which have whole seconds, by its arrival, or by the
+ * holder's clock.
  */
 const sameMs = 2_000;
 /**
- * LIMIT: reports of an acquisition up to ten seconds apart count as the same acquisition. A holder sets acquireTime when it sends the
- * request but logs the success on the answer, and a busy API server can take that long.
+ * LIMIT: reports this close are the same acquisition. A holder sets acquireTime when it sends, but logs on the answer, and a busy API
+ * server can take that long.
  */
 const slowMs = 10_000;
 
-/**
- * The ways in which a leadership term can end. If two sources of evidence disagree on how a term ended, the value that comes first in this
- * list wins, because its source observed more.
- */
+/** If two sources disagree, the earlier ending in this list wins, because its source observed more. */
 const endingsByRank: readonly LockLoss['ending'][] = [
   'taken',
   'freed',
@@ -43,22 +37,16 @@ const endingsByRank: readonly LockLoss['ending'][] = [
   'waiting',
   'shared',
 ];
-/**
- * The values of `ending` that are recorded like a lost lock although no holder's term ends: a candidate keeps failing or waiting, or two
- * pods renew under one identity.
- */
+/** These are recorded like a loss, although no term ends. */
 const lastingEndings: readonly LockLoss['ending'][] = ['blocked', 'waiting', 'shared'];
-/** LIMIT: at most this many other losses of a lock lie between two reports of the same loss, so no more are searched. */
+/** LIMIT: at most this many other losses of a lock lie between two reports of the same one. */
 const neighbours = 8;
 
-/**
- * Returns each loss of a lock once, with the reports from all sources merged. `evidence` must have been passed through `evidenceWithPodNamesCorrected`,
- * or a loss whose pod is named in two ways may count twice.
- */
+/** `evidence` must have passed `evidenceWithPodNamesCorrected`, or a loss whose pod is named in two ways may count twice. */
 export function mergeDuplicateLockLosses(evidence: DiagnosisEvidence): readonly LockLoss[] {
   const { losses, acquisitions } = evidence;
   const pods = new GuessedPodNameVerifier(evidence);
-  // Two incomplete lock names are not known to mean the same lock, so their evidence is merged only within one process.
+  // Two incomplete names may mean different locks, so they are merged only within one process.
   const keyOf = ({ lock, process }: LockLoss | LockAcquisition): string =>
     isLockNameIncomplete(lock) ? `${lock} ${process ?? ''}` : lock;
   const [lossesByLock, takenByLock] = [Map.groupBy(losses, keyOf), Map.groupBy(acquisitions, keyOf)];
@@ -78,8 +66,7 @@ function lossesOfLock(
   losses: readonly LockLoss[],
   taken: TimeSortedList<LockAcquisition>,
 ): readonly LockLoss[] {
-  // Losses with a known time of the last renewal are merged first, in time order, so that each vaguer report is merged into the earliest
-  // precise loss that fits it.
+  // Losses with a known last renewal come first, so that each vaguer report is merged into the earliest precise one that fits.
   const ordered = losses.toSorted(
     (a, b) => Number(b.isLastRenewal) - Number(a.isLastRenewal) || a.atMs - b.atMs,
   );
@@ -102,7 +89,7 @@ function lossesOfLock(
   return [...ended.all, ...withAll(timelineOf<LockLoss>([]), unled).all];
 }
 
-/** Adds each report of a lost lock to `merged`, or merges it into the loss there that it duplicates. */
+/** Adds each loss to `merged`, or joins it with its duplicate there. */
 function withAll(merged: TimeSortedList<LockLoss>, losses: readonly LockLoss[]): TimeSortedList<LockLoss> {
   for (const loss of losses) {
     const near = merged.near(loss.atMs, neighbours);
@@ -114,10 +101,7 @@ function withAll(merged: TimeSortedList<LockLoss>, losses: readonly LockLoss[]):
   return merged;
 }
 
-/**
- * Merges duplicate reports of one acquisition of a lock. If a holder recreates its deleted lock, that is a second acquisition, however soon
- * it follows the first.
- */
+/** A holder that recreates its deleted lock makes a second acquisition, however soon after the first. */
 function distinct(
   acquisitions: readonly LockAcquisition[],
   deletions: TimeSortedList<LockLoss>,
@@ -127,15 +111,14 @@ function distinct(
   for (const each of acquisitions.toSorted((a, b) => a.atMs - b.atMs)) {
     const last = result.at(-1);
     const windowMs = last?.isLogged === true && each.isLogged ? 0 : slowMs;
-    // If a process logs that it acquired the lock in the middle of the term that the lock object shows, the process is inferred to use the
-    // same identity as that term's holder.
+    // A process that logs an acquisition in the middle of the stored term is taken to share that holder's identity.
     const isInStored = stored !== undefined && each.atMs > stored.atMs && each.atMs < (stored.untilMs ?? 0);
     const holder = each.holder ?? (isInStored ? stored.holder : null);
     const isRecreation = (deletions.lastUntil(each.atMs)?.atMs ?? -Infinity) > (last?.atMs ?? Infinity);
     if (last === undefined || isRecreation || each.atMs - last.atMs > windowMs || !agree(last.holder, holder))
       result.push({ ...each, holder });
     else {
-      // The pod named by the process's own log is preferred to a pod that was guessed from the holder identity.
+      // The pod in the process's own log is preferred to a guess.
       const [first, second] = each.isLogged ? [each, last] : [last, each];
       const known = {
         holder: last.holder ?? holder,
@@ -168,8 +151,7 @@ function replacements(
       isElection,
       next: { holder: successor, atMs, process: by },
     } as const;
-    // If the last known holder's term had ended before this acquisition, the inferred loss names no former holder, because somebody else
-    // may have led in between.
+    // If the last known term had ended already, no former holder is named, because somebody else may have led in between.
     const hasEnded = (losses.firstAfter(before.atMs - sameMs - 1)?.atMs ?? Infinity) < atMs;
     return lockLossWithDefaults(
       hasEnded ? known : { ...known, holder, pod, process, isLogged, heldMs: before.atMs },
@@ -187,8 +169,7 @@ function isSame(known: LockLoss, loss: LockLoss): boolean {
   const isNear = (a: number | null = null, b: number | null = null): boolean =>
     a !== null && b !== null && Math.abs(a - b) <= sameMs;
   if (loss.ending === 'replaced') {
-    // A loss that was inferred from a restart under the same identity is merged with a known loss up to two leases away, because only the
-    // container's start time is known, and not when the process led again.
+    // After a restart under the same identity, only the container's start is known, and not when the process led again.
     const isRestart = loss.holder !== null && loss.holder === loss.next?.holder;
     if (isRestart && Math.abs(known.atMs - loss.atMs) < 2 * (loss.leaseMs ?? usualLeaseMs)) return true;
     if (known.next === null || loss.next === null || known.ending === 'replaced')
@@ -199,47 +180,42 @@ function isSame(known: LockLoss, loss: LockLoss): boolean {
   }
   if (!agree(known.holder, loss.holder)) return false;
   if (known.process !== null && loss.process !== null && !agree(known.pod, loss.pod)) return false;
-  // Two reports of giving up are different losses if their terms began at different times. A leader that has just woken from a freeze and
-  // its successor may give up at the same moment.
+  // A leader that has just woken from a freeze may give up at the same moment as its successor, so the terms' starts must agree.
   const haveOwnTerms = [known, loss].every(({ ending, heldMs }) => ending === 'gaveUp' && heldMs !== null);
   if (haveOwnTerms && !isNear(known.heldMs, loss.heldMs)) return false;
   if (isNear(known.releasedMs, loss.releasedMs) || isNear(known.gaveUpMs, loss.gaveUpMs)) return true;
   if (loss.isLastRenewal) return isNear(known.atMs, loss.atMs);
-  // If a client never logs that it gives up the lock, its last failed request is taken as the time at which it noticed the loss.
+  // A client that never logs giving up is taken to have noticed the loss at its last failed request.
   const noticedMs = loss.gaveUpMs ?? loss.failing?.toMs;
   if (noticedMs === undefined) return isNear(known.next?.atMs, loss.next?.atMs) || isReleaseOf(known, loss);
   return agree(known.pod, loss.pod) && known.gaveUpMs === null && isNoticedAt(known, loss, noticedMs);
 }
 
-/** Whether a release belongs to a loss in which the holder gave up: client-go releases a lock right after failing to renew. */
+/** client-go releases a lock right after failing to renew it. */
 function isReleaseOf({ gaveUpMs, leaseMs }: LockLoss, { releasedMs }: LockLoss): boolean {
   if (gaveUpMs === null || releasedMs === null) return false;
   return releasedMs > gaveUpMs - sameMs && releasedMs < gaveUpMs + (leaseMs ?? usualLeaseMs);
 }
 
-/**
- * Whether a process that logged giving up the lock at `gaveUpMs` was reporting the already recorded loss `known`. A frozen process may
- * notice its loss much later.
- */
+/** Whether giving up at `gaveUpMs` was about the loss `known`. A frozen process may notice it much later. */
 function isNoticedAt(known: LockLoss, { heldMs }: LockLoss, gaveUpMs: number): boolean {
   const leaseMs = known.leaseMs ?? usualLeaseMs;
   if (known.atMs > gaveUpMs + sameMs || known.atMs < (heldMs ?? 0) - sameMs) return false;
   const { next, holder } = known;
-  // If the same holder renewed again after the known loss, giving up later than that renewal belongs to a different loss.
+  // Giving up after the same holder has renewed again belongs to another loss.
   if (next !== null && next.holder === holder) return gaveUpMs <= next.atMs + sameMs;
   return heldMs !== null || gaveUpMs <= (next?.atMs ?? known.atMs + leaseMs) + 2 * leaseMs;
 }
 
 function join(a: LockLoss, b: LockLoss): LockLoss {
-  // If two reports of a lost lock agree on how the term ended, the report that has the renewal interval wins, because its source observed
-  // every renewal.
+  // With equal endings, the report with the renewal interval wins, because its source saw every renewal.
   const rank = (loss: LockLoss): number =>
     endingsByRank.indexOf(loss.ending) + (loss.everyMs === null ? 0.5 : 0);
   const [best, other] = rank(b) < rank(a) ? [b, a] : [a, b];
   const timed = best.isLastRenewal || !other.isLastRenewal ? best : other;
   const next = best.next ?? other.next;
   return {
-    // The fields of both reports of the lost lock are copied, because an optional key may be present in only one of them.
+    // An optional key may be in only one of them.
     ...other,
     ...best,
     atMs: timed.atMs,
@@ -253,8 +229,7 @@ function join(a: LockLoss, b: LockLoss): LockLoss {
         ? smallestPeriodContainingAll([best.failing, other.failing])
         : (best.failing ?? other.failing),
     releaserPod: best.releaserPod ?? other.releaserPod,
-    // If either report says that lockwarden released the lock, that wins, because lockwarden's releases are also logged as releases by a
-    // client other than the holder.
+    // lockwarden wins, because its releases are also logged as those of a stranger.
     releaser: other.releaser === 'lockwarden' ? other.releaser : (best.releaser ?? other.releaser),
     leaseMs: best.leaseMs ?? other.leaseMs,
     everyMs: best.everyMs ?? other.everyMs,
@@ -268,10 +243,7 @@ function join(a: LockLoss, b: LockLoss): LockLoss {
   };
 }
 
-/**
- * Attributes a lost lock to the process that acquired the lock last. The log of a killed process shows only its acquisition, so the loss
- * itself comes from another source.
- */
+/** Attributes a loss to the process that acquired the lock last. The log of a killed process shows only its acquisition. */
 function withProcess(
   loss: LockLoss,
   losses: TimeSortedList<LockLoss>,
@@ -282,7 +254,7 @@ function withProcess(
   return losses.firstAfter(last.atMs - sameMs / 2) === loss ? { ...loss, process: last.process } : loss;
 }
 
-/** Attributes a release to the last known holder of the lock, because a released lock object does not say who released it. */
+/** Attributes a release to the last known holder, because a released lock does not say who released it. */
 function withHolder(loss: LockLoss, taken: TimeSortedList<LockAcquisition>): LockLoss {
   const last = taken.lastUntil(loss.atMs + sameMs / 2);
   if (loss.ending !== 'released' || last === undefined || !agree(loss.holder, last.holder)) return loss;
@@ -291,16 +263,12 @@ function withHolder(loss: LockLoss, taken: TimeSortedList<LockAcquisition>): Loc
   return { ...loss, holder, pod, termMs, isElection: loss.isElection || last.isElection };
 }
 
-/**
- * LIMIT: an acquisition counts as the successor of a holder that gave up only within six minutes, since a container restarts within five.
- * Before a later acquisition there may have been other holders, whose logs are gone.
- */
+/** LIMIT: a container restarts within five minutes. Before a later acquisition there may have been other holders, whose logs are gone. */
 const successorMaxMs = 360_000;
 
 function withSuccessor(loss: LockLoss, taken: TimeSortedList<LockAcquisition>): LockLoss {
   const { heldMs, atMs, leaseMs, vacantMs } = loss;
-  // For a holder that gave up, the successor is searched for from the start of the holder's term, because the holder may have been replaced
-  // a while before it noticed.
+  // A holder may have been replaced a while before it gave up, so the search begins with its term.
   const sinceMs = loss.ending === 'gaveUp' ? (heldMs ?? atMs - (leaseMs ?? usualLeaseMs)) : atMs;
   const next = taken.firstAfter(
     Math.max(sinceMs + (loss.releaser === null ? 100 : -1), (vacantMs ?? 0) - sameMs),
@@ -310,10 +278,7 @@ function withSuccessor(loss: LockLoss, taken: TimeSortedList<LockAcquisition>): 
   return { ...loss, next: { holder: next.holder, atMs: next.atMs } };
 }
 
-/**
- * Whether a candidate's requests kept failing while only pods of other workloads held the lock. Those leaders do not do the candidate's
- * work, so the candidate is still reported as an incident.
- */
+/** Whether only other workloads held the lock while a candidate was blocked. They do not do its work, so it still gets an incident. */
 function isOfRival(
   { ending, pod, atMs }: LockLoss,
   losses: TimeSortedList<LockLoss>,
@@ -329,10 +294,7 @@ function isOfRival(
   );
 }
 
-/**
- * Whether a candidate with failing requests needs no incident of its own, because another candidate leads, or because the leader's loss of
- * the lock is reported already.
- */
+/** A failing candidate needs no incident of its own if another one leads, or the leader's loss is reported already. */
 function isLed(
   { atMs, process }: LockLoss,
   losses: TimeSortedList<LockLoss>,

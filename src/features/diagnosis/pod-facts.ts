@@ -1,4 +1,4 @@
-/** Reads evidence about a holder from its Pod (container terminations, deletion, running time) and from the Lease of its node. */
+/** Reads facts about a holder from its Pod and from the Lease of its node. */
 import type { ContainerState, ContainerStatus, Lease, Pod } from '../../kube-client/objects.ts';
 import { containersOf, statusesOf } from '../../kube-client/pod-reports.ts';
 import { resolveHolderPod } from '../../core/holder-pod.ts';
@@ -14,7 +14,7 @@ export function namespacedPodName({ metadata }: Pod): string {
   return `${metadata?.namespace ?? ''}/${metadata?.name ?? ''}`;
 }
 
-/** Returns the container terminations, the deletion and the running time that a Pod object showed at `seenMs`. */
+/** The container ends, the deletion and the running time that the Pod showed at `seenMs`. */
 export function lifecycleFactsOfPod(pod: Pod, seenMs: number): readonly DiagnosisFact[] {
   const statuses = statusesOf(pod);
   const ends = statuses.flatMap((status) =>
@@ -42,7 +42,7 @@ export function factsFromNodeLease(
   const fromMs = renewTime?.at ?? stamp;
   if (leaseMs === null || fromMs === null) return [];
   const node = lease?.metadata?.name ?? '';
-  // The later of renewTime and the managedFields timestamp is used, or a node whose clock is behind would seem to be lost.
+  // The later time counts, or a node whose clock is behind would seem lost.
   return [{ kind: 'node', pod, node, leaseMs, fromMs: Math.max(fromMs, stamp ?? 0), toMs: seenMs }];
 }
 
@@ -53,8 +53,7 @@ function endOf(
 ): DiagnosisFactOfKind<'ended'> | null {
   const { finishedAt, reason = '', exitCode = 0 } = state?.terminated ?? {};
   const atMs = parseOptionalTimestampMs(finishedAt);
-  // Terminations with an unknown reason are ignored: their `finishedAt` says when the kubelet or the runtime noticed the end, as after a
-  // reboot, and not when the container ended.
+  // With an unknown reason, `finishedAt` says only when the kubelet or the runtime noticed the end, as after a reboot.
   if (atMs === null || reason === 'Unknown' || reason === 'ContainerStatusUnknown') return null;
   const container = status.name ?? '';
   const containers = containersOf(pod);
@@ -74,7 +73,7 @@ function endOf(
 }
 
 /**
- * Returns the evidence that a pod was deleted or evicted, with the reason from its DisruptionTarget condition; null if neither happened.
+ * Null unless the pod was deleted or evicted.
  * SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/disruptions/#pod-disruption-conditions
  */
 function deletionOf(
@@ -88,7 +87,7 @@ function deletionOf(
   const reason = printable(isEvicted ? 'Evicted' : (disruption?.reason ?? ''), evidenceTextMaxLength);
   const deleted = { kind: 'deleted', pod: namespacedPodName(pod), reason } as const;
   if (isEvicted || reason === 'TerminationByKubelet') {
-    // An eviction is dated no later than the end of the containers, because the kubelet writes the status after stopping them.
+    // The kubelet writes the status after stopping the containers, so the eviction is dated no later than their end.
     const lastEndMs = ends.length === 0 ? Infinity : Math.max(...ends.map(({ atMs }) => atMs));
     const fromMs = Math.min(parseOptionalTimestampMs(disruption?.lastTransitionTime) ?? Infinity, lastEndMs);
     if (Number.isFinite(fromMs))
@@ -97,21 +96,18 @@ function deletionOf(
   const deadlineMs = parseOptionalTimestampMs(pod.metadata?.deletionTimestamp);
   if (deadlineMs === null) return null;
   const fromMs = deadlineMs - 1_000 * (pod.metadata?.deletionGracePeriodSeconds ?? 0);
-  // The spec's grace period is used too, because deletionGracePeriodSeconds is always 0 in a deleted pod's final version.
+  // deletionGracePeriodSeconds is always 0 in a deleted pod's final version, so the spec counts too.
   const graceMs = 1_000 * (pod.spec?.terminationGracePeriodSeconds ?? 0);
   return { ...deleted, fromMs, toMs: Math.max(deadlineMs, fromMs + graceMs) };
 }
 
-/** Parses a Kubernetes timestamp into Unix milliseconds; null if it is unset, which may also be written as the start of 1970. */
+/** Null if the time is unset, which may also be written as the start of 1970. */
 export function parseOptionalTimestampMs(time: string | null | undefined): number | null {
   const ms = Date.parse(time ?? '');
   return ms > 0 ? ms : null;
 }
 
-/**
- * Guesses a holder's pod, as `NAMESPACE/NAME`, from the holder's identity and the lock's namespace. The pod need not exist, so `GuessedPodNameVerifier`
- * verifies the guess before it is shown.
- */
+/** `NAMESPACE/NAME`. The pod need not exist, so known-pods.ts verifies the guess before it is shown. */
 export function guessPodFromHolderIdentity(lock: string, holder: string): string | null {
   const [, namespace = '', name = ''] = lock.split('/');
   const pod = resolveHolderPod({ namespace, name }, holder);

@@ -1,59 +1,42 @@
 /**
- * Detects from the intervals between renewals that several processes renew a lock under one holder identity. Each process renews once per
- * period, so two processes produce intervals such as 0.6 s, 1.4 s, 0.6 s, 1.4 s, in which every two add up to that period.
+ * Detects from the gaps between renewals that several processes renew a lock under one identity. Each renews once per period, so two
+ * produce gaps such as 0.6 s, 1.4 s, 0.6 s, 1.4 s, in which every two add up to that period.
  *
- * A single leader that is late only makes intervals longer. So nothing is stored or computed until an interval is shorter than the holder's
- * usual interval.
+ * A single leader that is late only makes gaps longer. So nothing is stored or computed until a gap is shorter than the usual one.
  *
- * LIMIT: the detection needs renew times with fractions of a second, which client-go does not write into ConfigMaps and Endpoints. It also
- * misses two processes that use the Rust library kubert, because the process that loses a conflict adopts the other's renewal.
+ * LIMIT: this needs renew times with fractions of a second, which client-go does not write into ConfigMaps and Endpoints. It also misses
+ * two processes that use the Rust library kubert, because the loser of a conflict adopts the other's renewal.
  */
 
-/** The finding that `count` processes renew one lock under the same identity, each of them once every `periodMs`. */
+/** `count` processes each renew once every `periodMs`. */
 interface InterleavedRenewingProcesses {
   readonly count: number;
   readonly periodMs: number;
 }
 
 /**
- * LIMIT: this many renewal intervals are examined for a pattern of several processes. They span eight renewals by each of two processes,
- * which is 40 s for the sidecars of CSI drivers.
+ * LIMIT: the gaps that are examined for a pattern. They span eight renewals by each of two processes: 40 s for the sidecars of CSI drivers.
  */
 export const renewalIntervalsPerAnalysis = 16;
-/**
- * LIMIT: the number of renewal intervals that are stored, and that a faint pattern of several processes must last. It is twice the number
- * for a clear pattern, because random latency produces a faint pattern more easily.
- */
+/** LIMIT: the gaps that are stored. A faint pattern must last for all of them, because random latency produces one more easily. */
 const gapsMax = 2 * renewalIntervalsPerAnalysis;
-/** LIMIT: two to eight processes with one identity can be detected, because the stored intervals must cover four renewals by each. */
+/** LIMIT: the stored gaps must cover four renewals by each process. */
 const processCounts = [2, 3, 4, 5, 6, 7, 8];
-/**
- * LIMIT: two renewal periods count as equal if they differ by less than this fraction. A renewal loop keeps its period that well, unless
- * the API server is in trouble.
- */
+/** LIMIT: periods that differ by less are equal. A renewal loop keeps its period that well, unless the API server is in trouble. */
 const steadyShare = 0.1;
-/** LIMIT: renewal intervals that differ by less than this share of the period show only the normal variation of latency. */
+/** LIMIT: gaps that differ by less than this share of the period show only the normal variation of latency. */
 const noiseShare = 0.02;
-/**
- * LIMIT: a holder's usual renewal interval is learned only from this many equal intervals in a row. Fewer may be chance, or come from
- * several processes.
- */
+/** LIMIT: the usual gap is learned from this many equal ones in a row. Fewer may be chance, or come from several processes. */
 const usualGapsMin = 4;
-/**
- * LIMIT: an interval shorter than this is never taken for a holder's usual renewal interval, because processes that start together write in
- * quick succession.
- */
+/** LIMIT: a shorter gap is never the usual one, because processes that start together write in quick succession. */
 const usualMsMin = 100;
 
 export class InterleavedRenewalDetector {
-  /** The holder's usual renewal interval: the shortest interval that it has kept for several renewals in a row. */
+  /** The shortest gap that the holder has kept for several renewals in a row. */
   #usualMs = Infinity;
-  /** The latest intervals between renewals, oldest first. Null as long as none is shorter than the holder's usual interval. */
+  /** Oldest first. Null as long as none is shorter than usual. */
   #gapsMs: number[] | null = null;
-  /**
-   * Whether the unusually short renewal intervals began while the holder was renewing at its usual pace, as happens when a second process
-   * with the same identity starts to renew.
-   */
+  /** Whether the short gaps began while the holder renewed at its usual pace, as when a second process joins. */
   #mayHaveJoined = false;
   #series: InterleavedRenewingProcesses | null = null;
   #misses = 0;
@@ -63,17 +46,15 @@ export class InterleavedRenewalDetector {
   }
 
   /**
-   * Records the interval between two renewals. Returns the number and period of the processes that seem to renew the lock, or null if the
-   * intervals do not show several processes.
+   * Null unless the gaps show several processes.
    *
-   * @param gapMs the difference between the two renewTime values. It is negative if the clocks of two processes differ enough, and the
-   * period is exact even then
-   * @param observedMs the time between the arrivals of the two renewals
+   * @param gapMs the difference of the two renewTime values. It is negative if two clocks differ enough, and the period is exact even then
+   * @param observedMs the time between their arrivals
    */
   add(gapMs: number, observedMs: number): InterleavedRenewingProcesses | null {
     if (this.#gapsMs === null && !isShorter(gapMs, this.#usualMs)) {
-      // Renewal intervals also halve without a second process, when requests that took a whole period become fast again. That case is
-      // recognised because the first fast renewal arrives earlier than its renewTime suggests.
+      // Gaps also halve when requests that took a whole period become fast again. The first fast renewal then arrives earlier than its
+      // renewTime suggests.
       this.#mayHaveJoined = isNear(gapMs, this.#usualMs) && observedMs > 0.75 * gapMs;
       return null;
     }
@@ -109,7 +90,7 @@ export class InterleavedRenewalDetector {
       this.#series;
   }
 
-  /** If the latest renewal intervals look like those of a single process, records its usual interval and discards the stored intervals. */
+  /** If the latest gaps look like those of a single process, learns its usual gap and discards the stored ones. */
   #learnUsualGap(gapsMs: readonly number[]): void {
     if (gapsMs.length < usualGapsMin) return;
     const last = gapsMs.slice(-usualGapsMin);
@@ -123,13 +104,13 @@ export class InterleavedRenewalDetector {
 }
 
 /**
- * Detects processes that renew in turn: the intervals between renewals are uneven, but every second (or third, and so on) renewal is
- * punctual. With mere jitter of one process, every second renewal would be irregular too.
+ * Processes that renew in turn: the gaps are uneven, but every second (or third, and so on) renewal is punctual. With the mere jitter of
+ * one process, those would be irregular too.
  */
 function interleaved(gapsMs: readonly number[], unevenShare: number): InterleavedRenewingProcesses | null {
   const unevenMs = spread(gapsMs);
   for (const count of processCounts) {
-    // The hypothesis that `count` processes renew the lock is tested only if the stored intervals cover four renewals by each process.
+    // The gaps must cover four renewals by each process.
     if (4 * count > gapsMs.length) break;
     const periodMs = (count * sum(gapsMs)) / gapsMs.length;
     if (unevenMs <= unevenShare * periodMs) break;
@@ -140,8 +121,8 @@ function interleaved(gapsMs: readonly number[], unevenShare: number): Interleave
 }
 
 /**
- * Detects two processes that renew at nearly the same moment, from a mix of very short intervals and intervals of a whole period. Such
- * processes do not alternate strictly, because one of them often loses its renewal in a conflict.
+ * Two processes that renew at nearly the same moment give a mix of very short gaps and whole periods. They do not alternate strictly,
+ * because one often loses its renewal in a conflict.
  */
 function paired(gapsMs: readonly number[]): InterleavedRenewingProcesses | null {
   const periodMs = Math.max(...gapsMs);
@@ -152,15 +133,15 @@ function paired(gapsMs: readonly number[]): InterleavedRenewingProcesses | null 
 }
 
 /**
- * Detects processes whose renewals are evenly spaced, as when a second process renews halfway between the renewals of the first. The only
- * sign is that the holder's usual interval has been divided by the number of processes.
+ * Evenly spaced processes, as when a second one renews halfway between the renewals of the first. The only sign is that the usual gap has
+ * been divided by their number.
  */
 function dividing(gapsMs: readonly number[], periodMs: number): InterleavedRenewingProcesses | null {
   const count = processCounts.find((each) => periodsOf(gapsMs, each).every((ms) => isNear(ms, periodMs)));
   return count === undefined ? null : { count, periodMs };
 }
 
-/** Returns, for each renewal, the time until the renewal that comes `count` renewals later. */
+/** The time from each renewal to the one `count` renewals later. */
 function periodsOf(gapsMs: readonly number[], count: number): readonly number[] {
   return gapsMs.slice(count - 1).map((_, start) => sum(gapsMs.slice(start, start + count)));
 }

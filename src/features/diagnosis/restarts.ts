@@ -1,18 +1,18 @@
-/** Infers lost locks from the restarts of their holders' containers. */
+/** Infers losses from the restarts of the holders' containers. */
 import type { Pod } from '../../kube-client/objects.ts';
 import { lockLossWithDefaults, type DiagnosisEvidence, type DiagnosisFactOfKind } from './evidence.ts';
 import type { LockLossIncident } from './incident.ts';
 import { parseOptionalTimestampMs, lifecycleFactsOfPod } from './pod-facts.ts';
 
 /**
- * LIMIT: a container's end and a later acquisition or loss of the lock are taken to be related within seven minutes. The kubelet waits at
- * most five minutes before a restart, and the new process then waits for a lease.
+ * LIMIT: a container's end is related to an acquisition or loss within this time. The kubelet waits at most five minutes before a restart,
+ * and the new process then waits for a lease.
  */
 const returnMaxMs = 420_000;
 
 /**
- * Adds to the evidence the lost locks that restarts of the holders' containers reveal. `holders` maps each lock to its current holder, and
- * `pods` has all pods in those holders' namespaces. `evidence` must already contain the container terminations of these pods.
+ * `holders` maps each lock to its current holder, and `pods` has all pods in their namespaces. `evidence` must already have the container
+ * ends of these pods.
  */
 export function addLockLossesFromRestarts(
   evidence: DiagnosisEvidence,
@@ -60,12 +60,12 @@ function isOnlyReplica(pod: Pod, pods: ReadonlyMap<string, Pod>): boolean {
 }
 
 /**
- * LIMIT: a holder's container is reported as restarting repeatedly from three restarts on, and only if it restarts at least every six hours
- * on average. Two restarts may be chance, as may a few in a long-lived pod.
+ * LIMIT: a container keeps restarting if it has done so three times, and every six hours on average. Two restarts may be chance, as may a
+ * few in a long-lived pod.
  */
 const [restartsMin, restartEveryMs] = [3, 6 * 3_600_000];
 
-/** Describes a holder whose container keeps restarting; null if it does not. `incidents` are its lock's recent losses. */
+/** Null unless the holder's container keeps restarting. `incidents` are its lock's recent losses. */
 export function describeRepeatedHolderRestarts(
   pod: Pod | null,
   incidents: readonly LockLossIncident[],
@@ -75,8 +75,7 @@ export function describeRepeatedHolderRestarts(
   if (pod === null || last === undefined) return null;
   const lostMs = Date.parse(last.time);
   const ageMs = nowMs - (parseOptionalTimestampMs(pod.metadata?.creationTimestamp) ?? 0);
-  // A container's restarts are reported only if it last ended near the last loss of the lock, because other containers of the pod may
-  // restart without harm.
+  // The container must have ended near the last loss, because others in the pod may restart without harm.
   const end = lifecycleFactsOfPod(pod, nowMs)
     .filter((fact) => fact.kind === 'ended')
     .find(

@@ -1,4 +1,4 @@
-/** Detects two different workloads that compete for one lock. Only one of them can lead, so the other workload does no work. Pure. */
+/** Detects two workloads that compete for one lock. Only one can lead, so the other does no work. Pure. */
 import { parseLockRef } from '../../core/lock.ts';
 import { isIstioLock, isExcludedNamespace } from '../../policy/built-in.ts';
 import { printable } from '../../text/print/text.ts';
@@ -16,8 +16,7 @@ export function isLockSharedByDesign(lock: string): boolean {
 }
 
 /**
- * Returns the sentence for the finding `two-workloads`, which reports that two workloads compete for one lock. The sentence says "seem to"
- * unless a running pod of the second workload is trying to get the lock.
+ * The sentence for the finding `two-workloads`. It says "seem to" unless a running pod of the second workload is trying to get the lock.
  */
 export function describeCompetingWorkloads(
   lock: string,
@@ -47,24 +46,20 @@ function rivalsOf(
     signs.findLast(({ isHolder }) => isHolder === true) ?? signs.findLast(({ did }) => did === 'held');
   if (leader === undefined || !living.has(leader.workload)) return null;
   const others = signs.filter(({ workload }) => workload !== leader.workload && living.has(workload));
-  // If the leader is known to run, a former holder whose namespace was not read does not count as a competitor. Only a command that reads
-  // that namespace can tell whether the former holder still exists.
+  // If the leader is known to run, a former holder whose namespace was not read is no rival: it may not exist any more.
   const isTelling = ({ did, state }: ElectionCandidatePod): boolean =>
     leader.state !== 'runs' || state !== 'unknown' || did !== 'held';
   const other = others.findLast(isTrying) ?? others.findLast(isTelling);
   return other === undefined ? null : { leader, other };
 }
 
-/**
- * Whether a candidate's workload can count as one of two workloads that compete for a lock. Jobs, static pods and bare pods cannot, because
- * they share a lock in the same way as the replicas of one workload.
- */
+/** Jobs, static pods and bare pods are no rivals, because they share a lock as the replicas of one workload do. */
 function mayRival({ workload, state }: ElectionCandidatePod): boolean {
   const [kind, namespace = ''] = workload.split('/');
   if (state === 'gone') return false;
   if (kind === 'Deployment' || kind === 'Process') return true;
-  // A workload that is only guessed from a pod's name is not trusted: a DaemonSet's pod is named like a Job's pod, and a StatefulSet's pod
-  // may be named like a static pod of the control plane.
+  // A guess from the pod's name is not trusted: a DaemonSet's pod is named like a Job's, and a StatefulSet's may be named like a static pod
+  // of the control plane.
   if (kind === 'Generated') return state === 'runs';
   return kind === 'StatefulSet' && (state === 'runs' || !isExcludedNamespace(namespace));
 }

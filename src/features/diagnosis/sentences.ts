@@ -1,4 +1,4 @@
-/** Describes the evidence about a lost lock in sentences for the user. Pure. */
+/** Describes the evidence about a loss in sentences for the user. Pure. */
 import { formatDurationInSeconds } from '../../core/message.ts';
 import { formatTimeSpan } from '../../core/span.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
@@ -8,7 +8,7 @@ import type { LockLossCause, DiagnosisFactOfKind, LockLoss } from './evidence.ts
 import { errorBehindTimeouts, clearestFailure, controlPlaneSign } from './failed-requests.ts';
 import { isPlaceholderLogTimestamp, roundingMs } from './timing.ts';
 
-/** Formats a duration in milliseconds for the text of a diagnosis. Tenths of a second are shown only below 100 s. */
+/** Shows tenths of a second only below 100 s. */
 export function formatDiagnosisDuration(ms: number): string {
   return ms < 100_000 ? formatDurationInSeconds(Math.max(0, ms)) : formatTimeSpan(ms);
 }
@@ -17,7 +17,7 @@ function clockTime(ms: number): string {
   return formatRfc3339Seconds(ms).slice(11, 19);
 }
 
-/** Returns the text ` at HH:MM:SS` for use in a sentence; empty if the time is a placeholder from a log without timestamps. */
+/** ` at HH:MM:SS`; empty for a log without timestamps. */
 function at(ms: number): string {
   return isPlaceholderLogTimestamp(ms) ? '' : ` at ${clockTime(ms)}`;
 }
@@ -116,7 +116,7 @@ function candidateOf({ pod }: LockLoss): string {
 
 function freedOf(loss: LockLoss): string {
   const when = at(loss.releasedMs ?? loss.atMs);
-  // The sentence about a deleted lock does not say that somebody else deleted it, because the holder itself may have done so.
+  // This does not say "somebody else", because the holder itself may have deleted it.
   if (loss.releaser === 'deleter') return `It was deleted${when}.`;
   if (loss.releaseNote !== undefined) return `It was released${when}. ${loss.releaseNote}.`;
   if (loss.releaser === 'lockwarden')

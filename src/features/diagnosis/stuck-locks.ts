@@ -1,6 +1,6 @@
 /**
- * Reports the stuck locks that only the current lock object reveals: a leader annotation that nobody can parse, and a lock that never
- * expires and has no living leader. Pure.
+ * Reports the stuck locks that only the lock object reveals: a leader annotation that nobody can parse, and a lock that never expires and
+ * has no living leader. Pure.
  */
 import { describeLock, hasRecordInAnnotation, type LockRef, type LockState } from '../../core/lock.ts';
 import type { JsonObject } from '../../core/locks/json.ts';
@@ -16,17 +16,16 @@ import { unparsableLeaderAnnotationAdvice } from './advice.ts';
 import { evidenceTextMaxLength, type LockLossCause, type DiagnosisFact } from './evidence.ts';
 import type { LockLossIncident } from './incident.ts';
 
-/** LIMIT: a lock with an ambiguous leader annotation is stuck after this long without a write. Slow leaders renew once a minute. */
+/** LIMIT: a lock with an ambiguous annotation is stuck after this long without a write. Slow leaders renew once a minute. */
 const quietMs = 75_000;
 /**
- * LIMIT: a free lock in a ConfigMap or Endpoints is reported only after this long, because the candidates of Apache Camel and Spring learn
- * of a free lock at once, and take it within this time.
+ * LIMIT: the candidates of Apache Camel and Spring learn at once that their ConfigMap or Endpoints is free, and take it within this time.
  */
 const handoverMs = 10_000;
 
 /**
- * Returns an incident for a lock whose leader annotation no client can parse; otherwise null. lockwarden also treats an annotation as
- * unreadable if two clients would read it differently, and such a lock is no incident as long as it is being renewed.
+ * lockwarden also calls an annotation unreadable if two clients would read it differently. That is no incident as long as the lock is being
+ * renewed.
  */
 export function incidentForUnparsableLockRecord(
   lock: LockRef,
@@ -41,10 +40,7 @@ export function incidentForUnparsableLockRecord(
   return ongoing(lock, { cause: 'BrokenRecord', evidence: [evidence], advice }, writtenMs, nowMs);
 }
 
-/**
- * Returns the incidents for a lock that has no lease duration, and so never expires, if the lock has no living holder. `facts` may tell how
- * and when the holder's pod ended.
- */
+/** Empty if the lock has a living holder. `facts` may tell how and when the holder's pod ended. */
 export function incidentsForStuckDurationlessLock(
   found: DurationlessLock,
   facts: readonly DiagnosisFact[],
@@ -53,7 +49,7 @@ export function incidentsForStuckDurationlessLock(
   const { lock, program, holders, state } = found;
   const kind = `This lock of ${program} has no lease, so it does not expire.`;
   const freedMs = lastWriteOf(state);
-  // A free Lease without a duration is not reported, because such Leases are mutexes, which are free most of the time.
+  // Leases without a duration are mutexes, which are free most of the time.
   if (holders.length === 0 && hasRecordInAnnotation(lock.kind) && nowMs - (freedMs ?? 0) >= handoverMs) {
     const advice = `A pod takes it only while it is ready: \`kubectl -n ${lock.namespace} get pods\`. If the program was removed, delete the ConfigMap.`;
     const evidence = [`This lock of ${program} names no leader.`];

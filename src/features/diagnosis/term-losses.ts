@@ -1,6 +1,4 @@
-/**
- * Converts the ends of leadership terms in a lock's history into records of lost locks, which replicas store and the CLI diagnoses. Pure.
- */
+/** Turns the ends of terms into the losses that replicas store and the CLI diagnoses. Pure. */
 import { printable } from '../../text/print/text.ts';
 import { classifyReleaseAsByHolderOrOther, type LeadershipTermChange } from '../history/change.ts';
 import type { ClientInAuditLog } from '../history/event.ts';
@@ -12,10 +10,7 @@ import {
 } from '../history/term.ts';
 import { lockLossWithDefaults, evidenceTextMaxLength, type LockLoss } from './evidence.ts';
 
-/**
- * Converts the end or interruption of a holder's term into the record of a lost lock; null if no leader was lost. Two pods that renew under
- * one identity are recorded only once, when the sharing first shows.
- */
+/** Null if no leader was lost. A shared identity is recorded only once, when it first shows. */
 export function lockLossFromTermChange(
   lock: string,
   { how, from, to, atMs }: LeadershipTermChange,
@@ -24,7 +19,7 @@ export function lockLossFromTermChange(
   if (how === 'shared')
     return from.isShared || mayBeSharedLivenessLease(to) ? null : sharedLoss(lock, to, from, atMs);
   const holder = to.record?.holder ?? null;
-  // If two pods use one holder identity, only their ServiceAccount tokens show that another pod has taken over.
+  // If two pods use one identity, only their tokens show that another has taken over.
   const [before, after] = [podNameOfAuditedClient(from.client), podNameOfAuditedClient(to.client)];
   const isOtherPod =
     holder !== null &&
@@ -43,7 +38,7 @@ export function lockLossFromTermChange(
   });
 }
 
-/** Returns the record of a lock that was released or has expired, and that nobody has taken by `nowMs`; otherwise null. */
+/** Null unless the lock was released or has expired, and nobody has taken it by `nowMs`. */
 export function lockLossIfStillLeaderless(
   lock: string,
   term: LeadershipTerm,
@@ -86,8 +81,7 @@ export function lockLossFromEndedTerm(
     heldMs: renewedMs,
     isLastRenewal: ending !== 'replaced' && release?.isNext !== false,
     everyMs,
-    // In an audit log without request bodies, a lock counts as a leader election only once it has a steady renewal interval, because the
-    // two writes that take and release a mutex look like a renewal.
+    // Without request bodies, an election needs a steady interval, because the two writes that take and release a mutex look like a renewal.
     isElection: record === null ? everyMs !== null : term.renewals > 0,
     isClockOff,
     releasedMs: release && term.endedMs,
@@ -96,10 +90,7 @@ export function lockLossFromEndedTerm(
   });
 }
 
-/**
- * Whether coordinated leader election assigned the lock to a candidate that never renewed it. In such an election, kube-apiserver makes the
- * first write of a holder's term.
- */
+/** In a coordinated election, kube-apiserver makes the first write of a term. */
 function wasOnlyGranted({ writes, fromMs, client }: LeadershipTerm): boolean {
   return writes === 1 && fromMs !== -Infinity && client?.agent.startsWith('kube-apiserver/') === true;
 }

@@ -1,24 +1,18 @@
-/** The default durations of a leader election, the time tolerances of a diagnosis, and a list for fast lookups by time. Pure. */
+/** The default durations of an election, the tolerances of a diagnosis, and a list for lookups by time. Pure. */
 
-/**
- * The default lease duration and renew deadline of the Kubernetes components.
- * SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/config/v1alpha1/defaults.go
- */
+/** SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/config/v1alpha1/defaults.go */
 export const [usualLeaseMs, usualDeadlineMs] = [15_000, 10_000];
 /** LIMIT: the times of container states, deletions and managedFields are rounded down to seconds, so they may be this early. */
 export const roundingMs = 1_000;
 /** LIMIT: failures this close together count as one fault, because leaders renew every few seconds. */
 export const simultaneousMs = 5_000;
 
-/**
- * Whether a time is a placeholder for a line from a log without timestamps. Such lines get times counted from the start of 1970, so that
- * they coincide with no real event.
- */
+/** The lines of a log without timestamps get times counted from the start of 1970, so that they coincide with no real event. */
 export function isPlaceholderLogTimestamp(ms: number): boolean {
   return ms < 1e10;
 }
 
-/** A list that is searched by bisection, because a month of one flapping lock gives 20,000 changes of leader. */
+/** Searched by bisection, because a month of one flapping lock gives 20,000 changes of leader. */
 export class TimeSortedList<Item> {
   readonly #items: Item[];
   readonly #timeOf: (item: Item) => number;
@@ -32,7 +26,7 @@ export class TimeSortedList<Item> {
     return this.#items;
   }
 
-  /** Returns the last item whose time is at or before `ms`. */
+  /** At or before `ms`. */
   lastUntil(ms: number): Item | undefined {
     return this.#items[this.#indexAfter(ms) - 1];
   }
@@ -41,13 +35,13 @@ export class TimeSortedList<Item> {
     return this.#items[this.#indexAfter(ms)];
   }
 
-  /** Returns the items whose time is after `fromMs` and at most `toMs`, limited to the first `max` items. */
+  /** The first `max` items after `fromMs`, up to and including `toMs`. */
   between(fromMs: number, toMs: number, max = Infinity): readonly Item[] {
     const start = this.#indexAfter(fromMs);
     return this.#items.slice(start, Math.min(this.#indexAfter(toMs), start + max));
   }
 
-  /** Returns up to `count` items before the time `ms`, and up to `count` items after it. */
+  /** Up to `count` items on each side of `ms`. */
   near(ms: number, count: number): readonly Item[] {
     const index = this.#indexAfter(ms);
     return this.#items.slice(Math.max(0, index - count), index + count);

@@ -1,10 +1,10 @@
-/** Lists the candidates whose logs end while they are still waiting to acquire a lock. Pure. */
+/** Lists the candidates whose logs end while they still wait for a lock. Pure. */
 import type { DiagnosisEvidence } from './evidence.ts';
 import { GuessedPodNameVerifier, evidenceWithPodNamesCorrected } from './known-pods.ts';
 import { evidenceWithLockNamesCompleted } from './lock-names.ts';
 import { isPlaceholderLogTimestamp } from './timing.ts';
 
-/** A candidate that waits for a lock. `waitsFor` is the holder, and `last` is the last time that the candidate's log shows it waiting. */
+/** `waitsFor` is the holder, and `last` the last time that the log shows the candidate waiting. */
 export interface WaitingCandidate {
   readonly lock: string;
   readonly pod: string | null;
@@ -12,7 +12,7 @@ export interface WaitingCandidate {
   readonly last: string;
 }
 
-/** Returns the waiting candidates. `holders` gives each lock's current holder, which most clients log only at a high verbosity. */
+/** `holders` gives each lock's current holder, which most clients log only at a high verbosity. */
 export function findCandidatesWaitingForLocks(
   found: DiagnosisEvidence,
   sinceMs: number,

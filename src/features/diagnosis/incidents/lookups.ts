@@ -1,7 +1,4 @@
-/**
- * The read-only requests with which a replica finds out why a lock's renewals have stopped: for the lock itself, the holder's pod, and the
- * Lease of the pod's node.
- */
+/** The reads with which a replica finds out why renewals have stopped: the lock itself, the holder's pod, and the Lease of its node. */
 import { isObjectNotFoundError, isOutcomeUnknownError, KubeError } from '../../../kube-client/errors.ts';
 import { listWithoutPaging } from '../../../kube-client/list.ts';
 import type { LockRef, LockState } from '../../../core/lock.ts';
@@ -21,16 +18,13 @@ import type { PickDependencies } from '../../../webhook/replica/context.ts';
 
 type Options = PickDependencies<'client' | 'nowMs' | 'sleep'>;
 
-/**
- * LIMIT: the timeout of each diagnostic read. It is in the range that a leader has for a request on its lock: client-go allows at least a
- * second, and five by default.
- */
+/** LIMIT: about what a leader has for a request: client-go allows at least a second, and five by default. */
 const timeoutMs = 2_000;
-/** LIMIT: a watch that replays a pod's past events is closed after this time, because the API server sends them at once. */
+/** LIMIT: the API server sends a pod's past events at once, so the watch is closed after this time. */
 const replayMs = 1_000;
 /**
- * LIMIT: a pod younger than this may have replaced a deleted pod of the same name, so the past watch events for that name are replayed. The
- * API server's watch history does not reach back further.
+ * LIMIT: a younger pod may have replaced one of the same name, so its past events are replayed. The API server's history does not reach
+ * back further.
  */
 const youngMs = 300_000;
 
@@ -48,7 +42,7 @@ export class LockLossEvidenceReader {
     this.#options = options;
   }
 
-  /** Tests whether the API server and etcd respond, by reading one of lockwarden's own Leases. Null if the result is inconclusive. */
+  /** Tests the API server and etcd with a read of lockwarden's own Lease. Null if the result is inconclusive. */
   async isServed(namespace: string, signal: AbortSignal): Promise<boolean | null> {
     try {
       await this.#get({ ...leases, namespace, name: 'lockwarden' }, signal);
@@ -59,11 +53,7 @@ export class LockLossEvidenceReader {
     }
   }
 
-  /**
-   * Reads a lock's current state directly from the API server. It uses a list with a field selector, because replicas have no permission to
-   * `get` ConfigMaps.
-   * @throws KubeError
-   */
+  /** Lists, because replicas may not `get` ConfigMaps. @throws KubeError */
   async stored({ kind, namespace, name }: LockRef, signal: AbortSignal): Promise<LockState | null> {
     const resource = { ...lockResources[kind], namespace, fieldSelector: `metadata.name=${name}` };
     const [object] = await listWithoutPaging(this.#options.client, resource, { timeoutMs, signal });
@@ -71,8 +61,7 @@ export class LockLossEvidenceReader {
   }
 
   /**
-   * Collects what has happened to a holder's pod and its node since the lock had the resourceVersion `version`. In the result, `node` is
-   * empty if the pod's node is not known.
+   * What has happened to a holder's pod and node since the lock's resourceVersion `version`. `node` is empty if it is not known.
    * @throws KubeError
    */
   async factsAbout(
@@ -84,8 +73,7 @@ export class LockLossEvidenceReader {
     const seenMs = this.#options.nowMs();
     const found = await this.#get(place, signal);
     const facts = found === null ? [] : lifecycleFactsOfPod(found, seenMs);
-    // A StatefulSet replaces a pod with one of the same name. So if the pod is young, the holder may have been its deleted predecessor, and
-    // the past watch events are needed too.
+    // A StatefulSet replaces a pod with one of the same name, so the holder may have been the predecessor of a young pod.
     const isYoung = seenMs - Date.parse(found?.metadata?.creationTimestamp ?? '') < youngMs;
     const past = found === null || isYoung ? await this.#pastStates(place, version, signal) : [];
     const node = found?.spec?.nodeName ?? '';
@@ -122,14 +110,13 @@ export class LockLossEvidenceReader {
     return [...found.values()];
   }
 
-  /** Reads the name of the node that a pod runs on. Empty if the pod does not exist or is not scheduled. @throws KubeError */
+  /** Empty if the pod does not exist or is not scheduled. @throws KubeError */
   async nodeOf(pod: string, signal: AbortSignal): Promise<string> {
     return (await this.#get(placeOf(pod), signal))?.spec?.nodeName ?? '';
   }
 
   /**
-   * Returns the states that a pod went through after the resourceVersion `version`, by replaying a watch from there. The API server keeps
-   * that history for a minute or more. If the history is gone, it stays unknown how the pod ended.
+   * Replays a watch from `version`. The API server keeps that history for a minute or more. After that, it stays unknown how the pod ended.
    */
   async #pastStates(place: PodPlace, version: string, signal: AbortSignal): Promise<Pod[]> {
     const watch = await watchPod(this.#options.client, place, version, { timeoutMs, signal });
@@ -155,7 +142,7 @@ export class LockLossEvidenceReader {
     }
   }
 
-  /** Reads an object from the API server. Returns null if the object does not exist. */
+  /** Null if the object does not exist. */
   async #get<T>(place: ObjectApiLocation<T>, signal: AbortSignal): Promise<T | null> {
     try {
       return await getOrThrow(this.#options.client, place, { timeoutMs, signal });

@@ -1,9 +1,10 @@
 /**
- * Finds out why a leader lost its lock while the evidence still exists. When a lock's renewals stop, it measures the API server's latency,
- * checks whether other leaders are late too, and reads the holder's pod. It reports the loss once the cause is clear.
+ * Finds out why a leader lost its lock while the evidence still exists. When renewals stop, it measures the API server's latency, checks
+ * whether other leaders are late too, and reads the holder's pod. One round of such reads is a look. It reports the loss once the cause is
+ * clear.
  *
- * INVARIANT: while every lock has a leader that renews on time, it makes no requests. Otherwise its request rate is bounded, however many locks are lost, and
- * it pauses while the API server is overloaded.
+ * INVARIANT: while every leader renews on time, it makes no requests. Otherwise their rate is bounded, however many locks are lost, and it
+ * pauses while the API server is overloaded.
  */
 import { Backoff } from '../../../runtime/backoff.ts';
 import { isTransientError, KubeError } from '../../../kube-client/errors.ts';
@@ -61,36 +62,24 @@ interface Options extends PickDependencies<CommonDependencyKeys | 'nowMs' | 'own
   readonly onOrderlyEnd?: (tracked: TrackedLock, loss: LockLoss) => void;
 }
 
-/**
- * Whether any lock's renewal is late for an unknown reason. `inLease`: the holder may still be trying to renew. `afterLease`: the holder
- * must have given up by now.
- */
+/** Whether any renewal is late for an unknown reason. `inLease`: the holder may still be trying. `afterLease`: it must have given up. */
 type Lateness = 'none' | 'inLease' | 'afterLease';
 
 const tickMs = 1_000;
-/**
- * LIMIT: after a renewal becomes late, the API server's latency is measured for at most this long. That exceeds the usual renew deadlines.
- * The lease duration is no useful bound, because it may be hours.
- */
+/** LIMIT: how long latency is measured once a renewal is late. That exceeds the usual renew deadlines; a lease may last for hours. */
 const sampledMaxMs = 120_000;
-/** LIMIT: if the watch has shown a write to any lock this recently, the API server works, and need not be tested. */
+/** LIMIT: if the watch has shown any write this recently, the API server need not be tested. */
 const quietMs = 1_000;
-/**
- * LIMIT: the rate at which lost locks are investigated. One investigation step takes at most seven requests. At this rate, the leaders of a
- * failed node are covered in seconds, and those of a zone in minutes.
- */
+/** LIMIT: a look takes at most seven requests. This rate covers the leaders of a failed node in seconds, and those of a zone in minutes. */
 const lookRate: RateLimit = { burst: 50, perSecond: 5 };
 const looksAtOnce = 8;
-/** LIMIT: a lost lock and its holder's pod are examined repeatedly, for longer than the 24 s after which a silent node counts as failed. */
+/** LIMIT: the looks go on for longer than the 24 s after which a silent node counts as failed. */
 const [lookEveryMs, looksMax] = [3_000, 12];
-/**
- * LIMIT: if direct reads keep failing to confirm that a lock is lost, it is read again only once a minute. A lagging watch makes every lock
- * look lost, and may lag for a long time.
- */
+/** LIMIT: for a loss that direct reads keep failing to confirm. A lagging watch makes every lock look lost, and may lag for long. */
 const unconfirmedEveryMs = 60_000;
-/** LIMIT: the maximum number of lost locks under investigation, enough for all locks of a large cluster. Each takes about 1 KiB. */
+/** LIMIT: enough for all locks of a large cluster. Each takes about 1 KiB. */
 const casesMax = 20_000;
-/** LIMIT: classifying this many lost locks in one pass takes a few milliseconds, so admission requests are not held up. */
+/** LIMIT: classifying this many takes a few milliseconds, so admission requests are not held up. */
 const casesPerTick = 200;
 /** LIMIT: an outage also ends when its program is removed, so the pods are read again, well before the alert's five minutes are up. */
 const recheckMs = 120_000;
@@ -101,7 +90,7 @@ export class LockLossInvestigator extends Loop {
   readonly #options: Options;
   readonly #lookups: LockLossEvidenceReader;
   readonly #surroundings: ControlPlaneLatencySampler;
-  /** The lost locks that are being investigated, or still have no leader. The longest waiting comes first. */
+  /** The losses under investigation, and the locks that still have no leader. The longest waiting comes first. */
   readonly #cases = new Set<LockLossInvestigation>();
   /** Abandoned locks, which become outages if their program comes back and does not take them. The next to be rechecked comes first. */
   readonly #leftovers = new Set<LockLossInvestigation>();
@@ -109,7 +98,7 @@ export class LockLossInvestigator extends Loop {
   readonly #contact: ApiServerAvailability;
   readonly #looks = new TokenBucket(lookRate);
   readonly #backoff = new Backoff({ baseMs: lookEveryMs, capMs: 30_000 });
-  /** After a sign of API server overload, no diagnostic read begins before this time, on the monotonic clock. */
+  /** After a sign of overload, no read begins before this monotonic time. */
   #pausedUntil = -Infinity;
 
   constructor(options: Options) {
@@ -140,8 +129,7 @@ export class LockLossInvestigator extends Loop {
     if (leads === null && tracked.term !== null) return;
     const { vacancy = null, rejections = [], foreignEnd = null } = tracked.trouble ?? {};
     if (vacancy !== null) this.#remove(vacancy);
-    // The note that a non-holder was allowed to release or delete the lock is kept if the watch has not delivered that write yet. The watch
-    // may lag behind the admission request.
+    // The watch may lag behind the admission request, so a foreign release or deletion is kept until the watch has delivered it.
     const isAhead =
       tracked.term !== null && (foreignEnd?.version ?? 0) >= (tracked.latest?.version ?? Infinity);
     tracked.trouble = isAhead ? { rejections: [], foreignEnd, vacancy: null } : null;
@@ -153,7 +141,7 @@ export class LockLossInvestigator extends Loop {
     else this.#options.reporter.recovered(withPod(loss));
   }
 
-  /** Remembers a rule violation that this replica has logged, because it may explain why the lock later loses its leader. */
+  /** Remembers a logged violation, which may explain a later loss. */
   refused(record: LoggedViolatingWrite): void {
     const tracked = this.#options.renewals.get(parseLockRef(lockNameInLogRecord(record)));
     const facts = failedRequestsFromRejection(record);
@@ -162,7 +150,7 @@ export class LockLossInvestigator extends Loop {
     trouble.rejections = [...trouble.rejections.slice(0, 2), ...facts];
   }
 
-  /** Remembers an allowed release or deletion by a non-holder, because it may explain why the lock loses its leader. */
+  /** Remembers an allowed release or deletion by somebody else than the holder, which may explain a later loss. */
   decided({ lock, before, dryRun }: LockWrite, { violations: [first] }: Decision): void {
     const by = first === undefined ? null : classifyReleaseOrDeleteByNonHolder({ ...first, dryRun });
     if (by === null || before === null) return;
@@ -202,8 +190,7 @@ export class LockLossInvestigator extends Loop {
       const areBypassesKnown = this.#addBypasses(each);
       const causes = causesOfLockLoss(this.#circumstancesOf(each));
       const isTaken = loss.next !== null;
-      // A release is not reported as orderly until the replicas have checked that it passed the webhook. A release that bypassed the
-      // webhook may be a theft.
+      // A release that bypassed the webhook may be a theft, so it is not called orderly until the replicas have checked that.
       if (causes[0] === 'Released' && !areBypassesKnown) each.dueMs = startMs + tickMs;
       else if (isTaken && causes[0] === 'Released') this.#report(each);
       else if (looks.length < looksNow && this.#looks.take(at)) looks.push(this.#lookUp(each, signal));
@@ -217,10 +204,7 @@ export class LockLossInvestigator extends Loop {
     if (looks.length > 0 && this.#pausedUntil <= at) this.#backoff.reset();
   }
 
-  /**
-   * Marks a lock's release as made by a non-holder, if the replica that answered the admission request says so. In a watch, a release by
-   * another pod of the same program looks like the holder's own.
-   */
+  /** In a watch, a release by another pod of the same program looks like the holder's own. The replica that judged it knows better. */
   #withReleaser(loss: LockLoss): LockLoss {
     const { lock, ending, holder, releasedMs } = loss;
     if (ending !== 'released' || holder === null || releasedMs === null) return loss;
@@ -228,10 +212,7 @@ export class LockLossInvestigator extends Loop {
     return isForeign ? { ...loss, ending: 'freed', releaser: 'stranger' } : loss;
   }
 
-  /**
-   * Adds the writes that bypassed the webhook to a lost lock's evidence. Returns false while the replicas are still checking whether a
-   * write to the lock bypassed it.
-   */
+  /** False while the replicas are still checking whether a write to the lock bypassed the webhook. */
   #addBypasses(open: LockLossInvestigation): boolean {
     const facts = this.#options.bypasses
       .recentOf(open.loss.lock)
@@ -240,7 +221,7 @@ export class LockLossInvestigator extends Loop {
     return facts !== undefined;
   }
 
-  /** Awaits a diagnostic read, and returns null if it fails. If the error suggests overload, all diagnostic reads pause. */
+  /** Null if the read fails. If the error suggests overload, all reads pause. */
   async #orNull<Found>(lookup: Promise<Found>): Promise<Found | null> {
     try {
       return await lookup;
@@ -274,8 +255,7 @@ export class LockLossInvestigator extends Loop {
       if (term.release !== null || term.renewals === 0 || silentMs > 2 * term.leaseMs) continue;
       const isLate = silentMs > lateRenewalThresholdMs(term);
       peers[isLate ? 'late' : 'onTime'] += 1;
-      // The list of leader pods with late renewals keeps one more than will be looked up, because it includes the pod whose lost lock is
-      // being explained.
+      // One more than will be looked up, because the list includes the pod whose loss is being explained.
       if (!isLate || peers.latePods.length > lateLeaderPodLookupsMax) continue;
       const lock = describeLock(ref);
       peers.latePods.push({
@@ -286,7 +266,7 @@ export class LockLossInvestigator extends Loop {
     return peers;
   }
 
-  /** Opens an investigation for each expired or released lock without a new holder, and returns whether any renewal is late. */
+  /** Opens a case for each expired or released lock without a new holder. */
   async #findVacancies(signal: AbortSignal): Promise<Lateness> {
     const nowMs = this.#options.nowMs();
     const found = new Set<Lateness>();
@@ -301,12 +281,12 @@ export class LockLossInvestigator extends Loop {
 
   #findVacancy(tracked: TrackedLock, nowMs: number): Lateness {
     const { lock, term, trouble, latest } = tracked;
-    // The lock's state is checked again, because the scan yields to other work, and the lock may have changed meanwhile.
+    // Checked again, because the scan yields, and the lock may have changed meanwhile.
     if (term === null || latest === null || term.renewals === 0) return 'none';
     if (trouble?.vacancy?.isOutage != null) return 'none';
     const renewed = tracked.renewed ?? latest;
-    // A lock counts as expired only if a whole lease has also passed since the watch delivered its last renewal. The managedFields
-    // timestamp alone makes the renewal look too old if the API server's clock was behind.
+    // A whole lease must also have passed since the watch delivered the last renewal. managedFields alone make it look too old if the API
+    // server's clock was behind.
     const seenMs =
       renewed.stampedAt === null ? Infinity : this.#options.clock.monotonicMs() - renewed.since.max;
     const mayBeVacant = trouble?.vacancy == null && (term.release !== null || seenMs >= term.leaseMs);
@@ -445,7 +425,7 @@ function withPod(loss: LockLoss): LockLoss {
   return { ...loss, pod: loss.pod ?? guessPodFromHolderIdentity(loss.lock, loss.holder ?? '') };
 }
 
-/** Removes duplicate observations about a lost lock. Of those that differ only in when they were made, the last is kept. */
+/** Of facts that differ only in when they were observed, the last is kept. */
 function distinct(facts: readonly DiagnosisFact[]): readonly DiagnosisFact[] {
   const keyOf = (fact: DiagnosisFact): string => `${fact.kind} ${'fromMs' in fact ? fact.fromMs : fact.atMs}`;
   return [...new Map(facts.map((fact) => [keyOf(fact), fact])).values()];

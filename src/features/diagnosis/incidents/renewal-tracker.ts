@@ -1,8 +1,8 @@
 /**
- * Tracks the renewals of all locks in one place, so that other components can ask which locks are overdue.
+ * Tracks the renewals of all locks in one place, so that others can ask which are overdue.
  *
- * Listeners are notified of every write except an ordinary renewal that is on time. Even such a renewal is passed on while a component is
- * following up on the lock (a lost leader or a nearly expired lease), because the renewal may settle the matter.
+ * Listeners hear of every write except a punctual renewal. They hear of that too while a loss or a near miss of the lock is being followed
+ * up, because it may settle the matter.
  */
 import { isIdentityOfOnePod } from '../../../core/identity.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
@@ -32,23 +32,20 @@ import {
 export interface RenewalTrackerOptions {
   readonly memories: Pick<LockMemories, 'entries' | 'entryOf' | 'holderPod'>;
   readonly ownNamespace: string;
-  /** Returns an estimate of the API server's current time, in Unix milliseconds. */
+  /** An estimate of the API server's time, in Unix milliseconds. */
   readonly nowMs: () => number;
-  /** Whether `lockwarden test` is running on a lock. No lost leaders or shared holder identities are reported for such a lock. */
+  /** No losses or shared identities are reported for a lock on which `lockwarden test` runs. */
   readonly isTested?: (lock: LockRef) => boolean;
 }
 
 export class RenewalTracker {
-  /** Tracks when the API server was available. Each write to a lock that the watch delivers proves that it was. */
+  /** Each write that the watch delivers proves that the API server was available. */
   readonly contact = new ApiServerAvailability({ isAudited: false, periodsMax: 256 });
   readonly #options: RenewalTrackerOptions;
   readonly #listeners: ((change: TrackedLockChange) => void)[] = [];
   #onWrite: (tracked: TrackedLock, before: ObservedStoredLock, after: ObservedStoredLock) => void = () =>
     undefined;
-  /**
-   * The locks whose renewals had paused for a third of the lease at the last scan. No other lock can reach that point before `#scanAtMs`,
-   * so no scan is needed until then.
-   */
+  /** The locks that were silent at the last scan. No other can become so before `#scanAtMs`. */
   #silent: TrackedLock[] = [];
   #scanAtMs = Infinity;
 
@@ -60,7 +57,7 @@ export class RenewalTracker {
     this.#listeners.push(listener);
   }
 
-  /** Registers a listener for every update of any lock, including each ordinary renewal. The listener must therefore be fast. */
+  /** The listener hears every update of any lock, so it must be fast. */
   onWrite(
     listener: (tracked: TrackedLock, before: ObservedStoredLock, after: ObservedStoredLock) => void,
   ): void {
@@ -76,8 +73,8 @@ export class RenewalTracker {
   }
 
   /**
-   * Returns the leader-election locks that have not been renewed for a third of their lease, the earliest point at which a renewal counts
-   * as late. As a side effect, it forgets the last leadership term of each deleted lock whose lease has expired.
+   * The elections without a renewal for a third of their lease, the earliest that one counts as late. It also forgets the terms of deleted
+   * locks whose lease has expired.
    */
   silent(nowMs: number): readonly TrackedLock[] {
     if (nowMs >= this.#scanAtMs) this.#scan(nowMs);
@@ -99,7 +96,7 @@ export class RenewalTracker {
     }
   }
 
-  /** Processes a watch's change of a lock, and notifies the listeners. `before` or `after` is null if the lock is absent or unknown. */
+  /** Takes in a change from the watch. `before` or `after` is null if the lock is absent or unknown. */
   shown(lock: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
     const entry = this.#options.memories.entryOf(lock);
     const tracked = entry && (entry.notes ??= after && new TrackedLock(entry));
@@ -130,30 +127,25 @@ export class RenewalTracker {
       withTrouble(this.#withPod(event, tracked), tracked, before),
     );
     const { term, changes } = tracked.history;
-    // A write that is only a release or an edit does not show that anybody leads. The leadership term then still has the leader-election
-    // record of its last renewal.
+    // A release or an edit does not show that anybody leads. The term then still has the record of its last renewal.
     if (term?.record !== event.record) return null;
     if (term.writes === 1) tracked.reviewed = emptyLeadershipHistory;
     const renewed = tracked.renewed ?? after;
     tracked.renewed = null;
-    // A watch event does not name the writing client, so it reveals at most one change of leadership.
+    // A watch event does not name the writer, so it reveals at most one change.
     return {
       loss: changes[0] === undefined ? null : lockLossFromTermChange(describeLock(lock), changes[0]),
       renewed,
     };
   }
 
-  /**
-   * Adds the holder's pod to the first renewal events of a leadership term, so that the lock's history keeps it. `LockMemories` forgets the
-   * pod as soon as another pod takes the lock.
-   */
+  /** Adds the holder's pod to the first writes of a term, so that the history keeps it. `LockMemories` forgets it at the next takeover. */
   #withPod(event: LockWriteEvent, { lock, term }: TrackedLock): LockWriteEvent {
     const holder = event.record?.holder ?? null;
     const goesOn = term?.release === null && term.record?.holder === holder;
     if (holder === null || (goesOn && (term.pod !== null || term.renewals >= 3))) return event;
     const pod = this.#options.memories.holderPod(lock);
-    // The pod that wrote the lock counts as the holder's pod only if the holder identity belongs to that pod alone, because a pod may write
-    // a lock for somebody else.
+    // A pod may write a lock for somebody else, so the identity must belong to that pod alone.
     return pod !== null && isIdentityOfOnePod(holder, pod)
       ? { ...event, pod: `${pod.namespace}/${pod.name}` }
       : event;
@@ -161,9 +153,8 @@ export class RenewalTracker {
 }
 
 /**
- * Returns a lock's leadership history after the lock was deleted. A deletion may be a release, a theft or a cleanup, and only its admission
- * request tells which. The history is kept only if a non-holder deleted the lock, and a lost leader is reported only once a new holder
- * appears.
+ * A deletion may be a release, a theft or a cleanup, and only its admission request tells which. The history is kept only if somebody else
+ * than the holder deleted the lock, and the loss is reported only once a new holder appears.
  */
 function afterDeletion(tracked: TrackedLock, before: ObservedStoredLock | null): LockLeadershipHistory {
   const { by, atMs = 0 } = foreignEndAfter(before, tracked) ?? {};
@@ -180,19 +171,13 @@ function afterDeletion(tracked: TrackedLock, before: ObservedStoredLock | null):
   });
 }
 
-/**
- * Returns the time at which the holder will have gone a third of its lease without a renewal. Infinity for a lock that was never renewed,
- * because that is not a leader election, unless the lock was deleted.
- */
+/** Infinity for a lock that was never renewed, and so is no election, unless it was deleted. */
 function silentAtMs(term: LeadershipTerm | null): number {
   if (term === null || (term.renewals === 0 && term.release?.by !== 'deleter')) return Infinity;
   return term.renewedMs + term.leaseMs / 3;
 }
 
-/**
- * Whether the managedFields timestamps prove that a write is an ordinary renewal within the first half of the lease. A state from a relist
- * proves nothing, because a relist may skip writes.
- */
+/** Whether managedFields prove a plain renewal within the first half of the lease. A relist proves nothing, because it may skip writes. */
 function isOnTime(before: ObservedStoredLock, after: ObservedStoredLock): boolean {
   const gapMs =
     (after.stampedAt ?? Infinity) -
@@ -211,8 +196,7 @@ function foreignEndAfter(
 }
 
 /**
- * Enriches a write from the watch with what this replica has learned from admission requests and direct reads: that a non-holder released
- * the lock, or that the lock had really expired.
+ * Adds what this replica knows from admission requests and direct reads: that a stranger released the lock, or that it had really expired.
  */
 function withTrouble(
   event: LockWriteEvent,
@@ -221,8 +205,7 @@ function withTrouble(
 ): LockWriteEvent {
   const { watched, isNext } = event;
   if (tracked.trouble === null || watched === undefined) return event;
-  // The watch cannot tell the pods of one program apart, so a release that looks like the holder's own may come from another pod. Only the
-  // admission request shows who sent it.
+  // The watch cannot tell the pods of one program apart. Only the admission request shows who sent a release.
   const isForeign = watched.by === 'holder' && foreignEndAfter(before, tracked)?.by === 'stranger';
   return {
     ...event,

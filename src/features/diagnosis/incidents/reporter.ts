@@ -1,4 +1,4 @@
-/** Reports each time that a leader loses its lock, with a metric and with a rate-limited log line and Event. */
+/** Reports each loss with a metric, and with a rate-limited log line and Event. */
 import { createHash } from 'node:crypto';
 import type { Counter } from 'prom-client';
 import type { LockRef } from '../../../core/lock.ts';
@@ -23,14 +23,14 @@ import { initCounterSeriesAtZero } from '../../../webhook/metrics/registry.ts';
 /** LIMIT: a lock that loses its leader more often than once a minute is unhealthy, and a few log lines show why. */
 const perLock: RateLimit = { burst: 10, perSecond: 1 / 60 };
 const locksMax = 10_000;
-/** LIMIT: a log line about a lost lock has 2 KiB, and a kubelet keeps 10 MiB. One outage must not push out all earlier lines. */
+/** LIMIT: such a line has 2 KiB, and a kubelet keeps 10 MiB. One outage must not push out all earlier lines. */
 const lines: RateLimit = { burst: 1_000, perSecond: 2 };
-/** LIMIT: Events about lost locks are rate-limited, so that an API server that has just recovered does not get one for every lock. */
+/** LIMIT: an API server that has just recovered should not get an Event for every lock. */
 const events: RateLimit = { burst: 100, perSecond: 0.5 };
 
 interface Options extends PickDependencies<'clock' | 'logger' | 'metrics'> {
   readonly events: KubernetesEventSink;
-  /** The writer of the summary ConfigMap. It gets every lost leader and recovery, even those that the log's rate limit drops. */
+  /** Gets every loss and recovery, even those that the log's rate limit drops. */
   readonly summary: { observed(incident: LockLossWithFacts): void };
 }
 
@@ -57,10 +57,7 @@ export class LockLossReporter {
     initCounterSeriesAtZero(this.#count, { cause: lockLossCauses });
   }
 
-  /**
-   * Reports that a lock has lost its leader. `version` is the resourceVersion of the last renewal. It is the same on all replicas, so they
-   * derive the same Event name from it.
-   */
+  /** `version` is the resourceVersion of the last renewal, from which all replicas derive the same Event name. */
   lost(found: LockLossWithFacts, lock: LockRef & { readonly uid: string }, version: string): void {
     const { clock, logger, metrics } = this.#options;
     const observed = withoutGuess(found);
@@ -98,10 +95,7 @@ export class LockLossReporter {
   }
 }
 
-/**
- * Removes the pod name from the report of a lost lock, if the name was only guessed from the holder identity and no such pod was found. The
- * identity may be the name of a node instead.
- */
+/** Drops a pod name that was only guessed, if no such pod was found. The identity may name a node instead. */
 function withoutGuess({ loss, facts }: LockLossWithFacts): LockLossWithFacts {
   const pods = new GuessedPodNameVerifier({ losses: [], facts: [...facts], acquisitions: [] });
   return { loss: pods.corrected(loss), facts };

@@ -1,6 +1,6 @@
 /**
- * While a lock's renewal is late, this module measures the API server's read latency and counts how many other leaders are late too. The
- * samples explain afterwards why the holder timed out.
+ * While a renewal is late, samples the API server's read latency, and how many other leaders are late too. That explains afterwards why the
+ * holder timed out.
  */
 import type { ApiServerAvailability } from '../contact.ts';
 import type { DiagnosisFactOfKind, LockLoss } from '../evidence.ts';
@@ -11,15 +11,9 @@ import type { LockLossEvidenceReader } from './lookups.ts';
 
 export type OnTimeAndLateLeaderCounts = Pick<ControlPlaneLatencySample, 'onTime' | 'late' | 'latePods'>;
 
-/**
- * LIMIT: this many samples of the API server's latency are kept. At one sample a second, they cover the longest usual lease plus the wait
- * until a lost lock is investigated.
- */
+/** LIMIT: at one a second, these cover the longest usual lease, and the wait until a loss is investigated. */
 const samplesMax = 300;
-/**
- * LIMIT: the node is looked up for at most this many other leaders with late renewals, because each pod costs a request. If so many share
- * the node of the lost lock's holder, that is no coincidence.
- */
+/** LIMIT: looking up a late leader's node costs a request. If so many share the holder's node, that is no coincidence. */
 export const lateLeaderPodLookupsMax = 3;
 
 interface Options extends PickDependencies<'clock' | 'nowMs'> {
@@ -44,8 +38,8 @@ export class ControlPlaneLatencySampler {
   }
 
   /**
-   * Summarizes the API server's latency and the renewals of other leaders during the lease in which a lock was lost. If `asksPeers` is
-   * true, it also looks up whether the late leaders run on the same node as the lock's holder.
+   * Summarises the samples from the lease that was lost. With `asksPeers`, it also looks up whether the late leaders run on the holder's
+   * node.
    * @throws KubeError
    */
   async during(
@@ -56,8 +50,7 @@ export class ControlPlaneLatencySampler {
   ): Promise<DiagnosisFactOfKind<'meanwhile'> | null> {
     const { lock, atMs, leaseMs, next } = loss;
     const period = { fromMs: atMs, toMs: Math.min(atMs + (leaseMs ?? usualLeaseMs), next?.atMs ?? Infinity) };
-    // Latency samples are ignored if this replica could not reach the API server at the time, because they say nothing about the control
-    // plane.
+    // While this replica was cut off, its samples say nothing about the control plane.
     const samples = this.#samples.filter((each) => !this.#options.contact.wasCutOffAt(each.atMs));
     const found = controlPlaneHealthDuringPeriod(samples, lock, period);
     if (found === null || holderNode === '' || !asksPeers || found.peers.late === 0) return found;

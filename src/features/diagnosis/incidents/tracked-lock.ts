@@ -10,18 +10,15 @@ import type { IntervalBetweenRenewals } from '../near-miss.ts';
 import type { SharedIdentityDetector } from '../shared-identity.ts';
 
 export class TrackedLock {
-  /** The lock's leadership terms, as derived from watch events. Empty if the lock is not used for leader election. */
+  /** From the watch. Empty if the lock is no election. */
   history: LockLeadershipHistory = emptyLeadershipHistory;
-  /**
-   * The renewals in the current leadership term that this replica's webhook has allowed. They are kept apart from the watch's history,
-   * because only admission requests name the writing pod.
-   */
+  /** The renewals of the current term that this replica has allowed. They are kept apart, because only admission requests name the pod. */
   reviewed: LockLeadershipHistory = emptyLeadershipHistory;
-  /** The lock's state at the holder's last renewal, kept if a later write, such as a release, has changed the lock. Otherwise null. */
+  /** The lock at its last renewal, if a later write such as a release has changed it; otherwise null. */
   renewed: ObservedStoredLock | null = null;
   trouble: LockLossEvidence | null = null;
   suspect: LongRenewalGap | null = null;
-  /** Detects several processes that renew under one holder identity. Null until the watch shows an update of a held lock. */
+  /** Null until the watch shows an update of a held lock. */
   sharing: SharedIdentityDetector | null = null;
   readonly #entry: LockEntry;
 
@@ -33,7 +30,7 @@ export class TrackedLock {
     return this.#entry.lock;
   }
 
-  /** The leadership term of the lock's most recent holder. Null if there was none, or if it wrote no lease duration. */
+  /** The latest holder's term. Null if there was none, or it wrote no lease duration. */
   get term(): LeadershipTerm | null {
     const { term } = this.history;
     return term?.leaseMs === Infinity ? null : term;
@@ -48,25 +45,25 @@ export function trackedLockOf(entry: LockEntry | undefined): TrackedLock | undef
   return entry?.notes instanceof TrackedLock ? entry.notes : undefined;
 }
 
-/** A change of a lock, for the renewal tracker's listeners. `before` or `after` is null if the lock is absent or unknown. */
+/** `before` or `after` is null if the lock is absent or unknown. */
 export interface TrackedLockChange {
   readonly lock: LockRef;
   readonly before: ObservedStoredLock | null;
   readonly after: ObservedStoredLock | null;
   readonly tracked: TrackedLock;
   /**
-   * Non-null if the write shows that somebody leads, as an acquisition or a renewal does. `loss` says how the previous leadership term
-   * ended or was interrupted, if it was, and `renewed` is the lock's state at the previous renewal.
+   * Set if the write is an acquisition or a renewal. `loss` says how the previous term ended or was interrupted, if it was, and `renewed`
+   * is the lock at the previous renewal.
    */
   readonly leads: { readonly loss: LockLoss | null; readonly renewed: ObservedStoredLock } | null;
 }
 
 export interface LockLossEvidence {
-  /** The earliest and the latest writes that this replica has rejected since the lock was last renewed or acquired. */
+  /** The earliest and the latest by this replica, since the lock was last renewed or acquired. */
   rejections: readonly DiagnosisFact[];
-  /** The last release or deletion of this lock by somebody other than the holder that this replica's webhook has allowed. */
+  /** The last release or deletion by somebody else than the holder that this replica has allowed. */
   foreignEnd: NonHolderReleaseOrDeletion | null;
-  /** The investigation of why the lock has lost its leader. Null while the lock has a leader. */
+  /** Null while the lock has a leader. */
   vacancy: LockLossInvestigation | null;
 }
 
@@ -74,8 +71,8 @@ export interface NonHolderReleaseOrDeletion {
   readonly by: 'stranger' | 'deleter';
   readonly atMs: number;
   /**
-   * The lock's resourceVersion before the release or deletion, which matches the admission request to its watch event. A time could not do
-   * that, because such a write may have no managedFields timestamp, and the watch may lag.
+   * The version before the write, which matches the admission request to its watch event. A time could not: such a write may have no
+   * managedFields timestamp, and the watch may lag.
    */
   readonly version: ResourceVersion | null;
 }
@@ -85,30 +82,26 @@ export interface LockLossInvestigation {
   readonly renewed: ObservedStoredLock;
   loss: LockLoss;
   facts: readonly DiagnosisFact[];
-  /**
-   * `dueMs` is when the lost lock and its holder's pod are examined next. `looks` counts the examinations since a successor took the lock,
-   * or should have taken it.
-   */
+  /** When the next look is due. `looks` counts those since a successor took the lock, or should have. */
   dueMs: number;
   looks: number;
   /**
-   * How many direct reads have failed to confirm that the lock has no leader. Without that confirmation, the loss is reported only once the
-   * lock has a new holder.
+   * How many direct reads have failed to confirm that nobody leads. An unconfirmed loss is reported only once the lock has a new holder.
    */
   doubts: number;
-  /** Whether a direct read from the API server has confirmed that the lock has no leader. */
+  /** Whether a direct read has confirmed that nobody leads. */
   isConfirmed: boolean;
   /** Whether the lock counts in the metric of leaderless locks. Null until the loss is reported. */
   isOutage: boolean | null;
 }
 
 /**
- * An interval between two renewals that used up most of the lease. It is reported as a nearly lost lock once later renewals show that the
- * holder's usual interval is much shorter.
+ * A renewal interval that used up most of the lease. It is reported as a near miss once later renewals show that the usual one is much
+ * shorter.
  */
 export interface LongRenewalGap {
   readonly gap: IntervalBetweenRenewals;
-  /** The resourceVersion of the late renewal. It is the same on all replicas, so they derive the same Event name from it. */
+  /** Of the late renewal. All replicas derive the same Event name from it. */
   readonly version: ResourceVersion;
   readonly laterGapsMs: readonly number[];
 }

@@ -1,7 +1,4 @@
-/**
- * Reads evidence about leader elections from one log, whose lines may be in any order and from several candidate pods. Never throws,
- * because a log may contain anything.
- */
+/** Reads evidence from one log, whose lines may be in any order and from several pods. Never throws, because a log may contain anything. */
 import { stripVTControlCharacters } from 'node:util';
 import { csvCellsOf } from '../../../text/input/csv.ts';
 import type { TimePeriod } from '../../summary/coverage.ts';
@@ -25,24 +22,24 @@ import {
 import type { ControlPlaneFaultKind } from './wordings.ts';
 
 export interface LogFileOrPodOrigin {
-  /** The name of the user's log file. Null for a pod's log from the cluster, whose program may have no election at all. */
+  /** Null for a pod's log from the cluster, whose program may have no election at all. */
   readonly file: string | null;
-  /** The pod that wrote the log, as `NAMESPACE/NAME`; null if it is not known. */
+  /** `NAMESPACE/NAME`; null if it is not known. */
   readonly pod: string | null;
   readonly container?: string;
-  /** The current time, which supplies the year that klog's timestamps lack. */
+  /** Supplies the year that klog's timestamps lack. */
   readonly nowMs: number;
-  /** Whether the container that wrote the log still runs, so that the log covers the time up to the present. */
+  /** Whether the container still runs, so that the log reaches to the present. */
   readonly isLive?: boolean;
 }
 
 export interface CandidateLogStatistics {
-  /** `election` counts the log lines about a leader election, and `signs` those about faults of etcd, webhooks and the API server. */
+  /** The lines about an election. `signs` counts those about faults of etcd, webhooks and the API server. */
   readonly election: number;
   readonly signs: number;
-  /** The number of relevant log lines that were ignored, because the log had more of them than are kept in memory. */
+  /** The relevant lines that were ignored, because there were too many. */
   readonly dropped: number;
-  /** The period from the log's first line to its last line. Null if no line has a timestamp. */
+  /** Null if no line has a timestamp. */
   readonly period: TimePeriod | null;
 }
 
@@ -52,13 +49,13 @@ interface Kept extends Omit<LogEntry, 'text'> {
   readonly sign: { readonly about: ControlPlaneFaultKind; readonly message: string } | null;
 }
 
-/** LIMIT: this many relevant lines take about 300 MiB. A candidate that fails every two seconds logs them in three weeks. */
+/** LIMIT: this many lines take about 300 MiB. A candidate that fails every two seconds logs them in three weeks. */
 const keptMax = 1_000_000;
-/** LIMIT: a log line without a timestamp borrows the timestamp of an earlier line that is at most this many lines away. */
+/** LIMIT: a line without a timestamp borrows that of an earlier line at most this far away. */
 const nearLines = 8;
 /** LIMIT: how many following lines are searched for a request's error. Java logs an exception's cause after the stack trace. */
 const detailLines = 120;
-/** LIMIT: in a log without timestamps, relevant lines are assumed to be this far apart: client-go's default retry period. */
+/** LIMIT: the assumed time between relevant lines in a log without timestamps: client-go's default retry period. */
 const undatedStepMs = 2_000;
 const lineMax = 4_096;
 
@@ -71,7 +68,7 @@ export class CandidateLogReader {
   #lines = 0;
   #dropped = 0;
   #columns: { readonly names: readonly string[]; readonly separator: string } | null = null;
-  /** A failed request whose error is still unknown, and may follow in the log up to the line number `untilLine`. */
+  /** A failed request whose error may still follow. */
   #awaited: { readonly kept: Kept; readonly untilLine: number } | null = null;
 
   constructor(evidence: DiagnosisEvidence, origin: LogFileOrPodOrigin) {
@@ -92,23 +89,20 @@ export class CandidateLogReader {
     this.skip(line);
   }
 
-  /** Advances past a log line, and uses it only as a source of timestamps. */
+  /** Uses the line only as a source of timestamps. */
   skip(line: string): void {
     this.#lines += 1;
     if (this.#lines <= nearLines) this.#firstTime ??= timestampOfLogLine(line, this.#origin.nowMs);
     if (this.#recent.push(line) > nearLines) this.#recent.shift();
   }
 
-  /**
-   * Finishes reading the log, and adds its findings to the evidence. `isOwn` marks lockwarden's own log, whose lines about Leases could be
-   * mistaken for a candidate's.
-   */
+  /** Adds the findings to the evidence. `isOwn` marks lockwarden's own log, whose lines about Leases look like a candidate's. */
   end(isOwn = false): CandidateLogStatistics {
     const { file, pod, container, nowMs, isLive = false } = this.#origin;
     const isGiven = file !== null && !isOwn;
     const { times, period } = this.#times();
     const dated = this.#kept.map((kept, index) => ({ ...kept, atMs: times[index] ?? 0 }));
-    // A log with the newest line first is reversed before sorting, because the sort keeps the order of equal timestamps.
+    // A log with the newest line first is reversed, because the sort keeps the order of equal timestamps.
     const rises = times.reduce((sum, ms, index) => sum + Math.sign(ms - (times[index - 1] ?? ms)), 0);
     const sorted = (rises < 0 ? dated.toReversed() : dated).sort((a, b) => a.atMs - b.atMs);
     const fromMs = period?.fromMs ?? 0;
@@ -150,8 +144,8 @@ export class CandidateLogReader {
   }
 
   /**
-   * Whether a log line is the rest of the previous line's error message; if so, the two lines are joined and parsed again. A log that was
-   * copied from a terminal can have line breaks anywhere.
+   * If the line is the rest of the previous error, joins the two and parses them again. A log that was copied from a terminal can have line
+   * breaks anywhere.
    */
   #completes(line: string): boolean {
     const kept = this.#kept.at(-1);
@@ -185,7 +179,7 @@ export class CandidateLogReader {
     if (this.#columns === null) return line;
     const { names, separator } = this.#columns;
     const cells = csvCellsOf(line, separator);
-    // A CSV line with the wrong number of cells is part of a multi-line message, so it is read as plain text.
+    // With the wrong number of cells, the line is part of a message of several lines.
     if (cells.length !== names.length) return line.replaceAll('""', '"');
     return JSON.stringify(Object.fromEntries(names.map((name, index) => [name, cells[index]])));
   }
@@ -196,10 +190,7 @@ export class CandidateLogReader {
     return time;
   }
 
-  /**
-   * Returns the time of each relevant log line, and the period of the whole log. A line without a timestamp gets the time of the line
-   * before it.
-   */
+  /** A line without a timestamp gets the time of the line before it. */
   #times(): { readonly times: readonly number[]; readonly period: TimePeriod | null } {
     let last = this.#kept.find(({ time }) => time !== null)?.time ?? this.#firstTime ?? this.#recentTime();
     if (last === null)
@@ -215,10 +206,10 @@ export class CandidateLogReader {
   }
 }
 
-/** Matches Java and Python stack traces, whose lines could be mistaken for the rest of a wrapped line. */
+/** Java's and Python's, whose lines could be mistaken for the rest of a wrapped line. */
 const stackTrace = /^(?:[\w.$]{1,200}(?:Exception|Error)\b| +at )/;
 
-/** Parses the header of a log that was exported as CSV or TSV. Null unless the line names a column for messages. */
+/** Parses a CSV or TSV header. Null unless it names a column for messages. */
 function columnsOf(header: string): { names: readonly string[]; separator: string } | null {
   const tables = [',', ';', '\t'].map((separator) => ({
     names: csvCellsOf(header.slice(0, lineMax), separator),

@@ -1,5 +1,5 @@
 /**
- * Extracts the message, time and pod from a log line, by removing the prefixes of kubectl, stern and journald, and by unpacking the JSON of
+ * Extracts the message, time and pod from a log line. It removes the prefixes of kubectl, stern and journald, and unpacks the JSON of
  * loggers and log consoles. Pure.
  */
 import { workloadOf } from '../../../core/pod-names.ts';
@@ -8,20 +8,20 @@ import { parseJson, type JsonObject } from '../../../core/locks/json.ts';
 import { parseTimestampValue, findTimestampInText, type LogLineTimestamp } from './line-time.ts';
 
 export interface LogEntry {
-  /** The message of the log entry, followed by its structured fields as `key="value"`. */
+  /** The message, followed by its structured fields as `key="value"`. */
   readonly text: string;
   readonly time: LogLineTimestamp | null;
-  /** The pod or systemd unit that wrote the line, which tells apart the processes in one file. Empty if the line does not say. */
+  /** The pod or systemd unit, which tells apart the processes in one file. Empty if the line does not say. */
   readonly source: string;
   readonly pod: string | null;
 }
 
-/** LIMIT: truncating log entries bounds the time for matching patterns. The lines of election libraries are much shorter. */
+/** LIMIT: bounds the time for matching patterns. The lines of election libraries are much shorter. */
 const textMax = 4_096;
-/** LIMIT: how much of a line's start is searched for its time and pod: enough for the prefixes of kubectl and a runtime. */
+/** LIMIT: enough for the prefixes of kubectl and a runtime, which are searched for the time and the pod. */
 const prefixMax = 400;
 
-/** Returns the log entries in one line whose text matches `wanted`. A line of JSON may contain several entries. */
+/** A line of JSON may contain several entries. */
 export function matchingLogEntriesInLine(line: string, wanted: RegExp, nowMs: number): readonly LogEntry[] {
   const list = line.startsWith('[{') ? parseJson(line) : undefined;
   if (Array.isArray(list))
@@ -53,7 +53,7 @@ export function matchingLogEntriesInLine(line: string, wanted: RegExp, nowMs: nu
 const messageKey = /^@?(?:msg|message|log|line|textPayload|content|body|LogMessage|LogEntry)$/i;
 const timeKey =
   /^(?:@?t|ts|@?time(?:stamp)?|date(?:time)?|asctime|_time|TimeGenerated.*|__REALTIME_TIMESTAMP)$/i;
-/** Matches the JSON keys that are ignored, because their names of functions and files may look like an election message. */
+/** These keys are ignored, because names of functions and files may look like an election message. */
 const codeKey = /^(?:stacktrace|caller|source|errorVerbose)$/;
 
 export function isLogMessageFieldName(key: string): boolean {
@@ -79,12 +79,12 @@ function timeOfRecord(record: JsonObject): LogLineTimestamp | null {
   return times.find((each) => each !== null) ?? null;
 }
 
-/** Finds a time field anywhere in a log line, because some loggers sort their fields, so that the time follows the message. */
+/** Some loggers sort their fields, so that the time follows the message. */
 function timeOfField(text: string): LogLineTimestamp | null {
   return parseTimestampValue(/\b(?:time|ts|timestamp)="?(\d[^"\s]{9,35})/.exec(text)?.[1]);
 }
 
-/** Matches a log level such as INFO. The first line of a log entry has a level, unlike the lines that continue the entry. */
+/** Only the first line of an entry has a level. */
 export const logLevelPattern = /\b(?:DEBUG|INFO|WARN(?:ING)?|ERROR|[IWEF]\d{4})\b|\blevel"?[=:]/;
 
 const name = '[a-z0-9][-.a-z0-9]{0,252}';
@@ -93,8 +93,7 @@ const ofField = new RegExp(String.raw`"(?:[\w.]{0,30}\.)?pod(?:[_.]?name)?": ?"(
 const ofJournal = /(?:^|\s)(\S{1,253} [\w.-]{1,64})\[\d{1,9}\]: /;
 const ofHostField = /"_HOSTNAME" ?: ?"([^"]{1,253})"/;
 /**
- * Matches the names that log tools put before a line. stern writes the namespace (if it reads several), the pod and the container. Other
- * tools write only the pod.
+ * The names that tools put before a line. stern writes the namespace (if it reads several), the pod and the container; others only the pod.
  */
 const ofNames = new RegExp(
   String.raw`^(?:\[?${name}\]?:? {1,40}(?:\| )?){1,3}?(?=$|\d{4}[-/]|\d\d:|[IWEF]\d{4} |time=|level=)`,
@@ -108,13 +107,13 @@ function originOf(prefix: string, json: string): Pick<LogEntry, 'source' | 'pod'
   const leading = /^\[?[a-z]/.test(prefix) ? (ofNames.exec(prefix)?.[0].match(/[-.a-z0-9]+/g) ?? []) : [];
   if (leading.some((each) => each.includes('-')))
     return { source: leading.join(' '), pod: leading.at(-2) ?? leading.at(0) ?? null };
-  // The line's pod is searched for only before the log level, because a pod name after the level is part of the message.
+  // A pod name after the level is part of the message.
   const [header = ''] = prefix.split(logLevelPattern);
   const pod = header.split(/[\s,|[\]]/).find(isOfDeployment) ?? null;
   return { source: pod ?? '', pod };
 }
 
-/** Whether a word is the name of a Deployment's pod. Such names are so distinctive that no other word matches by chance. */
+/** The names of a Deployment's pods are so distinctive that no other word matches by chance. */
 function isOfDeployment(word: string): boolean {
   return word.length > 13 && /^[-a-z0-9]+$/.test(word) && workloadOf(word)?.kind === 'Deployment';
 }

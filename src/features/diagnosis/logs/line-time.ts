@@ -1,10 +1,8 @@
-/**
- * Finds the timestamp in a log line. A timestamp that lacks its time zone, year or date is completed from the other lines of the log. Pure.
- */
+/** Finds the timestamp in a log line. A missing time zone, year or date is completed from the other lines. Pure. */
 import { parseTimestampInAnyFormat } from '../../../text/input/spellings.ts';
 
 export interface LogLineTimestamp {
-  /** The time of the log line in Unix milliseconds. A timestamp without a zone is read as UTC, which containers use by default. */
+  /** Unix milliseconds. A time without a zone is read as UTC, which containers use by default. */
   readonly ms: number;
   readonly lacks: 'nothing' | 'zone' | 'year' | 'date';
 }
@@ -22,7 +20,7 @@ const syslog = new RegExp(
 const clockOnly = new RegExp(String.raw`(?<![\d:T])${clock}`);
 const dayMs = 86_400_000;
 
-/** Returns the most complete timestamp in the text; null if the text has none. A missing year or date is taken from `nowMs`. */
+/** The most complete timestamp in the text. A missing year or date is taken from `nowMs`. */
 export function findTimestampInText(text: string, nowMs: number): LogLineTimestamp | null {
   const time = parseTimestampValue(full.exec(text)?.[0]) ?? parseTimestampValue(unix.exec(text)?.[1]);
   if (time !== null) return time;
@@ -41,24 +39,24 @@ export function findTimestampInText(text: string, nowMs: number): LogLineTimesta
   return { ms: nowMs - ((nowMs - msOfDay(alone)) % dayMs), lacks: 'date' };
 }
 
-/** Returns a log line's timestamp. A klog or journald header takes precedence over a timestamp that the message quotes. */
+/** A klog or journald header takes precedence over a timestamp that the message quotes. */
 export function timestampOfLogLine(line: string, nowMs: number): LogLineTimestamp | null {
   const start = /^(?:[A-Z]|\d\d:)/.test(line) ? findTimestampInText(line.slice(0, startMax), nowMs) : null;
   const any = findTimestampInText(line.slice(0, lineMax), nowMs);
-  // If the line's own timestamp has only the time of day, a full timestamp that the message quotes can supply the date.
+  // A quoted timestamp can supply the date for a header that has only the time of day.
   const hasDate = start?.lacks === 'date' && any?.lacks === 'nothing';
   return hasDate ? { ms: nearest(start, any.ms), lacks: 'zone' } : (start ?? any);
 }
 
 /**
- * LIMIT: how many characters of a line are searched for a header's timestamp (enough for the longest format), and for any other timestamp
- * (a JSON line may have other fields first).
+ * LIMIT: the characters searched for a header's timestamp (enough for the longest format), and for any other (JSON may have other fields
+ * first).
  */
 const [startMax, lineMax] = [40, 1_000];
 
-/** Parses a value that consists only of a timestamp, such as the time field of a JSON log line. */
+/** For a value that is only a timestamp, such as a field of a JSON line. */
 export function parseTimestampValue(value: unknown): LogLineTimestamp | null {
-  // The console format of the zap logger writes Unix seconds in exponent notation, such as 1.7e+09.
+  // zap's console format writes Unix seconds with an exponent, such as 1.7e+09.
   const time = parseTimestampInAnyFormat(
     typeof value === 'string' && value.includes('e+') ? Number(value) : value,
   );
@@ -71,12 +69,12 @@ function msOfDay(text: string): number {
 }
 
 /**
- * LIMIT: two neighbouring log lines are taken to be in different time zones if their times differ by a multiple of half an hour (at most 14
- * hours), give or take 30 s. The lines about one failure are only seconds apart.
+ * LIMIT: neighbouring lines are in different zones if their times differ by a multiple of half an hour (at most 14 hours), give or take 30
+ * s. The lines about one failure are only seconds apart.
  */
 const [zoneStepMs, zoneMaxMs, neighbourMs] = [1_800_000, 14 * 3_600_000, 30_000];
 
-/** Converts a log's timestamps to one time zone: a program may write klog lines in local time, and its own lines in UTC. */
+/** A program may write klog lines in local time, and its own lines in UTC. */
 export function convertTimestampsToOneZone(times: readonly LogLineTimestamp[]): readonly number[] {
   const anchorMs = times.find(({ lacks }) => lacks === 'nothing' || lacks === 'zone')?.ms;
   const dated = times.map((time) => (anchorMs === undefined ? time.ms : nearest(time, anchorMs)));

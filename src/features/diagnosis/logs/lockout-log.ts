@@ -1,7 +1,7 @@
 /**
- * Finds in one log the periods in which lockwarden rejected a lock's candidates while nobody led (lockouts). A lockwarden replica logs such
- * periods explicitly. A candidate logs only its rejections, which differ from a thief's in that the lease expiry that they quote never
- * moves, because no holder renews. Never throws, because a log may contain anything.
+ * Finds the lockouts in one log (see ../lockouts.ts). A replica logs them explicitly. A candidate logs only its rejections, which differ
+ * from a thief's in that the expiry that they quote never moves, because no holder renews. Never throws, because a log may contain
+ * anything.
  */
 import { z } from 'zod';
 import { canaryLeaseName } from '../../../core/canary.ts';
@@ -25,9 +25,9 @@ interface Rejection {
   readonly lock: string;
   readonly reason: string;
   readonly atMs: number;
-  /** When the holder's lease expires, according to the message of this rejection; null if the message does not say. */
+  /** The expiry that the message quotes; null if it has none. */
   readonly freeAtMs: number | null;
-  /** Whether the rejection was read from an API server's log, which has the rejections of all clients, and not from a candidate's log. */
+  /** Whether it comes from an API server's log, which has the rejections of all clients. */
   readonly isQuoted: boolean;
 }
 
@@ -45,16 +45,13 @@ const statementSchema = lockoutSchema.extend({
   endedAtMs: timeMs.optional(),
 });
 
-/** LIMIT: caps the rejections kept from one log. A candidate that is rejected every two seconds logs this many in five days. */
+/** LIMIT: a candidate that is rejected every two seconds logs this many in five days. */
 const keptMax = 200_000;
-/**
- * LIMIT: two rejections refer to the same lease expiry if the expiries that they quote are at most three seconds apart. The message rounds
- * the wait up to seconds, and replicas differ by a second or two.
- */
+/** LIMIT: quoted expiries this close are the same. The message rounds up to seconds, and replicas differ by a second or two. */
 const sameEndMs = 3_000;
 /**
- * LIMIT: rejected attempts to recreate a deleted lock show that nobody leads only after three attempts over four seconds. A living holder
- * tries as often as a candidate, so it would have recreated its lock by then.
+ * LIMIT: it takes this many rejected attempts to recreate a deleted lock to show that nobody leads. A living holder tries as often as a
+ * candidate, so it would have recreated the lock by then.
  */
 const recreation = { attempts: 3, ms: 4_000 };
 
@@ -78,17 +75,13 @@ export class CandidateLockoutLogReader {
     else if (line.includes('[lockwarden ')) this.#rejections.push(...rejectionsIn(line, this.#origin.nowMs));
   }
 
-  /**
-   * Returns the periods in which lockwarden rejected candidates while nobody led, for a log that ends at `endMs`. Such a period counts as
-   * over if it has no rejection shortly before the log's end.
-   */
+  /** `endMs` is the end of the log. A lockout without a rejection shortly before it is over. */
   end(endMs: number): readonly ObservedCandidateLockout[] {
     const sorted = this.#rejections.sort((a, b) => a.atMs - b.atMs);
     const inferred = [...Map.groupBy(sorted, ({ lock }) => lock).values()].flatMap((ofLock) =>
       lockoutsIn(ofLock, this.#origin.pod),
     );
-    // While lockwarden rejects a lock's candidates and nobody leads, a replica logs that state every third of `lockoutReportExpiryMs`. So
-    // if the last such line is older than that timeout at the log's end, the rejections have stopped.
+    // A replica logs a lasting lockout every third of `lockoutReportExpiryMs`.
     return [...this.#stated, ...inferred].map((each) =>
       each.endedAtMs === null && endMs - each.refusedAtMs > lockoutReportExpiryMs
         ? { ...each, endedAtMs: each.refusedAtMs }
@@ -108,21 +101,16 @@ function statementsIn(line: string): readonly ObservedCandidateLockout[] {
 function rejectionsIn(line: string, nowMs: number): readonly Rejection[] {
   const [, lock, text = '', reason = ''] = rejectionPattern.exec(line) ?? [];
   const atMs = lock === undefined ? undefined : timestampOfLogLine(line, nowMs)?.ms;
-  // Only rejections that protect the last holder's lease are kept here. A rejection by any other rule shows by itself that the lock was
-  // available, so process-log.ts reports that candidate as blocked.
+  // A rejection by any other rule shows by itself that the lock was available, so process-log.ts reports that candidate as blocked.
   if (lock === undefined || atMs === undefined || !ruleProtectsOnlyLastHolder(reason)) return [];
-  // Rejections for lockwarden's own test Lease are ignored. Nobody leads with it: replicas try to take it over in dry runs, to prove that
-  // the API server calls the webhook.
+  // Nobody leads with the canary: replicas only try to steal it in dry runs.
   if (lock.endsWith(`/${canaryLeaseName}`)) return [];
   const [, seconds] = /\b(?:free|expires) in (?:at most )?(\d{1,9}) s\b/.exec(text) ?? [];
   const freeAtMs = seconds === undefined ? null : atMs + 1_000 * Number(seconds);
   return [{ lock, reason, atMs, freeAtMs, isQuoted: quotedPattern.test(line) }];
 }
 
-/**
- * Returns the periods in which lockwarden kept rejecting one lock's candidates although the holder had missed a renewal, so that nobody
- * led.
- */
+/** A run of rejections is a lockout if the holder has missed a renewal in it. */
 function lockoutsIn(
   rejections: readonly Rejection[],
   pod: string | null,
@@ -158,13 +146,13 @@ interface Run {
   attempts: number;
 }
 
-/** Groups consecutive rejections that quote the same lease expiry, which shows that the holder did not renew between them. */
+/** Groups consecutive rejections that quote the same expiry, so that the holder did not renew between them. */
 function runsOf(rejections: readonly Rejection[]): readonly Run[] {
   const runs: Run[] = [];
   for (const each of rejections) {
     const run = runs.at(-1);
     if (run !== undefined && continues(run, each)) {
-      // Rejections with the same timestamp are one attempt, because klog writes an error once for each severity up to its own.
+      // The same timestamp is the same attempt, because klog writes an error once for each severity up to its own.
       run.attempts += Number(each.atMs > run.last.atMs);
       run.last = each;
     } else runs.push({ first: each, last: each, attempts: 1 });

@@ -1,4 +1,4 @@
-/** Follows one process through the lines of its log, and finds when it led and when its requests for the lock kept failing. Pure. */
+/** Follows one process through its log, and finds when it led, and when it had a streak of failed requests for the lock. Pure. */
 import { hostInIdentity } from '../../../core/pod-names.ts';
 import { looksLikePodName } from '../known-pods.ts';
 import { printable } from '../../../text/print/text.ts';
@@ -22,20 +22,20 @@ export interface TimestampedElectionLogLine extends ElectionLogLine {
   readonly atMs: number;
 }
 
-/** The process that wrote a log. `fromMs` and `toMs` are the start and end of the whole log. */
+/** `fromMs` and `toMs` are the start and end of the whole log. */
 interface ProcessThatWroteLog extends TimePeriod {
   readonly id: string;
-  /** The pod in which the process ran. If the name has no namespace, the lock's namespace is assumed. */
+  /** Without a namespace, the lock's is assumed. */
   readonly pod: string | null;
   readonly container: string | undefined;
-  /** Whether the user supplied the log as a file, and so declared it to be a candidate's. False for a log from the cluster. */
+  /** Whether the user supplied the log as a file, and so declared it a candidate's. False for a log from the cluster. */
   readonly isGiven: boolean;
 }
 
 type Failure = DiagnosisFactOfKind<'failed'>;
 type KnownProcess = ProcessThatWroteLog & { readonly client: string | undefined };
 
-/** Adds the evidence in one process's log. `remarks` are its parsed lines about elections, and must be in time order. */
+/** `remarks` must be in time order. */
 export function addEvidenceFromProcessLog(
   evidence: DiagnosisEvidence,
   remarks: readonly TimestampedElectionLogLine[],
@@ -44,7 +44,7 @@ export function addEvidenceFromProcessLog(
   const identity = remarks.find((each) => each.identity !== null)?.identity ?? '';
   const runs = new Map<string, Candidacy>();
   const locks = locksOf(remarks);
-  // The host name in the identity counts as the pod only if it looks like a pod's name: with hostNetwork, it is the node's.
+  // With hostNetwork, the host name in the identity is the node's.
   const host = hostInIdentity(identity) ?? '';
   const pod =
     process.pod ??
@@ -83,22 +83,18 @@ export function addEvidenceFromProcessLog(
 }
 
 /**
- * Returns the election library that most likely wrote the log. The most specific match wins, because other libraries copy client-go's
- * messages, and a program adds its own messages to those of its library.
+ * The election library that most likely wrote the log. The most specific match wins, because other libraries copy client-go's messages, and
+ * a program adds its own.
  */
 function clientOf(remarks: readonly TimestampedElectionLogLine[]): string | undefined {
   const exact = remarks.filter(({ isVague }) => !isVague);
-  // Lines about errors, shutdown or another leader identify the election library only as a last resort, because any program may happen to
-  // word them as one of the known libraries does.
+  // Any program may happen to word errors, a shutdown or another leader as a known library does, so such lines are the last resort.
   const own = exact.filter(({ step }) => !['failed', 'following', 'stopping'].includes(step));
   const names = new Set((own.length > 0 ? own : exact).map(({ client }) => client));
   return logPatternsOfElectionLibraries.findLast(({ name }) => names.has(name))?.name;
 }
 
-/**
- * Returns the lock that each election log line is about. Lines that name only part of a lock complete each other, and a line that names no
- * lock gets the lock of the nearest line that names one.
- */
+/** The lock of each line. Partial names complete each other, and a line without one gets that of the nearest line. */
 function locksOf(remarks: readonly TimestampedElectionLogLine[]): readonly PartialLockName[] {
   const byName = new Map<string, PartialLockName>();
   const namespaces = new Map(
@@ -110,7 +106,7 @@ function locksOf(remarks: readonly TimestampedElectionLogLine[]): readonly Parti
     `${namespace === unknownLockName.namespace ? (namespaces.get(name) ?? namespace) : namespace}/${name}`;
   for (const { lock } of remarks) {
     const known = byName.get(keyOf(lock));
-    // If a client keeps one election in both a ConfigMap and a Lease of the same name, the lock is reported as the Lease.
+    // An election in both a ConfigMap and a Lease of the same name is reported as the Lease.
     const kind =
       known === undefined || lock.kind === 'lease' || known.kind === unknownLockName.kind
         ? lock.kind
@@ -133,7 +129,7 @@ function locksOf(remarks: readonly TimestampedElectionLogLine[]): readonly Parti
     const nearest = isBefore ? before : after;
     return (nearest && byName.get(keyOf(nearest.lock))) ?? nameless;
   });
-  // The lock's kind is also taken from lines that do not name the lock, such as the error about a rejected creation.
+  // The kind may also come from lines that do not name the lock, such as the error about a rejected creation.
   const kinds = new Map(
     remarks.flatMap(({ lock: { kind } }, index) =>
       kind === unknownLockName.kind ? [] : [[locks[index], kind]],
@@ -150,67 +146,53 @@ function locksOf(remarks: readonly TimestampedElectionLogLine[]): readonly Parti
 
 /** LIMIT: after this long without a logged failure, a request has succeeded: the slowest common candidates retry once a minute. */
 const retryMaxMs = 75_000;
-/**
- * LIMIT: a leader's failed renewals count as consecutive if they are at most this far apart. A leader retries more often than a candidate,
- * because it has a renew deadline.
- */
+/** LIMIT: the same for a leader, which retries more often because it has a renew deadline. */
 const renewRetryMaxMs = 30_000;
 /**
- * LIMIT: a candidate whose requests succeed in the end counts as blocked only if they failed for a minute. Shorter failures are normal
- * while a cluster or a pod starts.
+ * LIMIT: a candidate that succeeds in the end was blocked only if it failed for a minute. Less is normal while a cluster or a pod starts.
  */
 const blockedMinMs = 60_000;
-/**
- * LIMIT: log lines this soon after a shutdown signal, or after the leader gave up, count as part of the same exit of the process. The limit
- * is twice the default termination grace period.
- */
+/** LIMIT: lines this soon after a shutdown signal, or after giving up, belong to the same exit. It is twice the default grace period. */
 const exitMs = 60_000;
 /**
- * LIMIT: an error logged up to a second after the leader gave up still counts as a failed renewal, because old versions of client-go log
- * the request that hung only afterwards.
+ * LIMIT: an error this soon after giving up is still a failed renewal: old versions of client-go log the request that hung only afterwards.
  */
 const lateErrorMs = 1_000;
 /**
- * LIMIT: if a log shows the election starting again within 250 ms of a lost lock, the same process has rejoined it. A process that loops
- * takes milliseconds, and no container restarts that fast.
+ * LIMIT: an election that starts again this soon after a loss is the same process. A loop takes milliseconds, and no container restarts
+ * that fast.
  */
 const sameProcessMs = 250;
 
-/** Tracks from log lines whether one process leads, waits or fails in the election for one lock. */
+/** Whether one process leads, waits or fails in the election for one lock. */
 class Candidacy {
   readonly #evidence: DiagnosisEvidence;
   readonly #lock: string;
   readonly #process: KnownProcess;
   readonly #isHeartbeat: boolean;
-  /** When the process last acquired the lock; null while the process does not lead. */
+  /** When it last acquired the lock; null while it does not lead. */
   #heldMs: number | null = null;
   #gaveUp: TimestampedElectionLogLine | null = null;
-  /** The log lines of the requests that have failed since the process last showed any successful request. */
+  /** The requests that have failed since the last success. */
   #streak: TimestampedElectionLogLine[] = [];
-  /** Whether any request of this process for the lock seems to have succeeded so far. */
+  /** Whether any request seems to have succeeded so far. */
   #wasWell = false;
-  /**
-   * The first log line in which the process saw the other holder's current renewTime. Its time tells for how long that holder has not
-   * renewed.
-   */
+  /** The first line with the other holder's current renewTime. It tells for how long that holder has not renewed. */
   #waiting: TimestampedElectionLogLine | null = null;
-  /** Whether the process has logged an attempt to acquire the lock since it last led. */
+  /** Whether it has tried to acquire the lock since it last led. */
   #isStanding = false;
-  /** Whether the process has missed its renew deadline, and is trying to recover the lease that it held. */
+  /** Whether it has missed its renew deadline, and is trying to recover its lease. */
   #isRecovering = false;
-  /** The new holder that the process found in the lock while it still believed that it led. */
+  /** The new holder that it found while it still believed that it led. */
   #next: LockLoss['next'] = null;
-  /** The index in `evidence.losses` of the lock that this process lost most recently; -1 if there is none. */
+  /** The index of its latest loss in `evidence.losses`; -1 if there is none. */
   #lossIndex = -1;
-  /** Whether the program, and not only its election library, has logged the loss of the lock, as programs do before they exit. */
+  /** Whether the program, and not only its library, has logged the loss, as programs do before they exit. */
   #hasLastWords = false;
   #owner: string | null = null;
-  /** The period in which the process has waited for a leader-for-life lock, as with operator-lib, that another pod owns. */
+  /** The period in which it has waited for a leader-for-life lock, as with operator-lib. */
   #queuing: TimePeriod | null = null;
-  /**
-   * The time of the last log line that shows the process waiting for the lock, and the holder that the process has heard of. Null once the
-   * process has acquired the lock or given up.
-   */
+  /** The last line that shows it waiting, and the holder that it has heard of. Null once it has acquired the lock or given up. */
   #standby: { readonly atMs: number; readonly waitsFor: string | null } | null = null;
 
   constructor(evidence: DiagnosisEvidence, lock: string, process: KnownProcess, isHeartbeat: boolean) {
@@ -226,7 +208,7 @@ class Candidacy {
     if (last !== undefined && atMs - last.atMs > retryMaxMs) this.#endStreak('silence');
     this.#followLoss(remark);
     const wasTold = atMs - stoppingMs <= exitMs;
-    // A request that fails during shutdown, such as the lock's release, is recorded, but does not count as a failed renewal.
+    // A request that fails during shutdown, such as the release, is no failed renewal.
     if (wasTold && step === 'failed' && this.#streak.length === 0) this.#record([remark], false);
     else if (error !== null) this.#failed(remark);
     if (step === 'gaveUp' || step === 'lastWords' || (step === 'vacant' && this.#heldMs !== null))
@@ -244,15 +226,15 @@ class Candidacy {
   #followStandby({ step, atMs, other, isVague }: TimestampedElectionLogLine): void {
     const isWaiting = step === 'standing' || step === 'following' || step === 'queuing';
     if (this.#heldMs !== null || step === 'gaveUp' || step === 'lastWords') this.#standby = null;
-    // A generic line such as "new leader elected" does not by itself show a waiting candidate: a leader that has given up logs it too, and
-    // so do programs without a Kubernetes lock.
+    // A vague line such as "new leader elected" does not by itself show waiting: a leader that has given up logs it too, and so do programs
+    // without a Kubernetes lock.
     else if (isWaiting && (!isVague || this.#standby !== null))
       this.#standby = { atMs, waitsFor: other ?? this.#standby?.waitsFor ?? null };
   }
 
   /**
-   * Records whether the same process rejoined the election after it lost the lock. A log from the cluster covers one run of a container,
-   * but a log file may span restarts, so a file needs stronger evidence.
+   * Notes whether the same process stood again after a loss. A log from the cluster covers one run of a container, but a file may span
+   * restarts, and so needs stronger evidence.
    */
   #followLoss({ step, atMs }: TimestampedElectionLogLine): void {
     if (step === 'gaveUp' || step === 'lastWords') this.#hasLastWords = step === 'lastWords';
@@ -264,8 +246,7 @@ class Candidacy {
   }
 
   #stands(): void {
-    // A new attempt to acquire the lock, as after a restart, ends a leader's run of failed renewals. A candidate's run of failed requests
-    // continues across restarts.
+    // A new attempt, as after a restart, ends a leader's streak. A candidate's streak continues across restarts.
     if (this.#heldMs !== null) this.#endStreak('silence');
     [this.#heldMs, this.#isStanding, this.#isRecovering] = [null, true, false];
   }
@@ -278,8 +259,8 @@ class Candidacy {
   }
 
   end(): void {
-    // Waiting for a leader-for-life lock is reported only for a log file that the user supplied, because a healthy standby logs the same
-    // lines. In a cluster, the state of the owning pod shows whether the lock is stuck.
+    // A healthy standby logs the same lines, so this is reported only for a file that the user supplied. In a cluster, the owning pod shows
+    // whether the lock is stuck.
     if (
       this.#queuing !== null &&
       this.#process.isGiven &&
@@ -296,8 +277,8 @@ class Candidacy {
   }
 
   /**
-   * Records that the process still waits for the lock. A standby logs nothing further, so a container's log shows waiting until the log
-   * ends. In a log file only the last such line counts, because the file may go on with the lines of other pods.
+   * A standby logs nothing further, so a container waits until its log ends. In a file only the last such line counts, because lines of
+   * other pods may follow.
    */
   #recordStandby(): void {
     if (this.#standby === null || this.#isHeartbeat) return;
@@ -308,13 +289,13 @@ class Candidacy {
 
   #failed(remark: TimestampedElectionLogLine): void {
     const last = this.#streak.at(-1);
-    // An exact repetition is skipped, because klog writes an error once for each severity up to its own.
+    // klog writes an error once for each severity up to its own.
     if (last?.atMs === remark.atMs && last.message === remark.message && last.step === remark.step) return;
     const gaveUpMs = this.#gaveUp?.atMs ?? -Infinity;
     if (this.#isRecovering) this.#record([remark], false);
     else if (remark.atMs - gaveUpMs <= lateErrorMs) this.#record([remark], true);
-    // An error without a timestamp that follows the line about giving up still counts as a failed renewal. Such lines may be in any order,
-    // and a process that has not rejoined the election makes no new request.
+    // An undated error after giving up is still a failed renewal: such lines may be in any order, and a process that has not stood again
+    // makes no new request.
     else if (isPlaceholderLogTimestamp(remark.atMs) && this.#gaveUp !== null && !this.#isStanding)
       this.#record([{ ...remark, atMs: gaveUpMs }], true);
     else this.#streak.push(remark);
@@ -322,7 +303,7 @@ class Candidacy {
 
   #succeeded(remark: TimestampedElectionLogLine): void {
     const { step, atMs, isVague, renewedMs } = remark;
-    // A line about another leader does not end this process's term: a leader logs that it gives up only after such a line.
+    // A line about another leader does not end the term: a leader logs that it gives up only after such a line.
     if (step === 'following' && (this.#heldMs !== null || isVague)) return;
     this.#endStreak('success');
     this.#wasWell = true;
@@ -334,7 +315,7 @@ class Candidacy {
         this.#lost({ ending: 'waiting', atMs: sinceMs, isElection: true });
       return;
     }
-    // A second message about acquiring the lock starts no new term: programs often repeat what their election library has logged.
+    // Programs often repeat what their library has logged, so a second acquisition starts no new term.
     const isKnown =
       this.#heldMs !== null && (step === 'holding' || isVague || atMs - this.#heldMs < usualDeadlineMs);
     if (isKnown) return;
@@ -368,17 +349,13 @@ class Candidacy {
     [this.#isStanding, this.#next] = [false, null];
   }
 
-  /**
-   * Ends a run of failed requests, and records the run as evidence. `by` says why the run ends: a request succeeded (`success`), the
-   * failures just stopped (`silence`), or the log ends while they go on (`end`).
-   */
+  /** `by`: a request succeeded, the failures just stopped, or the log ends while they go on. */
   #endStreak(by: 'success' | 'silence' | 'end'): void {
     const [all, heldMs] = [this.#streak, this.#heldMs];
     if (all.length === 0) return;
     this.#streak = [];
     this.#record(all, heldMs !== null);
-    // Rate limiter delays, and conflicts that client-go resolves at once, do not count as failed requests, because neither keeps a client
-    // from its lock.
+    // Neither a rate limiter's delay nor a conflict that client-go resolves at once keeps a client from its lock.
     const streak = all.filter(
       ({ step, error }) => step !== 'waited' && (step !== 'fastPathFailed' || error !== 'conflict'),
     );
@@ -396,8 +373,7 @@ class Candidacy {
 
   #isBlocked(streak: readonly TimestampedElectionLogLine[], by: 'success' | 'silence' | 'end'): boolean {
     const lasting = streak.filter(({ error }) => isPermanentError(error)).length;
-    // A candidate is not reported as blocked if its transient errors match only generic patterns, because such lines may be about a Lease
-    // that is not used for leader election.
+    // Transient errors that match only vague patterns may be about a Lease that is no election.
     if (lasting === 0 && streak.every(({ isVague }) => isVague)) return false;
     if (streak.length >= 4 && lengthMs(streak) >= blockedMinMs) return true;
     if (by !== 'end') return by === 'silence' && lasting >= 2 && lengthMs(streak) >= usualDeadlineMs;
@@ -409,8 +385,7 @@ class Candidacy {
   #record(failures: readonly TimestampedElectionLogLine[], isHolder: boolean): void {
     const { id: process, pod } = this.#process;
     for (const { atMs, step, error, message } of failures) {
-      // A GET that the client's rate limiter never sent does not count as a failed read, because it does not show whether the API server
-      // answers reads.
+      // A GET that the rate limiter never sent does not show whether the API server answers reads.
       const isGet = step === 'readFailed' || (step === 'failed' && /\b(?:Get "?|GET at: )http/.test(message));
       const isRead = (isGet && !message.includes('rate limiter')) || step === 'gaveUp';
       const how = { isHolder, isRead, isAfterRead: step === 'writeFailed', isAudited: false };
@@ -428,9 +403,7 @@ class Candidacy {
     }
   }
 
-  /**
-   * Records a lost lock, and returns its index in `evidence.losses`. For a node's or an API server's Lease, records nothing and returns -1.
-   */
+  /** Returns the index in `evidence.losses`. A node's or an API server's Lease gets no loss, and -1. */
   #lost(known: Pick<LockLoss, 'ending' | 'atMs'> & Partial<LockLoss>): number {
     if (this.#isHeartbeat) return -1;
     const { id: process, pod, client, container } = this.#process;

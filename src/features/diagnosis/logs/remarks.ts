@@ -1,4 +1,4 @@
-/** Parses what one log entry says about a leader election: what happened, to which lock, and with which error. Pure. */
+/** Parses a remark: what one log entry says about an election, its lock and its error. Pure. */
 import { lockKindPatterns } from '../../../core/kind-names.ts';
 import { kindOfResource, lockKindApiInfo, lockKinds, annotationLockKinds } from '../../../core/lock.ts';
 import { printable } from '../../../text/print/text.ts';
@@ -16,18 +16,18 @@ import {
 
 export interface ElectionLogLine {
   readonly step: ElectionLogLineKind;
-  /** The name of the election library whose message the log line matches, as listed in logs/wordings.ts. */
+  /** The election library whose message it matches, as wordings.ts names it. */
   readonly client: string;
   readonly isVague: boolean;
   readonly lock: PartialLockName;
-  /** The kind of error that the log line reports; null unless the line is about a failed request. */
+  /** Null unless the line is about a failed request. */
   readonly error: LockRequestErrorKind | null;
   readonly message: string;
-  /** The holder identity of the process that wrote the log line, if the line contains it. */
+  /** The identity of the process itself, if the line has it. */
   readonly identity: string | null;
-  /** The identity of another process that holds the lock, if the log line names it. */
+  /** The identity of another holder, if the line has it. */
   readonly other: string | null;
-  /** The renewTime of the current holder, if a waiting candidate printed it in this log line. */
+  /** The holder's renewTime, if a waiting candidate printed it. */
   readonly renewedMs: number | null;
 }
 
@@ -49,7 +49,7 @@ const subjects = controlPlaneFaultLogPatterns.map(([subject, pattern]) => ({
   pattern: anyOf([pattern]),
 }));
 
-/** Matches every line that may be about an election or a control-plane fault, so that others can be skipped without parsing. */
+/** Lines that do not match can be skipped without parsing. */
 export const electionOrFaultLinePattern = anyOf([...wordings, ...subjects].map(({ pattern }) => pattern));
 
 const failingSteps: readonly ElectionLogLineKind[] = [
@@ -67,8 +67,8 @@ export function parseElectionLogLine(text: string): ElectionLogLine | null {
   if (wording === undefined) return null;
   const { isVague, client, pattern } = wording;
   const said = text.slice(text.search(pattern));
-  // "context canceled" marks a shutdown rather than a failure: a leader that is told to stop during a request otherwise logs the same
-  // message as a leader whose renewal failed.
+  // "context canceled" marks a shutdown. A leader that is told to stop during a request otherwise logs the same as one whose renewal
+  // failed.
   const isCancelled = /context cancell?ed/.test(said) && !/timeout(?!=)/i.test(said);
   if (isCancelled && isVague) return null;
   const step = isCancelled ? 'stopping' : wording.step;
@@ -100,8 +100,7 @@ export function controlPlaneFaultInLogLine(text: string): ControlPlaneFaultKind 
 }
 
 function errorOf(step: ElectionLogLineKind, text: string, isVague: boolean): LockRequestErrorKind | null {
-  // In old versions of client-go, "tryAcquireOrRenew context deadline" in the log line "failed to renew lease" is the only sign that a
-  // request hung.
+  // In old versions of client-go, this is the only sign that a request hung.
   if (step === 'gaveUp') return text.includes('tryAcquireOrRenew context deadline') ? 'noAnswer' : null;
   if (!failingSteps.includes(step)) return null;
   const kind = classifyLockRequestError(text);
@@ -113,10 +112,7 @@ function renewedMsIn(said: string): number | null {
   return time?.lacks === 'nothing' ? time.ms : null;
 }
 
-/**
- * Completes the log line of a failed request with the error found in a following line, where Java and Python log it. Returns the parsed
- * line unchanged if the following line has no known error.
- */
+/** Java and Python log the error of a failed request in a following line. The remark is unchanged if `line` has no known error. */
 export function withErrorFromFollowingLine(remark: ElectionLogLine, line: string): ElectionLogLine {
   const at = line.search(/(?:Exception|Error): |Caused by: |HTTP response body: |Message: /);
   const error = at === -1 ? 'other' : classifyLockRequestError(line.slice(at));
@@ -125,16 +121,12 @@ export function withErrorFromFollowingLine(remark: ElectionLogLine, line: string
   return { ...remark, error, lock, message: errorMessageInLogLine(line, line.slice(at)) };
 }
 
-/**
- * Extracts the error message from a log line: the value of `err="…"` or `"error": "…"`, or else the text that follows the election
- * library's own message.
- */
+/** The value of `err="…"` or `"error": "…"`, or else the text after the library's own message. */
 export function errorMessageInLogLine(text: string, said: string): string {
   const quoted = /(?:\b(?:err|error)"?=|"(?:err|error|message)": ?)"(?!<nil>)((?:[^"\\]|\\.)*)/.exec(
     text,
   )?.[1];
-  // A trailing `error="<nil>"` is cut off: a logger that wraps klog, as in Argo Rollouts, adds that empty error to a message that already
-  // contains the real error.
+  // A logger that wraps klog, as in Argo Rollouts, adds `error="<nil>"` to a message that already has the real error.
   const [message = ''] = said.split(/\t|"? err(?:or)?="<nil>"/);
   const afterWords = message.includes(': ') ? message.slice(message.indexOf(': ') + 2) : message;
   return printable((quoted ?? afterWords).replaceAll(/\\(["\\])/g, '$1').trim(), evidenceTextMaxLength);
@@ -159,7 +151,7 @@ const kindPattern = new RegExp(
     `/(${lockKindPatterns.resource})/`,
     String.raw`\b(${lockKindPatterns.resource})(?:\.coordination| \\{0,3}"| is forbidden)`,
     String.raw`\(\w{3,6} (${annotationLockKinds.map((kind) => lockKindApiInfo[kind].resource).join('|')}) `,
-    // A class name also shows the lock's kind, in the singular or the plural: `LeaseLock`, `ConfigMapsLock`, `EndpointLock`.
+    // A class name shows the kind too: `LeaseLock`, `ConfigMapsLock`, `EndpointLock`.
     String.raw`\b(${lockKinds.map((kind) => kind.replace(/s$/, '')).join('|')})s?Lock\b`,
   ].join('|'),
 );

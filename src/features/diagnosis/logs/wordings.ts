@@ -1,22 +1,22 @@
 /**
- * The patterns of the messages that leader-election libraries log, and of the messages that show faults of the control plane. To support
- * another library, add one element to `logPatternsOfElectionLibraries`.
+ * The messages that election libraries log, and those that show faults of the control plane. To support another library, add one element to
+ * `logPatternsOfElectionLibraries`.
  */
 import type { DiagnosisFactOfKind } from '../evidence.ts';
 
 /**
- * The kinds of election event that a log line can report about the process that wrote it. The order matters, because the first match wins.
- * - `stopping`: the process was told to stop.
- * - `recovering`: the process has given up, but still tries to renew.
+ * What a line says about the process that wrote it. The first match wins.
+ * - `stopping`: it was told to stop.
+ * - `recovering`: it has given up, but still tries to renew.
  * - `deleted`, `replaced`: a leader finds its lock gone, or held by another process.
- * - `vacant`: the process knows of no leader.
- * - `queuing`: the process waits for a lock that another pod owns for life.
- * - `waited`: the client's own rate limiter delayed a request.
+ * - `vacant`: it knows of no leader.
+ * - `queuing`: it waits for a lock that another pod owns for life.
+ * - `waited`: its own rate limiter delayed a request.
  * - `fastPathFailed`: an optimistic write, without a read before it, failed.
  * - `gaveUp`, `lastWords`: the library, or the program itself, says that it has stopped leading.
  * - `writeFailed`: a write failed after the read had succeeded.
- * - `standing`: the process begins to try for the lock.
- * - `holding`, `following`: a request succeeded, and the process leads or does not lead.
+ * - `standing`: it begins to try for the lock.
+ * - `holding`, `following`: a request succeeded, and it leads or does not lead.
  */
 export const electionLogLineKinds = [
   'stopping',
@@ -42,15 +42,9 @@ export type ElectionLogLineKind = (typeof electionLogLineKinds)[number];
 
 interface ElectionLibraryLogPatterns {
   readonly name: string;
-  /**
-   * The pattern of this library's log message for each kind of election event, matched without regard to case. A pattern must not contain a
-   * quotation mark, because JSON and CSV escape those.
-   */
+  /** Case is ignored. A pattern must not contain a quotation mark, because JSON and CSV escape those. */
   readonly says: Readonly<Partial<Record<ElectionLogLineKind, RegExp>>>;
-  /**
-   * Marks log patterns so generic that programs without a Kubernetes lock match them too. Such lines count only together with other
-   * evidence of a leader election.
-   */
+  /** Programs without a Kubernetes lock match these too, so they count only together with other evidence of an election. */
   readonly isVague?: true;
 }
 
@@ -207,8 +201,8 @@ export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns
 export type ControlPlaneFaultKind = DiagnosisFactOfKind<'sign'>['about'];
 
 /**
- * The patterns of log lines that are not about a lock, but show a fault of etcd, a webhook or the API server that explains failed requests.
- * In k3s and RKE2, such lines are in the same journal as the election's lines.
+ * Lines about no lock that show a fault of etcd, a webhook or the API server. In k3s and RKE2, they are in the same journal as the
+ * election's.
  */
 export const controlPlaneFaultLogPatterns: readonly (readonly [ControlPlaneFaultKind, RegExp])[] = [
   [
@@ -221,7 +215,7 @@ export const controlPlaneFaultLogPatterns: readonly (readonly [ControlPlaneFault
   ],
   // etcd logs "took too long" from 100 ms on, but only delays of a second or more can cost a leader its lock.
   ['etcd', /took too long.{0,40}?[":=( ](?:\d{1,3}m)?\d{1,3}(?:\.\d{1,9})?s\b/],
-  // Matches slow storage in the API server's traces of its own requests, and in the log of k3s's SQL datastore.
+  // Slow storage, in the API server's traces and in the log of k3s's SQL datastore.
   [
     'etcd',
     /\ds\] Transaction committed|(?:Transaction committed|Txn call \w{6,9}).{0,400}? \d{4,6}ms|Slow SQL.{0,120}total time: \d{1,3}\.\d{1,9}s/,

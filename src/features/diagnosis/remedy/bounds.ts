@@ -1,7 +1,4 @@
-/**
- * Checks the lease duration that a diagnosis advises against the limits in the lock's policies. If a policy rejected the longer lease,
- * nobody could lead after the rollout. Pure.
- */
+/** Checks an advised lease against the lock's policies. If one rejected it, nobody could lead after the rollout. Pure. */
 import { parseLockRef } from '../../../core/lock.ts';
 import { formatDurationInSeconds } from '../../../core/message.ts';
 import { floorAndOwnSettings } from '../../../core/settings.ts';
@@ -15,8 +12,8 @@ import type { RemedyInputs } from './subject.ts';
 const unreadLimit = 'If a lock policy limits `leaseDuration`, raise that limit first, or nobody can lead.';
 
 /**
- * Returns the advice to raise a policy's maximum lease duration. Null if the policies allow the advised lease, or if the lock was not read
- * from a cluster. A maximum that is only audited counts too, because it may be enforced later.
+ * Null if the policies allow the lease, or the lock was not read from a cluster. A maximum that is only audited counts too, because it may
+ * be enforced later.
  */
 export function stepToRaisePolicyLeaseLimit(
   { live, around }: RemedyInputs,
@@ -32,8 +29,7 @@ export function stepToRaisePolicyLeaseLimit(
   if (effective == null) return null;
   const policies = effective.policies.flatMap((ref) => store?.get(ref)?.inForce ?? []);
   const limits = limitsBelow(leaseMs, effective, policies);
-  // Policies whose CEL expressions mention the lease duration are only listed for the user to check. An expression may also depend on the
-  // requester and the time, so only its author can tell whether it allows the lease.
+  // An expression may also depend on the requester and the time, so only its author can tell whether it allows the lease.
   const conditional = policies
     .filter(({ spec }) => JSON.stringify(spec).includes('leaseDurationSeconds'))
     .map(({ ref }) => describePolicy(ref));
@@ -48,8 +44,8 @@ export function stepToRaisePolicyLeaseLimit(
 }
 
 /**
- * Names the policies whose maximum lease duration is below `leaseMs`; empty if that lease is allowed. The list includes maximums that would
- * apply only later, such as a floor's after the team has raised the maximum in its own policy.
+ * Names the policies with a lower maximum; empty if the lease is allowed. That includes maximums that would apply only later, such as a
+ * floor's after the team has raised its own.
  */
 function limitsBelow(leaseMs: number, { settings }: EffectivePolicy, policies: readonly Policy[]): string[] {
   const isLower = (maxMs?: number | null): maxMs is number => maxMs != null && maxMs < leaseMs;
@@ -63,7 +59,7 @@ function limitsBelow(leaseMs: number, { settings }: EffectivePolicy, policies: r
   });
 }
 
-/** Returns a warning that the advised lease was not checked against the policies; null if the lock was read from a cluster. */
+/** Null if the lock was read from a cluster. */
 export function uncheckedLeaseLimitWarning({ live }: RemedyInputs): string | null {
   return live === null ? unreadLimit : null;
 }

@@ -1,6 +1,4 @@
-/**
- * Describes how a candidate is deployed: its pod, the workload that owns the pod, and the container that runs the leader election. Pure.
- */
+/** How a candidate is deployed: its pod, its workload, and the container that runs the election. Pure. */
 import type { Container, Deployment, Pod } from '../../../kube-client/objects.ts';
 import { containersOf } from '../../../kube-client/pod-reports.ts';
 import { quoteForShell } from '../../../text/print/shell.ts';
@@ -9,11 +7,11 @@ import { ownerOf, type Owner } from '../../../kube-client/owner.ts';
 export interface WorkloadObject {
   readonly kind: 'deployment' | 'statefulset' | 'daemonset';
   readonly name: string;
-  /** StatefulSets and DaemonSets can share the TypeScript type of a Deployment, because all fields of that type are optional. */
+  /** All kinds can share the type of a Deployment, because its fields are optional. */
   readonly object: Deployment;
 }
 
-/** A candidate's pod and workload. `workload` is null if the pod has none, or if the user lacks permission to read it. */
+/** `workload` is null if the pod has none, or the user may not read it. */
 export interface CandidatePodWithWorkload {
   readonly pod: Pod;
   readonly workload: WorkloadObject | null;
@@ -21,19 +19,16 @@ export interface CandidatePodWithWorkload {
 
 export interface CandidateWorkloadAndContainer extends CandidatePodWithWorkload {
   /**
-   * The container that runs the leader election; null if the pod has several containers and it is unknown which one does. The spec comes
-   * from the workload's template if possible, because the pod may be older, or changed by admission.
+   * Null if it is unknown which of several runs the election. It comes from the workload's template if possible, because the pod may be
+   * older, or changed by admission.
    */
   readonly container: Container | null;
-  /** The JSON Patch path of the container in the workload's object; null if the workload's template has no such container. */
+  /** The container's JSON Patch path in the workload; null if the template lacks it. */
   readonly path: string | null;
   readonly owner: Owner | null;
 }
 
-/**
- * Finds the container that runs the leader election, and the tool, such as Helm, that manages the workload. `electing` is the name of that
- * container, if it is known.
- */
+/** `electing` names the container that runs the election, if that is known. */
 export function findElectingContainerInWorkload(
   candidate: CandidatePodWithWorkload,
   electing: string | undefined,
@@ -61,7 +56,7 @@ export function isStaticPod(candidate: CandidatePodWithWorkload): boolean {
   return hasPodOwnerOfKind(candidate, 'Node');
 }
 
-/** Tells the user where to change a static pod, or a workload that a tool such as Helm manages. Null if kubectl may patch it. */
+/** For a static pod, or a workload that a tool such as Helm manages. Null if kubectl may patch it. */
 export function adviceWhereToEditWorkload(deployed: CandidateWorkloadAndContainer): string | null {
   const { owner } = deployed;
   if (isStaticPod(deployed))
@@ -72,10 +67,7 @@ export function adviceWhereToEditWorkload(deployed: CandidateWorkloadAndContaine
   );
 }
 
-/**
- * Returns the start of a command, `kubectl -n NAMESPACE VERB KIND/NAME`, for the candidate's workload. Null if the workload or its
- * container is unknown, or if a tool such as Helm manages the workload.
- */
+/** `kubectl -n NAMESPACE VERB KIND/NAME`. Null if the workload or its container is unknown, or a tool such as Helm manages it. */
 export function kubectlCommandForWorkload(
   { pod, workload, path, owner }: CandidateWorkloadAndContainer,
   verb: string,
@@ -85,7 +77,7 @@ export function kubectlCommandForWorkload(
   return `kubectl -n ${namespace} ${verb} ${quoteForShell(`${workload.kind}/${workload.name}`)}`;
 }
 
-/** One JSON Patch operation on a container's spec. `path` is relative to the container. */
+/** `path` is relative to the container. */
 export interface ContainerJsonPatchOperation {
   readonly op: 'add' | 'replace';
   readonly path: string;

@@ -1,7 +1,4 @@
-/**
- * Computes the lease duration, renew deadline and retry period with which a leader would have kept its lock through a fault, such as an API
- * server outage. Pure.
- */
+/** Computes the durations with which a leader would have kept its lock through a fault, such as an API server outage. Pure. */
 import { formatDurationInSeconds } from '../../../core/message.ts';
 import type { Circumstances } from '../circumstances.ts';
 import { isTransientFailure } from '../failure.ts';
@@ -14,26 +11,20 @@ export interface LeaderElectionDurations {
   readonly retryPeriodMs: number;
 }
 
-/** How long a leader could not renew. If `isMeasured` is false, `ms` is only the lower bound that the evidence shows. */
+/** How long a leader could not renew. Unless it `isMeasured`, `ms` is only a lower bound. */
 export interface FaultDurationEstimate {
   readonly ms: number;
   readonly isMeasured: boolean;
 }
 
 /**
- * A fault of unknown length is assumed to last a minute, the API server disruption that OpenShift's conventions expect.
+ * For a fault of unknown length: the disruption that OpenShift's conventions expect.
  * SOURCE: https://github.com/openshift/enhancements/blob/master/CONVENTIONS.md#handling-kube-apiserver-disruption
  */
 const assumedFaultMs = 60_000;
-/**
- * LIMIT: the advised election durations outlast a fault of at most this length. With a lease that outlasts a longer fault, the failover
- * from a frozen leader or a lost node would take over five minutes.
- */
+/** LIMIT: with a lease that outlasts a longer fault, the failover from a frozen leader or a lost node would take over five minutes. */
 export const longestFaultToOutlastMs = 120_000;
-/**
- * LIMIT: a program with this renew deadline is never advised a longer one, because it outlasts a fault of one minute, the length that is
- * assumed when none was measured.
- */
+/** LIMIT: a program with this deadline is never advised a longer one, because it outlasts the assumed fault. */
 export const sufficientRenewDeadlineMs = 1.5 * assumedFaultMs;
 
 export function estimateFaultDuration(
@@ -42,7 +33,7 @@ export function estimateFaultDuration(
 ): FaultDurationEstimate {
   const { outage, loss, aftermath } = around;
   if (outage !== null) return { ms: outage.toMs - outage.fromMs, isMeasured: true };
-  // The renew deadline is a lower bound of the fault's length, because a leader gives up only after failing for that long.
+  // A leader gives up only after failing for its renew deadline, so the fault lasted at least that long.
   const deadlineMs = past.renewDeadlineMs ?? (2 / 3) * (past.leaseMs ?? 0);
   const times = [
     loss.isLastRenewal ? loss.atMs : null,
@@ -60,9 +51,9 @@ function outlastedMs({ ms, isMeasured }: FaultDurationEstimate): number {
 }
 
 /**
- * Returns the election durations with which a leader outlasts a fault. The renew deadline is 1.5 times the fault, because the client
- * abandons a hanging request only after half the deadline. The lease is 1.5 times the deadline, because a leader that gives up may wait
- * another half deadline for its release. If the program already has a longer lease or a shorter retry period, that value is kept.
+ * The renew deadline is 1.5 times the fault, because the client abandons a hanging request only after half the deadline. The lease is 1.5
+ * times the deadline, because a leader that gives up may wait another half deadline for its release. A longer present lease or a shorter
+ * retry period is kept.
  */
 export function electionDurationsToOutlastFault(
   fault: FaultDurationEstimate,
@@ -78,14 +69,10 @@ export function electionDurationsToOutlastFault(
   };
 }
 
-/**
- * The warning that longer election durations slow a failover down. It is added to Events and log lines, which show the advised durations
- * without the detailed steps and caveats.
- */
+/** For Events and log lines, which show the advised durations without the steps and caveats. */
 export const slowFailoverWarning =
   'These durations also slow a failover down, which harms some programs, so run `lockwarden diagnose LOCK` before you set them.';
 
-/** Tells the user how long the fault lasted, whether that was measured or assumed, and which durations would outlast it. */
 export function describeAdvisedElectionDurations(
   fault: FaultDurationEstimate,
   durations: LeaderElectionDurations,

@@ -1,6 +1,6 @@
 /**
- * Builds the advice about failover: a warning that a long lease slows failover down, and a proposed policy with which lockwarden releases a
- * dead holder's lock before the lease expires. docs/failover.md describes that policy. Pure.
+ * The advice about failover: a warning that a long lease slows it down, and a policy with which lockwarden releases a dead holder's lock
+ * early (docs/failover.md). Pure.
  */
 import { parseLockRef } from '../../../core/lock.ts';
 import { formatDurationInSeconds } from '../../../core/message.ts';
@@ -21,14 +21,14 @@ const component = 'lockwarden’s component `failover` (Helm: failover=true)';
 export const exitCodeNotProvingProcessEnd = 255;
 
 /**
- * Estimates how long a failover takes if lockwarden releases the dead holder's lock early. LIMIT: a renewal counts as late after 1.25 retry
- * periods, a candidate retries within 2.2 retry periods, and the kubelet and the release take another 1.5 s.
+ * With an early release.
+ * LIMIT: a renewal is late after 1.25 retry periods, a candidate retries within 2.2, and the kubelet and the release take another 1.5 s.
  */
 function failoverMs(retryPeriodMs: number): number {
   return Math.round(3.45 * (retryPeriodMs / 1_000) + 1.5) * 1_000;
 }
 
-/** Whether releasing a dead holder's lock early saves at least a third of the lease. It does not if candidates retry seldom. */
+/** An early release saves less than a third of the lease if candidates retry seldom. */
 function isWorthwhile({ leaseMs, retryPeriodMs }: Pace): boolean {
   return failoverMs(retryPeriodMs) <= (2 / 3) * leaseMs;
 }
@@ -68,8 +68,7 @@ function effectOf(
 ): string {
   if (prospect.kind !== 'released')
     return `It is not known whether the policy would release this lock, because ${prospect.why}.`;
-  // lockwarden cannot release the lock of the current holder if it did not see that holder take the lock and the pod is in another
-  // namespace, because replicas search for such a pod only in the lock's namespace.
+  // If replicas did not see the holder take the lock, they search for its pod only in the lock's namespace.
   const isUnseen =
     live?.holder?.isSeen === false && live.holder.pod.namespace !== parseLockRef(around.loss.lock).namespace;
   const soon = `With the policy and a retry period of ${formatDurationInSeconds(retryPeriodMs)}, a standby takes over within about ${formatDurationInSeconds(failoverMs(retryPeriodMs))}`;
@@ -87,10 +86,7 @@ function effectOf(
   ]);
 }
 
-/**
- * Returns the advice, with commands, to apply a policy under which lockwarden releases a dead holder's lock early. Null if such a policy
- * would not help, or is in force already.
- */
+/** Null if such a policy would not help, or is in force already. */
 export function stepToApplyEarlyReleasePolicy(
   subject: RemedyInputs,
   prospect: EarlyLockReleasePrediction,

@@ -1,30 +1,26 @@
-/** Reads from a pod's command-line flags and environment variables whether its leader election is turned on. Pure. */
+/** Reads from a pod's flags and variables whether its election is turned on. Pure. */
 import type { Container, Pod } from '../../../kube-client/objects.ts';
 import { containersOf } from '../../../kube-client/pod-reports.ts';
 import { commandLineFlagsOfContainer, envVarsOfContainer } from './settings.ts';
 
 interface LeaderElectOnOffFlag {
   readonly isOn: boolean;
-  /** The flag or environment variable as the pod's spec has it, such as `--leader-elect=false`. */
+  /** As the pod's spec has it, such as `--leader-elect=false`. */
   readonly text: string;
 }
 
 /**
- * Matches the names of flags and variables that turn leader election on or off, such as `--enable-leader-election` and
- * `LEADER_ELECTION_DISABLE`. Names are lower-cased and stripped of dashes, dots and underscores before matching.
+ * Matches names such as `--enable-leader-election` and `LEADER_ELECTION_DISABLE`, in lower case and without dashes, dots and underscores.
  */
 const switchName = /^(?:enable|(disable|no))?leaderelect(?:ion)?(?:enabled?|(disabled?))?$/;
 
-/** Returns the flag or variable that turns the election on in any container, or else one that turns it off; null if none does. */
+/** A setting that turns the election on in any container wins over one that turns it off. */
 export function findLeaderElectFlagInPod(pod: Pod): LeaderElectOnOffFlag | null {
   const flags = containersOf(pod).flatMap((container) => decidingFlagOf(container) ?? []);
   return flags.find(({ isOn }) => isOn) ?? flags[0] ?? null;
 }
 
-/**
- * Returns the setting that decides whether a container's leader election is on. A flag overrides an environment variable, and a later flag
- * overrides an earlier flag.
- */
+/** A flag overrides a variable, and a later flag an earlier one. */
 function decidingFlagOf(container: Container): LeaderElectOnOffFlag | null {
   const last = [...envVarsOfContainer(container), ...commandLineFlagsOfContainer(container)].findLast(
     ({ name }) => meaningOf(name) !== null,
@@ -33,8 +29,7 @@ function decidingFlagOf(container: Container): LeaderElectOnOffFlag | null {
   if (last === undefined || last.word?.offset === 0) return null;
   const { name, value } = last;
   const isTrue = /^(?:true|1)$/i.test(value) || (value === '' && name.startsWith('-'));
-  // A value other than true, false, 1 or 0 leaves it unknown whether the election is on. Such a value may refer to another object, as in
-  // `$(ELECT)`.
+  // Any other value may refer to another object, as in `$(ELECT)`.
   if (!isTrue && !/^(?:false|0)$/i.test(value)) return null;
   return { isOn: isTrue === (meaningOf(name) === 'on'), text: value === '' ? name : `${name}=${value}` };
 }

@@ -1,4 +1,4 @@
-/** Builds advice from the spec of a candidate's pod: its CPU limit, and its startup and liveness probes. Pure. */
+/** Advice from the spec of a candidate's pod: its CPU limit and its probes. Pure. */
 import { formatDurationInSeconds } from '../../../core/message.ts';
 import {
   kubectlPatchContainerCommand,
@@ -9,10 +9,7 @@ import type { LeaderElectionDurations } from './durations.ts';
 import type { KnownProgramElectionSettings } from './programs.ts';
 import { buildRemedyStep, type RemedyStep } from './step.ts';
 
-/**
- * LIMIT: a CPU limit below this many cores gets a warning, because a burst of work can then delay a renewal for seconds. kubebuilder's
- * template gives half a core.
- */
+/** LIMIT: below this CPU limit, a burst of work can delay a renewal for seconds. kubebuilder's template gives half a core. */
 const smallCores = 0.5;
 
 export function lowCpuLimitHint({ container }: CandidateWorkloadAndContainer): RemedyStep | null {
@@ -24,16 +21,16 @@ export function lowCpuLimitHint({ container }: CandidateWorkloadAndContainer): R
 }
 
 /**
- * LIMIT: the advised settings let a startup or liveness probe fail for a whole lease plus this margin, because a new process needs time to
- * start, and to retry after the lease has expired.
+ * LIMIT: a probe should be able to fail for a lease plus this margin, because a new process needs time to start, and to retry after the
+ * expiry.
  */
 const startMarginMs = 30_000;
 
 interface Probe {
   readonly delayMs: number;
-  /** How long the liveness or startup probe may keep failing before the kubelet kills the container. */
+  /** How long it may fail before the kubelet kills the container. */
   readonly failingMs: number;
-  /** The failureThreshold with which the probe could keep failing for a whole lease without the container being killed. */
+  /** The failureThreshold with which it could fail for a whole lease. */
   readonly threshold: number;
 }
 
@@ -51,15 +48,15 @@ function probeOf(
 }
 
 /**
- * Returns a warning about a startup or liveness probe that may kill a new process while it waits a whole lease for the lock. Most probes
- * pass during that wait, so a patch command is offered only if the probe has already killed a container (`hasKilled`).
+ * A probe may kill a new process while it waits a whole lease. Most probes pass during that wait, so a patch is offered only if this one
+ * `hasKilled` a container.
  */
 export function probeKillsWaitingCandidateHint(
   deployed: CandidateWorkloadAndContainer,
   leaseMs: number,
   hasKilled: boolean,
 ): RemedyStep | null {
-  // The startup probe is preferred, because the liveness probe begins only after the startup probe has passed.
+  // The liveness probe begins only after the startup probe has passed.
   const kind = (['startup', 'liveness'] as const).find(
     (each) => deployed.container?.[`${each}Probe`] != null,
   );
@@ -74,17 +71,14 @@ export function probeKillsWaitingCandidateHint(
   return buildRemedyStep([text, adviceWhereToEditWorkload(deployed)], command);
 }
 
-/**
- * Returns a warning about a liveness probe that may fail during an API server outage. Longer election durations are useless if the kubelet
- * kills the leader first.
- */
+/** Longer durations are useless if the kubelet kills the leader first. */
 export function livenessProbeFailsInOutageHint(
   deployed: CandidateWorkloadAndContainer,
   program: KnownProgramElectionSettings | null,
   durations: LeaderElectionDurations,
 ): RemedyStep | null {
   const probe = deployed.container?.livenessProbe;
-  // A TCP liveness probe needs no warning: it passes during an API server outage, because the port stays open.
+  // A TCP probe passes during an outage, because the port stays open.
   if (probe == null || probe.tcpSocket !== undefined) return null;
   const { failingMs, threshold } = probeOf(deployed, 'liveness', durations.leaseMs);
   if (failingMs >= durations.renewDeadlineMs) return null;

@@ -1,55 +1,37 @@
 /**
- * A table of the flags, variables and options with which common programs and libraries configure their lease duration, renew deadline and
- * retry period. Each setting's name was checked in the source code that its entry links to.
+ * The settings with which common programs and libraries configure their durations: the lease, the renew deadline and the retry period. Each
+ * name was checked in the source that its entry links to.
  */
 import { parseLockRef } from '../../../core/lock.ts';
 import { isIstioLock } from '../../../policy/built-in.ts';
 import type { LeaderElectionDurations } from './durations.ts';
 
-/** The format in which a program expects an election duration. `duration` is Go's syntax, such as `90s`. */
+/** `duration` is Go's syntax, such as `90s`. */
 export type DurationUnit = 'duration' | 'seconds' | 'milliseconds';
 
 export interface KnownProgramElectionSettings {
   readonly name: string;
-  /**
-   * The next three fields recognise the program: by the name of its lock, by its container image, or by log messages (see logs/wordings.ts)
-   * that only this program writes.
-   */
+  /** These three recognise the program: by its lock's name, its image, or messages that only it logs (see logs/wordings.ts). */
   readonly locks?: RegExp;
   readonly images?: RegExp;
   readonly client?: string;
-  /**
-   * The names of the program's settings for the lease duration, renew deadline and retry period; empty if the durations are hard-coded.
-   * Names that begin with two dashes are flags. Others are environment variables, unless `place` says where they are set.
-   */
+  /** Empty if the durations are hard-coded. Names with two dashes are flags. Others are variables, unless `place` is set. */
   readonly settings: Readonly<Partial<Record<keyof LeaderElectionDurations, string>>>;
-  /**
-   * Describes where the program's election durations are configured, if they are neither flags nor environment variables. `variable`
-   * returns the value of one of the container's environment variables, or '' if it is unknown.
-   */
+  /** Where the settings are, if they are neither flags nor variables. `variable` gives one of the container's, or '' if it is unknown. */
   readonly place?: (variable: (name: string) => string) => string;
-  /** The names of the Helm chart values that set the program's lease duration, renew deadline and retry period. */
+  /** The names of the Helm chart's values. */
   readonly chart?: KnownProgramElectionSettings['settings'];
   readonly unit?: DurationUnit;
-  /** For a program that derives some election durations from others: returns the nearest values that it can have. */
+  /** The nearest values that the program can have, if it derives some durations from others. */
   readonly fit?: (wanted: LeaderElectionDurations) => LeaderElectionDurations;
-  /** Completes the known election durations with the durations that the program derives from them. */
+  /** Adds the durations that the program derives from the known ones. */
   readonly derive?: (known: Partial<LeaderElectionDurations>) => Partial<LeaderElectionDurations>;
-  /**
-   * Whether the program simply rejoins the election after it loses its lock, without a restart or other harm. If unset, the evidence about
-   * the lost lock decides.
-   */
+  /** Whether it simply stands again after a loss, without a restart or other harm. If unset, the evidence decides. */
   readonly shrugsOffLoss?: boolean;
-  /**
-   * The damage that a lease longer than `overMs` does to this program, as a text for the user. Images that match `repairedImages` do not
-   * have the problem.
-   */
+  /** What a lease over `overMs` does to the program, unless its image matches `repairedImages`. */
   readonly harm?: { readonly overMs: number; readonly text: string; readonly repairedImages?: RegExp };
   readonly probeAsksApiServer?: true;
-  /**
-   * Set if lockwarden should not release this program's lock early when its holder dies (the policy setting `deadHolder`). The value tells
-   * the user why.
-   */
+  /** Why lockwarden should not release its lock early (`deadHolder`), as a text for the user. */
   readonly noRelease?: string;
   readonly note?: string;
 }
@@ -176,7 +158,7 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     noRelease: 'the lock is not released early, because its identity names a node',
   },
   {
-    // The flags for the Leases with which Cilium elects the node that announces a Service's address.
+    // For the Leases that elect the node that announces a Service's address.
     // SOURCE: https://github.com/cilium/cilium/tree/main/pkg/l2announcer
     name: 'Cilium',
     locks: /^cilium-l2announce-/,
@@ -233,8 +215,8 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     ...kyverno,
     locks: /^kyverno$/,
     harm: {
-      // LIMIT: with a lease over 48 s, Kyverno can reach its idle deadline of 100 s in a failover. The idle time is the lease, plus up to
-      // 4.4 retry periods of the next leader, plus ten seconds since the old leader's last periodic update.
+      // LIMIT: with a longer lease, a failover can reach those 100 s. It takes the lease, up to 4.4 retry periods of the next leader, and
+      // ten seconds since the old leader's last periodic update.
       overMs: 48_000,
       text: 'Before version 1.19, a leader of Kyverno that follows a gap of 100 s first writes its webhook configurations empty, which turns enforcement off. Upgrade Kyverno first.',
       repairedImages: /:v?(?:1\.(?:19|[2-9]\d)|[2-9])\./,
@@ -245,8 +227,7 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     name: 'ingress-nginx',
     locks: /^ingress-controller-leader|ingress-nginx-leader$/,
     settings: { leaseMs: '--election-ttl' },
-    // ingress-nginx needs a longer renew deadline than other programs: its retry period is half the deadline, so its last attempt to renew
-    // comes halfway through the deadline.
+    // Its retry period is half the deadline, so its last attempt comes halfway, and it needs a longer deadline than others.
     fit: ({ renewDeadlineMs: ms }) => ({
       leaseMs: 3 * ms,
       renewDeadlineMs: 1.5 * ms,
@@ -319,10 +300,7 @@ export function identifyKnownProgram(
 const inGo = 'LeaseDuration, RenewDeadline and RetryPeriod';
 const inJava = 'leaseDuration, renewDeadline and retryPeriod';
 
-/**
- * The names that each election library gives to its lease duration, renew deadline and retry period, by the library's name in
- * logs/wordings.ts. The names come from the source files next to those that logs/wordings.ts links to.
- */
+/** By the library's name in logs/wordings.ts. The options come from the source files next to those that it links to. */
 export const durationOptionNamesByLibrary: Readonly<Record<string, string>> = {
   'client-go': `${inGo} in client-go and controller-runtime`,
   'controller-runtime, and the components of Kubernetes': `${inGo} in client-go and controller-runtime`,
@@ -337,5 +315,5 @@ export function durationOptionNamesOfLibrary(client: string | undefined): string
   return durationOptionNamesByLibrary[client ?? ''] ?? `${inGo} in client-go, and similar in other libraries`;
 }
 
-/** The one election library without election durations: its leader is the pod that the lock names, for as long as that pod is ready. */
+/** Its leader is the pod that the lock names, for as long as that pod is ready. */
 export const electionLibraryWithoutDurations = 'Spring Cloud Kubernetes';

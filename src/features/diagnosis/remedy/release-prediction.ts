@@ -15,7 +15,7 @@ import { isLockNameIncomplete } from '../lock-names.ts';
 import { isStaticPod } from './deployed.ts';
 import type { CurrentLockInCluster, RemedyInputs } from './subject.ts';
 
-/** Whether a policy would release a dead holder's lock early, and `why`. `isApplied` means that such a policy is in force. */
+/** `isApplied` means that such a policy is in force. */
 export type EarlyLockReleasePrediction =
   | { readonly kind: 'never'; readonly why: string }
   | { readonly kind: 'unknown'; readonly why: string; readonly isApplied: boolean }
@@ -31,7 +31,7 @@ export function predictEarlyLockRelease(subject: RemedyInputs): EarlyLockRelease
     : checked(lock, live, subject);
 }
 
-/** Returns why lockwarden could never release this lock early, whatever the lock's state; null if there is no such reason. */
+/** A reason that holds whatever the lock's state; null if there is none. */
 function lastingObstacle(lock: LockRef, { program, deployed, ownNamespace }: RemedyInputs): string | null {
   if (program?.noRelease !== undefined) return program.noRelease;
   if (lock.kind !== 'Lease') return 'lockwarden releases only Leases, so move the election to one';
@@ -76,7 +76,7 @@ function releases({ action }: DeadHolderSettings): boolean {
   return action === 'Release' || action === 'ReleaseSilent';
 }
 
-/** Names the existing policy that would override the proposed one for releasing the lock early; null if none would. */
+/** Names the existing policy that would override the proposed one; null if none would. */
 function overruling(lock: LockRef, policies: PolicyStore, subject: RemedyInputs): string | null {
   const proposed = new PolicyStore(subject.ownNamespace).put(proposeEarlyReleasePolicy(subject).policy);
   const effective = proposed.ok ? policies.resolverWith(proposed.policy)(lock) : null;
@@ -87,17 +87,16 @@ function overruling(lock: LockRef, policies: PolicyStore, subject: RemedyInputs)
 
 interface ProposedEarlyReleasePolicy {
   readonly policy: UnvalidatedPolicy;
-  /** The namespace and the name of the lock, or placeholders in capitals if they are unknown. */
+  /** This and `name` are the lock's, or placeholders if they are unknown. */
   readonly namespace: string;
   readonly name: string;
   readonly hasBlanks: boolean;
 }
 
-/** Builds a policy that matches only the diagnosed lock, and makes lockwarden release that lock early when its holder dies. */
+/** The policy matches only the diagnosed lock. */
 export function proposeEarlyReleasePolicy({ around, deployed }: RemedyInputs): ProposedEarlyReleasePolicy {
   const lock = parseLockRef(around.loss.lock);
-  // Unknown names are replaced by placeholders in capitals. The API server rejects those, so the proposed policy cannot be applied before
-  // the user fills them in.
+  // The API server rejects placeholders in capitals, so the policy cannot be applied before the user fills them in.
   const namespace = isLockNameIncomplete(lock.namespace) ? 'NAMESPACE' : lock.namespace;
   const name = isLockNameIncomplete(lock.name) ? 'NAME' : lock.name;
   const isAmbiguous = deployed !== null && deployed.container === null;

@@ -1,6 +1,6 @@
 /**
- * Builds the advice on how to keep a leader from losing its lock again. The advice seldom depends on the cause: longer election durations
- * outlast a fault, and an early release of a dead holder's lock keeps failover fast despite the longer lease. Pure.
+ * Builds the remedy: the advice on how to keep a leader from losing its lock again. It seldom depends on the cause: longer durations
+ * outlast a fault, and an early release of a dead holder's lock keeps failover fast despite them. Pure.
  */
 import { formatDurationInSeconds } from '../../../core/message.ts';
 import { mayHaveReleased, type Circumstances } from '../circumstances.ts';
@@ -47,21 +47,21 @@ import { gatherRemedyInputs, type ClusterLookupsForRemedy, type RemedyInputs } f
 
 export type { ClusterLookupsForRemedy } from './subject.ts';
 
-/** How to prevent a lost lock: the key `remedy` of an incident in the JSON output of `lockwarden diagnose`. */
+/** The key `remedy` of an incident in the JSON output of `diagnose`. */
 export interface LockLossRemedy {
-  /** The advised lease duration, renew deadline and retry period. Null if longer durations are not advised. */
+  /** Null if longer durations are not advised. */
   readonly durations: LeaderElectionDurations | null;
-  /** The advised election durations and the fault that they outlast, in words; or else what to do instead of changing them. */
+  /** The durations and the fault that they outlast, in words; or else what to do instead. */
   readonly summary: string | null;
-  /** The steps that the user should take to prevent the loss of the lock, in order. */
+  /** To be taken in order. */
   readonly steps: readonly RemedyStep[];
 }
 
 type Steps = readonly (RemedyStep | null)[];
 
 /**
- * LIMIT: the advised retry period is 1 s if lockwarden can release a dead holder's lock early, because the retry period then decides how
- * long a failover takes. Otherwise the lease decides, and client-go's default of 2 s needs half as many writes.
+ * LIMIT: with an early release, the retry period decides how long a failover takes. Otherwise the lease decides, and client-go's default of
+ * 2 s needs half as many writes.
  */
 const [releasedRetryMs, usualRetryMs] = [1_000, 2_000];
 
@@ -80,10 +80,7 @@ export function remedyForLockLoss(
   return { durations, summary, steps: [...steps, ...hints].filter((each) => each !== null) };
 }
 
-/**
- * Whether no pod is going to take the lock, because the holder's workload was removed, its election is off, or its candidates fail. Neither
- * longer durations nor an early release of the lock would help then.
- */
+/** If no pod is going to take the lock, neither longer durations nor an early release would help. */
 function hasNoSuccessor(cause: LockLossCause, around: Circumstances, site: ClusterLookupsForRemedy): boolean {
   const { loss, failures, isBlocked, mayBeUninstalled } = around;
   if (loss.next === null && site.isElectionOff?.(loss.lock) === true) return true;
@@ -126,7 +123,7 @@ function planFor(
   if (program !== null && Object.keys(program.settings).length === 0)
     return { durations, summary, steps: [stepForHardCodedDurations(program, subject)] };
   const bounds = stepToRaisePolicyLeaseLimit(subject, durations.leaseMs);
-  // The early-release policy comes before the longer durations, so that the long lease is never in force without it.
+  // The policy comes before the longer durations, so that the long lease is never in force without it.
   const steps = [
     slowerFailoverWarningStep(subject, prospect, durations),
     stepToApplyEarlyReleasePolicy(subject, prospect, durations),
@@ -138,7 +135,7 @@ function planFor(
   return { durations, summary, steps };
 }
 
-/** Returns the advice that remains if the durations are long enough: an early-release policy, and a more patient liveness probe. */
+/** The steps that remain if the durations are long enough. */
 function remainingSteps(subject: RemedyInputs, prospect: EarlyLockReleasePrediction): Steps {
   const { deployed, program, around } = subject;
   const durations = presentOf(subject);
@@ -164,14 +161,14 @@ const faults: readonly LockLossCause[] = [
   'Unknown',
 ];
 
-/** Whether renewals failed or were late for a reason that may pass by itself, so that longer durations could have helped. */
+/** Whether renewals failed or were late for a reason that may pass, so that longer durations could have helped. */
 function wasFault(cause: LockLossCause, around: Circumstances): boolean {
   const { loss, end } = around;
   const failure = clearestFailure(around);
   if (!faults.includes(cause) || loss.ending === 'waiting' || loss.client === electionLibraryWithoutDurations)
     return false;
-  // Longer durations can help a process that seems to be only a failing candidate: a partial log may begin after the process took the lock,
-  // and a candidate's write also times out after half the renew deadline.
+  // They can help a seeming candidate too: a partial log may begin after it took the lock, and a candidate's write also times out after
+  // half the renew deadline.
   if (loss.ending === 'blocked') {
     const mayHelp = loss.isCandidate !== true || failure?.isAfterRead === true;
     return mayHelp && failure !== null && isTransientFailure(failure) && failure.error !== 'unauthorized';
@@ -184,7 +181,7 @@ function wasFault(cause: LockLossCause, around: Circumstances): boolean {
     : !wasContainerKilledBySignal(end) && end.exitCode !== 0;
 }
 
-/** Returns a caveat for the advised longer durations if the evidence does not show that a leader tried to renew; else null. */
+/** A caveat for longer durations, if the evidence does not show that a leader tried to renew. */
 function doubtAbout(cause: LockLossCause, around: Circumstances): string | null {
   const { loss, failures } = around;
   if (loss.ending === 'blocked')
@@ -196,7 +193,7 @@ function doubtAbout(cause: LockLossCause, around: Circumstances): string | null 
 }
 
 function probeStep({ deployed, around }: RemedyInputs, leaseMs: number): RemedyStep | null {
-  // A ready standby pod shows that the probes also pass in a pod that does not lead.
+  // A ready standby shows that the probes also pass in a pod that does not lead.
   if (deployed === null || (deployed.workload?.object.status?.readyReplicas ?? 0) > 1) return null;
   return probeKillsWaitingCandidateHint(deployed, leaseMs, around.probeKill !== null);
 }
@@ -207,8 +204,7 @@ function cpuStep(cause: LockLossCause, { deployed, around }: RemedyInputs): Reme
 }
 
 /**
- * Returns the advice to restart a program that seems neither to have exited nor to have rejoined the election after client-go gave up the
- * lock. Programs that do exit say so in their logs.
+ * For a program that seems neither to have exited nor to have stood again after client-go gave up. Programs that exit say so in their logs.
  */
 function idleStep({ around: { loss, end }, program }: RemedyInputs): RemedyStep | null {
   if (loss.gaveUpMs === null || loss.next !== null || end !== null || loss.client !== 'client-go')
@@ -222,17 +218,17 @@ function idleStep({ around: { loss, end }, program }: RemedyInputs): RemedyStep 
 const ends: readonly LockLossCause[] = ['Crashed', 'OutOfMemory', 'ProbeFailed', 'PodDeleted'];
 
 /**
- * Returns the advice for a lock that was lost because the leader's process ended, or because no candidate lives long enough to win. Longer
- * durations do not help then; only the wait for the next leader can be shortened.
+ * If the leader's process ended, or no candidate lives long enough to win, longer durations do not help. Only the wait for the next leader
+ * can be shortened.
  */
 function remedyAfterEnd(cause: LockLossCause, subject: RemedyInputs): LockLossRemedy | null {
   const { around, deployed } = subject;
   const { loss, leaseMs, end } = around;
   const isVacant = loss.next === null && loss.vacantMs !== null;
-  // A probe is suspected only after several restarts: a single one does not show that the probe kills each new process.
+  // A single restart does not show that the probe kills each new process.
   const wasProbed = end === null ? cause === 'ProbeFailed' : end.restarts > 1 && end.reason !== 'OOMKilled';
   const hasWaited = ends.includes(cause) && loss.releasedMs === null && !mayHaveReleased(around);
-  // An early release is not advised if the candidates' requests fail, because they could not take the released lock either.
+  // Candidates whose requests fail could not take a released lock either.
   const release = hasWaited && !around.isBlocked ? releaseAfterEnd(cause, subject) : null;
   const steps = [
     deployed && wasProbed && isVacant ? probeKillsWaitingCandidateHint(deployed, leaseMs, true) : null,
@@ -245,10 +241,7 @@ function remedyAfterEnd(cause: LockLossCause, subject: RemedyInputs): LockLossRe
   return steps.length === 0 ? null : { durations: null, summary, steps };
 }
 
-/**
- * Returns the advice to apply a policy under which lockwarden releases a dead holder's lock early. Null if that policy would not have
- * released the lock after this kind of crash or pod deletion.
- */
+/** Null if the policy would not have released the lock after this kind of end. */
 function releaseAfterEnd(cause: LockLossCause, subject: RemedyInputs): RemedyStep | null {
   const prospect = predictEarlyLockRelease(subject);
   const mayReturn = prospect.kind === 'released' && prospect.end === 'pod' && cause !== 'PodDeleted';

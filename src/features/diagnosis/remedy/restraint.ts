@@ -1,4 +1,4 @@
-/** Finds the reasons not to advise a longer lease: it would do harm, the program does not need it, or the lease is long enough. Pure. */
+/** The reasons not to advise a longer lease: it would do harm, the program does not need it, or the lease is long enough. Pure. */
 import { formatDurationInSeconds } from '../../../core/message.ts';
 import {
   identityContainsNodeName,
@@ -19,15 +19,12 @@ import type { RemedyInputs } from './subject.ts';
 
 const leave = 'Leave the durations as they are.';
 /**
- * LIMIT: a renew deadline that the user has already raised is accepted from 1.2 times the fault's length, although 1.5 times is advised,
- * because different sources measure the same fault some seconds apart.
+ * LIMIT: a deadline that the user has already raised needs only this multiple of the fault, although 1.5 is advised, because sources
+ * measure the same fault some seconds apart.
  */
 const leastMargin = 1.2;
 
-/**
- * Returns the warning that a longer renew deadline would prolong a split brain, if the leader may have lost its lock by being frozen. Null
- * if nothing points to a freeze. A fence changes nothing, because it rejects only the writes that it covers.
- */
+/** Null if nothing points to a freeze. A fence changes nothing, because it rejects only the writes that it covers. */
 export function whyLongerLeaseRisksSplitBrain(cause: LockLossCause, { around }: RemedyInputs): string | null {
   const { loss, leaseMs, failures, isAudited, end } = around;
   const hasTried = failures.length > 0 && (loss.gaveUpMs ?? Infinity) <= loss.atMs + leaseMs;
@@ -41,10 +38,7 @@ export function whyLongerLeaseRisksSplitBrain(cause: LockLossCause, { around }: 
     : null;
 }
 
-/**
- * Returns the reason why this program should keep its short lease instead of the `needed` durations: a long lease harms the program, or the
- * program survives a lost lock anyway. Null if there is no such reason.
- */
+/** Null unless a long lease harms the program, or the program survives a loss anyway. */
 export function whyProgramShouldKeepShortLease(
   subject: RemedyInputs,
   needed: LeaderElectionDurations,
@@ -64,8 +58,7 @@ function hasStoodAgain({ around: { loss, end, ranUntilMs } }: RemedyInputs): boo
   if (end !== null && end.container === (loss.container ?? end.container)) return false;
   if (loss.hasStoodAgain === true) return true;
   const { holder, next } = loss;
-  // If the same identity leads again, it is known to be the same process only if the identity contains a UUID, which a restart would
-  // change, or if the pod has not restarted.
+  // The same identity is the same process only if it has a UUID, which a restart would change, or if the pod has not restarted.
   return (
     holder !== null &&
     holder === next?.holder &&
@@ -79,7 +72,7 @@ export function wereDurationsRaisedSinceLoss({ past, present }: RemedyInputs): b
   );
 }
 
-/** Returns the program's current renew deadline. A lock does not store it, so it is an estimate unless a setting gives it. */
+/** A lock does not store the deadline, so it is an estimate unless a setting gives it. */
 export function currentRenewDeadlineMs(subject: RemedyInputs): number {
   const { present, settings, program, around } = subject;
   if (present.renewDeadlineMs !== undefined) return present.renewDeadlineMs;
@@ -92,9 +85,8 @@ export function currentRenewDeadlineMs(subject: RemedyInputs): number {
 }
 
 /**
- * Returns the explanation that the current election durations are long enough; null if they are not. The check is lenient, so that repeated
- * diagnoses do not advise ever longer durations: the estimate of a fault changes as its evidence expires, and a leader that gave up has
- * always met a fault as long as its deadline.
+ * Null if they do not. The check is lenient, so that repeated diagnoses do not advise ever longer durations: the estimate of a fault
+ * changes as its evidence expires, and a leader that gave up has always met a fault as long as its deadline.
  */
 export function whyCurrentDurationsSuffice(
   subject: RemedyInputs,
@@ -120,10 +112,7 @@ export function whyCurrentDurationsSuffice(
   ]);
 }
 
-/**
- * Returns a warning against a longer lease for an unrecognised program that is tied to its node, such as a DaemonSet, whose lock may move
- * an address or a volume. Null for any other program.
- */
+/** Null unless the program is unrecognised and tied to its node, as a DaemonSet is. */
 export function nodeBoundLeaderWarning(
   { program, deployed, around, live }: RemedyInputs,
   leaseMs: number,

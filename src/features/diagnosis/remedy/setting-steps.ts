@@ -1,4 +1,4 @@
-/** Builds the advice on where and how to set a program's lease duration, renew deadline and retry period. Pure. */
+/** The advice on where and how to set a program's durations. Pure. */
 import { joinAsEnglishList } from '../../../text/print/words.ts';
 import { adviceWhereToEditWorkload } from './deployed.ts';
 import type { LeaderElectionDurations } from './durations.ts';
@@ -13,10 +13,7 @@ import {
 import { buildRemedyStep, type RemedyStep } from './step.ts';
 import type { RemedyInputs } from './subject.ts';
 
-/**
- * Returns the advice to set the election durations. The advice has no kubectl command if `mayPatch` is false, which means that the user
- * must decide something first.
- */
+/** `mayPatch` is false if the user must decide something first. The step then has no command. */
 export function stepToSetElectionDurations(
   subject: RemedyInputs,
   durations: LeaderElectionDurations,
@@ -25,8 +22,7 @@ export function stepToSetElectionDurations(
   const { program, deployed, settings, around } = subject;
   const changes = settingChangesForDurations(durations, settings, program);
   const place = deployed && adviceWhereToEditWorkload(deployed);
-  // No command is offered unless the settings for both the lease duration and the renew deadline are known. Changing only one of them does
-  // not help, or keeps the program from starting.
+  // Changing only the lease or only the deadline does not help, or keeps the program from starting, so a command needs both settings.
   if (program === null && (settings.leaseMs === undefined || settings.renewDeadlineMs === undefined))
     return buildRemedyStep([
       `Look for these durations in the program’s --help or chart, and keep any that is longer already. They are called ${durationOptionNamesOfLibrary(around.loss.client)}.`,
@@ -86,7 +82,7 @@ function placeOfSettings({ program, deployed, settings }: RemedyInputs): string 
   );
 }
 
-/** Tells a user who wants to raise the election durations against the diagnosis's advice where they are set. */
+/** For a user who wants to raise the durations against the advice. */
 export function stepTellingWhereDurationsAreSet(subject: RemedyInputs): RemedyStep | null {
   const names = Object.values(subject.program?.settings ?? {});
   if (names.length === 0) return null;

@@ -1,7 +1,4 @@
-/**
- * Reads the lease duration, renew deadline and retry period from a container's flags and environment variables, and builds the commands
- * that change them. Pure.
- */
+/** Reads the durations from a container's settings, which are its flags and variables, and builds the commands that change them. Pure. */
 import type { Container, Pod } from '../../../kube-client/objects.ts';
 import { containersOf } from '../../../kube-client/pod-reports.ts';
 import { parseDurationToMs } from '../../../policy/duration.ts';
@@ -19,8 +16,8 @@ interface ContainerFlagOrEnvVar {
   readonly name: string;
   readonly value: string;
   /**
-   * The position of the flag's value in the container's `command` or `args`: the JSON Patch path of the element, its text, and the offset
-   * in that text. The offset is needed because one element may be a whole shell script.
+   * Where a flag's value is in `command` or `args`. `path` is for JSON Patch, and `offset` is needed because one element may be a whole
+   * shell script.
    */
   readonly word?: { readonly path: string; readonly text: string; readonly offset: number };
 }
@@ -65,17 +62,14 @@ const meanings: Readonly<Record<keyof LeaderElectionDurations, RegExp>> = {
 
 const election = /leader|(?<!s)elect/i;
 
-/**
- * Whether the name of a flag or variable suggests that it sets the election duration `key`. A program has other leases and retries too, so
- * the name must either mention leader election or contain nothing but the duration's name.
- */
+/** A program has other leases and retries too, so the name must mention leader election, or be nothing but the duration's name. */
 function means(key: keyof LeaderElectionDurations, name: string): boolean {
   const letters = name.toLowerCase().replaceAll(/[^a-z]/g, '');
   const rest = letters.replace(meanings[key], '');
   return rest !== letters && (election.test(name) || /^(?:lease)?(?:seconds|ms)?$/.test(rest));
 }
 
-/** Finds the settings of a container's election durations. The last occurrence counts, and a flag overrides a variable. */
+/** The last occurrence counts, and a flag overrides a variable. */
 export function findElectionDurationSettings(
   container: Container | null | undefined,
   program: KnownProgramElectionSettings | null,
@@ -94,8 +88,8 @@ function lastOfEach(
 }
 
 /**
- * Guesses from their names which flags and variables set the election durations of an unrecognised program. A generic name such as
- * `--retry-period` is treated with caution: it may pace the program's other work, which the advice must not change.
+ * For an unrecognised program. A generic name such as `--retry-period` needs caution: it may pace other work, which the advice must not
+ * change.
  */
 function guessedSettings(all: readonly ContainerFlagOrEnvVar[]): ElectionDurationFlagsOrEnvVars {
   const named = keys.filter((key) => all.some(({ name }) => means(key, name) && election.test(name)));
@@ -106,14 +100,14 @@ function guessedSettings(all: readonly ContainerFlagOrEnvVar[]): ElectionDuratio
     (key, each) =>
       means(key, each.name) && unitOf(each) !== null && (election.test(each.name) || mayBePlain(key)),
   );
-  // A guessed retry period that is not below the renew deadline is an unrelated setting: no election library would accept it.
+  // No election library would accept a retry period that is not below the deadline, so it is an unrelated setting.
   const { retryPeriodMs = 0, renewDeadlineMs = Infinity } = parseConfiguredElectionDurations(settings);
   return retryPeriodMs < renewDeadlineMs
     ? settings
     : Object.fromEntries(Object.entries(settings).filter(([key]) => key !== 'retryPeriodMs'));
 }
 
-/** Names the pod's container whose flags or variables mention leader election; undefined unless exactly one does. */
+/** The container whose settings mention leader election; undefined unless exactly one does. */
 export function nameOfContainerRunningElection(pod: Pod): string | undefined {
   const elects = (container: Container): boolean =>
     [...envVarsOfContainer(container), ...commandLineFlagsOfContainer(container)].some(
@@ -123,7 +117,7 @@ export function nameOfContainerRunningElection(pod: Pod): string | undefined {
   return others.length > 0 ? undefined : only?.name;
 }
 
-/** Infers the unit of a setting's value; null if it is no duration or number, as when it comes from a ConfigMap. */
+/** Null if the value is no duration or number, as when it comes from a ConfigMap. */
 function unitOf({ name, value }: ContainerFlagOrEnvVar): DurationUnit | null {
   if (parseDurationToMs(value) !== null) return 'duration';
   if (!/^\d+$/.test(value)) return null;
@@ -149,10 +143,7 @@ export interface FlagOrEnvVarChange {
   readonly present: ContainerFlagOrEnvVar | undefined;
 }
 
-/**
- * Returns the flags and variables to set, with their new values, to give a program the advised election durations. A setting is included
- * only if the container already has it or programs.ts lists it for this program.
- */
+/** A setting is included only if the container has it already, or programs.ts lists it. */
 export function settingChangesForDurations(
   durations: LeaderElectionDurations,
   settings: ElectionDurationFlagsOrEnvVars,
@@ -169,7 +160,7 @@ export function settingChangesForDurations(
   });
 }
 
-/** Returns the kubectl commands that change a container's flags and variables; null if the user must do that by hand. */
+/** Null if the user must make the change by hand. */
 export function kubectlCommandsToChangeSettings(
   deployed: CandidateWorkloadAndContainer,
   changes: readonly FlagOrEnvVarChange[],
@@ -194,7 +185,7 @@ function flagChanges(
 ): readonly ContainerJsonPatchOperation[] | null {
   const words = new Map<string, string>();
   const added: string[] = [];
-  // Values are replaced from the end of each argument, so that the offsets of earlier flags in that argument stay valid.
+  // Values are replaced from the end of each argument, so that earlier offsets stay valid.
   const offsetOf = ({ present }: FlagOrEnvVarChange): number => present?.word?.offset ?? 0;
   for (const { name, value, present } of flags.toSorted((a, b) => offsetOf(b) - offsetOf(a))) {
     if (present?.word === undefined) added.push(`${name}=${value}`);

@@ -1,8 +1,8 @@
-/** Builds one step of the advice that `lockwarden diagnose` gives for preventing a lost lock. */
+/** Builds one step of a remedy. */
 
 export interface RemedyStep {
   readonly text: string;
-  /** The POSIX shell command that carries out the step, possibly on several lines; null if the user must act by hand. */
+  /** For a POSIX shell, possibly on several lines; null if the user must act by hand. */
   readonly command: string | null;
 }
 

@@ -1,7 +1,4 @@
-/**
- * Gathers the inputs for the advice on preventing a lost lock: which program it is, how the program is deployed, and its election durations
- * at the time of the loss and at present. Pure.
- */
+/** Gathers the inputs for a remedy: which program it is, how it is deployed, and its durations at the loss and at present. Pure. */
 import type { Container } from '../../../kube-client/objects.ts';
 import { containersOf } from '../../../kube-client/pod-reports.ts';
 import type { PodRef } from '../../../core/facts.ts';
@@ -26,12 +23,12 @@ import {
   type ElectionDurationFlagsOrEnvVars,
 } from './settings.ts';
 
-/** What decides whether lockwarden can release a dead holder's lock in one namespace before the lease expires. */
+/** What decides whether lockwarden can release a dead holder's lock early, in one namespace. */
 export interface EarlyReleasePrerequisites {
   readonly policies: PolicyStore;
-  /** Why lockwarden currently releases no dead holder's lock in the namespace; null if nothing prevents it. */
+  /** Why it releases none there at present; null if nothing prevents it. */
   readonly obstacle: string | null;
-  /** Whether lockwarden has reported that it lacks permission to patch Leases in the namespace. */
+  /** Whether it has reported that it may not patch Leases there. */
   readonly lacksPermission: boolean;
   readonly hasRoleBinding: boolean;
 }
@@ -39,25 +36,25 @@ export interface EarlyReleasePrerequisites {
 export interface CurrentLockInCluster {
   readonly state: LockState;
   readonly olderKind: LockKind | null;
-  /** The pod of the lock's current holder. `isSeen` means that lockwarden itself knows this pod to be the holder. */
+  /** `isSeen` means that lockwarden itself knows this pod to be the holder. */
   readonly holder: {
     readonly pod: PodRef;
     readonly report: PodProcessStatus;
     readonly isSeen: boolean;
   } | null;
-  /** The policies and permissions for releasing this lock early; null if the user lacks permission to read the policies. */
+  /** Null if the user may not read the policies. */
   readonly setup: EarlyReleasePrerequisites | null;
 }
 
 export interface ClusterLookupsForRemedy {
   readonly ownNamespace: string;
   readonly candidateOf: (loss: LockLoss) => CandidatePodWithWorkload | null;
-  /** Returns the lease duration that a lock currently has in the cluster; null if it is not known. */
+  /** The lock's present duration; null if it is not known. */
   readonly leaseMsOf: (lock: string) => number | null;
   readonly liveLockOf?: (loss: LockLoss) => CurrentLockInCluster | null;
-  /** Whether an audit log shows that the holder's pod kept doing a leader's work after it lost the lock. */
+  /** Whether an audit log shows that the pod went on with a leader's work after the loss. */
   readonly hasWorkedOn?: (loss: LockLoss) => boolean;
-  /** Whether the pods that should compete for a lock run with leader election turned off. */
+  /** Whether the pods that should compete for the lock run without an election. */
   readonly isElectionOff?: (lock: string) => boolean;
 }
 
@@ -68,13 +65,13 @@ export interface RemedyInputs {
   readonly program: KnownProgramElectionSettings | null;
   readonly settings: ElectionDurationFlagsOrEnvVars;
   readonly live: CurrentLockInCluster | null;
-  /** The election durations when the lock was lost. The workload may have been changed since, as after an earlier diagnosis. */
+  /** At the time of the loss. The workload may have been changed since, as after an earlier diagnosis. */
   readonly past: Partial<LeaderElectionDurations>;
   readonly present: Partial<LeaderElectionDurations>;
 }
 
 /**
- * OpenShift's default lease duration, which is assumed for locks in OpenShift's namespaces if the evidence has no duration.
+ * The default that is assumed in OpenShift's namespaces, if the evidence has no duration.
  * SOURCE: https://github.com/openshift/library-go/blob/master/pkg/config/leaderelection/leaderelection.go
  */
 const openShiftDurations = { leaseMs: 137_000 };

@@ -5,7 +5,7 @@ import { isSameRenewal, type ObservedStoredLock } from '../../../core/stored.ts'
 import { serverTimestampResolutionMs } from '../../../core/time.ts';
 import type { PickDependencies } from '../../../webhook/replica/context.ts';
 
-/** LIMIT: the buckets for watch lag reach several common leases (15 s), because a lag of one lease makes a holder look dead. */
+/** LIMIT: the buckets reach several common leases (15 s), because a lag of one lease makes a holder look dead. */
 const lagBuckets = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 15, 30, 60];
 
 type Options = PickDependencies<'metrics' | 'serverTime'>;
@@ -37,7 +37,7 @@ export class LockStatistics {
     }
   }
 
-  /** Updates the counts of holders. `before` or `after` is null if the lock is absent or unknown. */
+  /** `before` or `after` is null if the lock is absent or unknown. */
   record(lock: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
     const previous = before?.holder ?? null;
     const holder = after?.holder ?? null;
@@ -46,10 +46,7 @@ export class LockStatistics {
     if (holder !== null) this.#addHeld(lock.kind, holder, 1);
   }
 
-  /**
-   * Records the watch lag: the time from a write's managedFields timestamp to its watch event. The timestamp has whole seconds, so one
-   * second is subtracted to get a lower bound.
-   */
+  /** The lag is the time from a write's managedFields timestamp to its watch event, less a second for the timestamp's rounding. */
   measureLag({ kind }: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
     if (after?.stampedAt == null || (before !== null && isSameRenewal(before, after))) return;
     const { stampedAt } = after;

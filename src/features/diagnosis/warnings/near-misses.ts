@@ -1,7 +1,4 @@
-/**
- * Reports near misses: a holder renewed its lock only after most of the lease had passed, and so nearly lost it. Near misses are counted in
- * a metric, and reported in the log and in Events.
- */
+/** Reports near misses (see ../near-miss.ts) in a metric, in the log and in Events. */
 import type { Counter } from 'prom-client';
 import { createHash } from 'node:crypto';
 import { describeLock, lockKinds, type LockRef } from '../../../core/lock.ts';
@@ -21,10 +18,7 @@ import type { KubernetesEventSink, PickDependencies } from '../../../webhook/rep
 import type { TrackedLockChange, LongRenewalGap } from '../incidents/tracked-lock.ts';
 import { initCounterSeriesAtZero } from '../../../webhook/metrics/registry.ts';
 
-/**
- * LIMIT: reports of nearly expired leases are rate-limited, because one stall of etcd delays the renewals of every lock. A few reports show
- * that, and leave room for Events about rejections.
- */
+/** LIMIT: one stall of etcd delays every lock. A few reports show that, and leave room for Events about rejections. */
 const reports: RateLimit = { burst: 20, perSecond: 1 / 30 };
 
 interface Options extends PickDependencies<'clock' | 'logger' | 'metrics', 'namespace'> {
@@ -48,8 +42,7 @@ export class NearlyExpiredLeaseReporter {
 
   changed({ lock, before, after, tracked }: TrackedLockChange): void {
     if (before !== null && after !== null && isSameRenewal(before, after)) return;
-    // The interval between two renewals is measured only if the later one came in a watch event, which sets `stampedAt`. If it came in a
-    // relist, renewals in between may have been missed.
+    // Only a watch event sets `stampedAt`. A relist may have missed renewals in between.
     const gap =
       before !== null && after?.stampedAt != null
         ? measureIntervalBetweenRenewals(before.state, after.state)

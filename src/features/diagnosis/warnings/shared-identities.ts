@@ -1,7 +1,6 @@
 /**
- * Reports locks that several processes renew under the same holder identity, so that each believes that it leads. Such a lock gets a log
- * line, and an Event that is updated for as long as the evidence continues. The CLI reads that Event, so a user needs no permission outside
- * the lock's namespace to see the problem.
+ * Reports a shared identity with a log line, and with an Event that is updated for as long as the evidence continues. The CLI reads that
+ * Event, so a user needs no permission outside the lock's namespace to see the problem.
  */
 import { createHash } from 'node:crypto';
 import type { EventContent } from '../../../kube-client/event.ts';
@@ -27,10 +26,7 @@ import {
 import type { KubernetesEventSink, PickDependencies } from '../../../webhook/replica/context.ts';
 import { trackedLockOf, type TrackedLock } from '../incidents/tracked-lock.ts';
 
-/**
- * LIMIT: at most this many locks are reported for a shared holder identity at a time, because each costs two requests a minute for its
- * Event. Further locks are reported once these have been fixed.
- */
+/** LIMIT: each Event costs two requests a minute. Further locks are reported once these have been fixed. */
 const reportedMax = 100;
 
 interface Report {
@@ -57,7 +53,7 @@ export class SharedHolderIdentityReporter {
       .follow(() => this.#current().size);
   }
 
-  /** Checks a watched write for signs that several processes share a holder identity. Locks that elect nobody are skipped. */
+  /** Checks a watched write. Locks that elect nobody are skipped. */
   stored(tracked: TrackedLock, before: ObservedStoredLock, after: ObservedStoredLock): void {
     if (tracked.term === null) return;
     const at = this.#options.clock.monotonicMs();
@@ -65,7 +61,7 @@ export class SharedHolderIdentityReporter {
     if (sign !== null) this.#report(tracked.lock, after.state, sign);
   }
 
-  /** Checks an allowed write for signs that several pods share a holder identity. A pod that is rejected does not lead. */
+  /** Checks an allowed write. A pod that is rejected does not lead. */
   decided(write: LockWrite, { outcome }: Decision): void {
     const { lock, after, dryRun } = write;
     const event = outcome === 'Deny' || dryRun ? null : renewalIn(write, this.#options.clock.monotonicMs());
@@ -104,10 +100,7 @@ export class SharedHolderIdentityReporter {
   }
 }
 
-/**
- * Converts an admission request into an event for the lock's leadership history. Null unless the request is a renewal by a pod. The event
- * is not marked as directly following the previous one, because other replicas may have admitted renewals in between.
- */
+/** Null unless the request is a renewal by a pod. `isNext` is false because other replicas may have admitted renewals in between. */
 function renewalIn({ before, after, requester }: LockWrite, atMs: number): LockWriteEvent | null {
   const record = before && after && lockRecordIfRenewal(before, after);
   const pod = requesterPodOf(requester);
@@ -122,8 +115,8 @@ function podNameOf({ client }: LeadershipTerm): string {
 }
 
 /**
- * Builds the Kubernetes Event about a holder identity that several processes share. Within one leadership term all replicas derive the same
- * Event name, so they update one object. An Event's text cannot change, so a new Event is created when a suspicion becomes proof.
+ * Within one term, all replicas derive the same name, and so update one Event. Its text cannot change, so proof of a suspicion gets a new
+ * one.
  */
 function eventAbout(
   lock: LockRef,

@@ -1,6 +1,6 @@
 /**
- * Records an Event if a lock moves to a different workload while the former workload keeps running, because only one of the two can lead.
- * Reinstalling a Helm release under a new name moves its lock too, so the pods are read only after the old ones have had time to terminate.
+ * Records an Event if a lock moves to another workload while the former one keeps running, because only one can lead. Reinstalling a Helm
+ * release under a new name is a move too, so the pods are read only after the old ones have had time to terminate.
  */
 import { createHash } from 'node:crypto';
 import type { Pod } from '../../../kube-client/objects.ts';
@@ -31,26 +31,18 @@ import type { RenewalTracker } from '../incidents/renewal-tracker.ts';
 import type { TrackedLockChange, TrackedLock } from '../incidents/tracked-lock.ts';
 import { LockLossEvidenceReader } from '../incidents/lookups.ts';
 
-/**
- * LIMIT: the pods are checked this long after a lock has moved to another workload. A pod that released the lock in order to terminate is
- * gone by then. A pod that released it and keeps running has used the lock as a mutex.
- */
+/** LIMIT: a pod that released the lock in order to terminate is gone after this time. One that keeps running has used it as a mutex. */
 const settleMs = defaultTerminationGracePeriodMs + 1_000;
-/** LIMIT: each lock that has moved to another workload takes about 1 KiB while it waits to be checked. */
+/** LIMIT: each move takes about 1 KiB while it waits. */
 const movesMax = 1_000;
-/**
- * LIMIT: the rate limit for checking locks that have moved to another workload. A check costs two requests and a short watch on the
- * namespace's pods. Moves beyond the limit are not checked.
- */
+/** LIMIT: a check costs two requests and a short watch on the namespace's pods. Moves beyond this rate are not checked. */
 const checks: RateLimit = { burst: 20, perSecond: 1 / 15 };
 interface Move {
   readonly tracked: TrackedLock;
-  /** `loss` says how the former holder's leadership term ended, and `formerPod` is that holder's pod as `NAMESPACE/NAME`. */
+  /** How the term of `formerPod`, a `NAMESPACE/NAME`, ended. */
   readonly loss: LockLoss;
   readonly formerPod: string;
-  /**
-   * The resourceVersion of the former holder's last renewal. It is the same on all replicas, so they derive the same Event name from it.
-   */
+  /** The resourceVersion of its last renewal, from which all replicas derive the same Event name. */
   readonly version: string;
   readonly dueAt: number;
 }
@@ -62,15 +54,14 @@ interface Options extends PickDependencies<CommonDependencyKeys | 'nowMs'> {
 
 export class RivalWorkloadReporter extends Loop {
   readonly #options: Options;
-  /** For each lock, its latest move to another workload that still has to be checked. The oldest move comes first. */
+  /** The latest unchecked move of each lock, oldest first. */
   readonly #moves = new Map<string, Move>();
   readonly #checks = new TokenBucket(checks);
 
   constructor(options: Options) {
     super({
       check: (signal) => this.#checkNext(signal),
-      // A failure is logged only at debug level, because other components already report an unreachable API server, and a missing
-      // permission to read pods.
+      // Other components already report an unreachable API server, and a missing permission to read pods.
       onError: (error) => options.logger.debug({ reason: messageOf(error) }, 'workloads not looked up'),
       sleep: options.sleep,
     });
@@ -80,8 +71,7 @@ export class RivalWorkloadReporter extends Loop {
   changed({ tracked, leads }: TrackedLockChange): void {
     const { loss = null, renewed } = leads ?? {};
     if (loss?.holder == null || renewed === undefined || loss.holder === loss.next?.holder) return;
-    // If no admission request has named the former holder's pod, as for a lock that the webhook does not cover, the pod name is guessed
-    // from the holder identity. A wrong guess finds no pod, and so causes no Event.
+    // No admission request names the pod of a lock that the webhook does not cover. A wrong guess finds no pod, and so causes no Event.
     const pod = loss.pod ?? guessPodFromHolderIdentity(loss.lock, loss.holder);
     if (pod === null || !loss.isElection || isLockSharedByDesign(loss.lock)) return;
     if (!mayBeRivals(pod, holderPodOf(tracked))) return;
@@ -104,7 +94,7 @@ export class RivalWorkloadReporter extends Loop {
     return 0;
   }
 
-  /** Returns the holder, pod and times of the lock's current leadership term. Null if no holder is renewing the lock. */
+  /** Null if no holder is renewing the lock. */
   #liveTermOf(tracked: TrackedLock): LockAcquisition | null {
     const { lock, term } = tracked;
     if (term?.release !== null || term.renewals === 0 || hasLeaseOfTermExpiredAt(term, this.#options.nowMs()))
@@ -126,10 +116,7 @@ export class RivalWorkloadReporter extends Loop {
     return other === undefined ? [] : [holder, other];
   }
 
-  /**
-   * Returns a message that describes two workloads competing for a lock, by the same rules as the CLI. Null if they do not compete: the
-   * lock is a mutex or belongs to a node, or the former workload has moved on to another lock.
-   */
+  /** Uses the same rules as the CLI. Null if the lock is a mutex or belongs to a node, or the former workload has moved on. */
   #describe({ loss, formerPod }: Move, term: LockAcquisition, pods: readonly Pod[]): string | null {
     if (pods.length === 0) return null;
     const ofPods = pods.flatMap((pod) => lifecycleFactsOfPod(pod, this.#options.nowMs()));
@@ -166,10 +153,7 @@ export class RivalWorkloadReporter extends Loop {
   }
 }
 
-/**
- * Whether a lock's former and new holder pods may belong to different workloads. Only the pod names are compared, so that an ordinary
- * change of leader costs no request. `holderPod` is null if the new holder's pod is not known yet.
- */
+/** Compares only names, so that an ordinary change of leader costs no request. `holderPod` is null if it is not known yet. */
 function mayBeRivals(formerPod: string, holderPod: string | null): boolean {
   const former = workloadKeyFromPodName(formerPod);
   return former !== null && former !== workloadKeyFromPodName(holderPod);

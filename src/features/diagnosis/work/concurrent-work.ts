@@ -1,4 +1,4 @@
-/** Describes for the user a period in which an audit log shows two pods doing a leader's work at once. Pure. */
+/** Describes an overlap (see overlaps.ts) for the user. Pure. */
 import { parseLockRef } from '../../../core/lock.ts';
 import { workloadHolderIdentityPattern, possibleWorkloadNamesOfPod } from '../../fences/pods.ts';
 import { isExcludedNamespace } from '../../../policy/built-in.ts';
@@ -9,11 +9,11 @@ import { truncatedIdentity } from '../evidence.ts';
 import type { ConcurrentPodWritesPeriod, ConcurrentPodWritesCause } from './overlaps.ts';
 import type { LeadershipTermOfPod } from './role.ts';
 
-/** A period in which two pods did a leader's work at once, in the JSON output of `lockwarden diagnose`. Times are RFC 3339. */
+/** Part of the JSON output of `diagnose`. Times are RFC 3339. */
 export interface ConcurrentPodWritesReport {
   readonly cause: ConcurrentPodWritesCause['cause'];
   readonly isTwoLeaders: boolean;
-  /** Whether a fence rejected every change that the former holder attempted after it lost the lock. */
+  /** Whether a fence rejected every change that the former holder attempted. */
   readonly isFenced: boolean;
   readonly user: string;
   readonly pods: readonly string[];
@@ -25,7 +25,7 @@ export interface ConcurrentPodWritesReport {
   readonly advice: string;
 }
 
-/** Builds the report of two pods working at once. `hasLeases` tells whether the audit log contains a write to any Lease. */
+/** `hasLeases` tells whether the audit log has a write to any Lease. */
 export function describeConcurrentPodWrites(
   overlap: ConcurrentPodWritesPeriod,
   hasLeases: boolean,
@@ -52,10 +52,7 @@ function isFenced({ late }: ConcurrentPodWritesPeriod): boolean {
   return late.rejected > 0 && late.stored === 0;
 }
 
-/**
- * Returns the evidence and advice for the case that the pods may have a leader election which the audit log cannot show, as when its policy
- * omits Leases. Null if the audit log would show an election.
- */
+/** For pods that may have an election which the audit log cannot show, as when its policy omits Leases; otherwise null. */
 function doubtOf(
   { writer }: ConcurrentPodWritesPeriod,
   hasLeases: boolean,
@@ -153,12 +150,12 @@ function adviceOf(overlap: ConcurrentPodWritesPeriod): string {
   }
 }
 
-/** Whether the holders of two leadership terms used the same identity. If so, a fence cannot tell their pods apart. */
+/** If so, a fence cannot tell their pods apart. */
 function haveOneIdentity(a: LeadershipTermOfPod, b: LeadershipTermOfPod): boolean {
   return a.record !== null && a.record.holder === b.record?.holder;
 }
 
-/** Advises a fence; empty if none would help. Names `lockwarden fence suggest` only for a lock that this command accepts. */
+/** Empty if no fence would help. Names `fence suggest` only for a lock that this command accepts. */
 function fenceFor(
   term: LeadershipTermOfPod,
   { writer: { fencedMs }, impersonated, hasSeveralLocks }: ConcurrentPodWritesPeriod,

@@ -1,7 +1,7 @@
 /**
- * Finds in an audit log the periods in which two pods did a leader's work at once: pods of one ServiceAccount wrote the same object in
- * turn, or a former holder kept writing. The history of their locks then tells the cause. Some programs write from all replicas on purpose,
- * so such writes alone never count as two leaders. Pure.
+ * Finds the overlaps in an audit log: periods in which two pods did a leader's work at once. Pods of one ServiceAccount wrote the same
+ * object in turn, or a former holder kept writing. The history of their locks then tells the cause. Some programs write from all replicas
+ * on purpose, so such writes alone never count as two leaders. Pure.
  */
 import { arePodsOfSameWorkload, identityContainsPodName } from '../../../core/pod-names.ts';
 import { kubectlResourceNameOf } from '../../fences/resources.ts';
@@ -14,10 +14,7 @@ import { usualDeadlineMs } from '../timing.ts';
 import { LockLikeObjectDetector } from './possible-locks.ts';
 import type { PodRequestInAuditLog, LeadershipTermOfPod, PodElectionRole } from './role.ts';
 
-/**
- * The reason why two pods wrote the same objects at once, with the leadership terms that prove it. The cause is `Unknown` if the pods take
- * turns in patching one Lease whose content the audit log lacks.
- */
+/** `terms` are the proof. `Unknown`: the pods take turns in patching one Lease whose content the audit log lacks. */
 export type ConcurrentPodWritesCause = { readonly isTwoLeaders: boolean } & (
   | {
       readonly cause: 'FormerLeader' | 'TwoLocks' | 'SharedIdentity';
@@ -29,22 +26,22 @@ export type ConcurrentPodWritesCause = { readonly isTwoLeaders: boolean } & (
 
 export interface ConcurrentPodWritesPeriod {
   readonly writer: UserWritesInAuditLog;
-  /** The reason why the pods wrote at once: the first reason found that proves two leaders, or else the first reason found. */
+  /** The first cause found that proves two leaders, or else the first found. */
   sign: ConcurrentPodWritesCause;
-  /** The pods that wrote at once, as `NAMESPACE/NAME`. The pods that prove the reported cause come first. */
+  /** As `NAMESPACE/NAME`. Those that prove the cause come first. */
   pods: readonly string[];
   objects: readonly string[];
   readonly fromMs: number;
   toMs: number;
   turns: number;
   /**
-   * Counts the writes that pods made after they lost the lock: writes that were stored, writes that a fence rejected, and updates that a
-   * fence let pass, presumably because they changed nothing.
+   * The writes after a loss of the lock. `rejected` is by a fence, and `unchanged` are updates that it let pass, presumably because they
+   * changed nothing.
    */
   readonly late: Record<'stored' | 'rejected' | 'unchanged', number>;
-  /** The user that one of the pods impersonated for the concurrent writes; null if none did. */
+  /** The user that one of the pods impersonated; null if none did. */
   impersonated: string | null;
-  /** Whether the workload of the concurrently writing pods holds more than one lock. */
+  /** Whether the pods' workload holds more than one lock. */
   readonly hasSeveralLocks: boolean;
   isReported: boolean;
 }
@@ -52,17 +49,14 @@ export interface ConcurrentPodWritesPeriod {
 export interface UserWritesInAuditLog {
   readonly user: string;
   locks: readonly string[];
-  /**
-   * Tracks the objects that this user writes in the manner of a lock, but whose content the audit log lacks. The tracking stops once the
-   * user has written a known lock.
-   */
+  /** Tracked only until the user has written a known lock. */
   readonly possibleLocks: LockLikeObjectDetector;
-  /** The number of this user's stored writes to objects other than locks. Only writes whose token names a pod are counted. */
+  /** Counts the stored writes to objects other than locks, if the token names a pod. */
   writes: number;
   hasPodNames: boolean;
-  /** When a fence last rejected a write of this user; null if no fence has. */
+  /** When a fence last rejected a write; null if none has. */
   fencedMs: number | null;
-  /** For each API resource that this user wrote, whether a pod wrote it as a holder, and whether a pod wrote it as a standby. */
+  /** For each API resource, whether a holder wrote it, and whether a standby did. */
   readonly resources: Map<string, WrittenBy>;
 }
 
@@ -75,7 +69,7 @@ interface Write {
   readonly isLate: boolean;
 }
 
-/** The audited write that is being compared with other pods' writes. */
+/** The write that is being compared with those of other pods. */
 interface Work extends Write {
   readonly writer: UserWritesInAuditLog;
   readonly request: PodRequestInAuditLog;
@@ -84,32 +78,26 @@ interface Work extends Write {
 }
 
 interface WrittenObject extends WrittenBy {
-  /** The most recent write of each pod to this object, oldest first. */
+  /** The latest write of each pod, oldest first. */
   writes: readonly Write[];
   turns: Partial<Record<ConcurrentPodWritesCause['cause'], number>>;
 }
 
 /** LIMIT: two pods' writes are concurrent only if they are this close. Most controllers reconcile at least this often. */
 const pauseMaxMs = 600_000;
-/**
- * LIMIT: pods are reported as working at once only after this many turns in writing the same objects, because pods that start or stop
- * together may take turns once or twice.
- */
+/** LIMIT: pods that start or stop together may take turns once or twice. */
 const turnsMin = 3;
-/** LIMIT: at most this many objects, users and periods of concurrent writes are tracked, which take about 50 MiB in all. */
+/** LIMIT: these take about 50 MiB in all. */
 const [objectsMax, writersMax, overlapsMax] = [50_000, 10_000, 2_000];
 /**
- * LIMIT: caps the pods remembered per object, and the API resources remembered per user. An election has fewer replicas, and most operators
- * write fewer resources.
+ * LIMIT: the pods for each object, and the API resources for each user. An election has fewer replicas, and most operators write fewer
+ * resources.
  */
 const [podsMax, resourcesMax] = [16, 64];
-/** LIMIT: a report of concurrent writes names this many of the written objects, enough to recognise the work. */
+/** LIMIT: enough objects in a report to recognise the work. */
 const objectsNamed = 3;
 
-/**
- * Matches the API resources whose writes do not show that a pod acts as the leader: every candidate writes Leases and Events, and requests
- * such as TokenReviews or exec store nothing.
- */
+/** Every candidate writes Leases and Events, and requests such as TokenReviews or exec store nothing. */
 const noWork =
   /^(coordination|events|authentication|authorization)\.k8s\.io\/|^\/events\/|\/(token|exec|attach|portforward|proxy)$/;
 
@@ -124,19 +112,19 @@ export function mayBeLeaderOnlyWrite(
 export class ConcurrentPodWritesDetector {
   readonly found: ConcurrentPodWritesPeriod[] = [];
   readonly writers = new Map<string, UserWritesInAuditLog>();
-  /** Whether concurrent writes may have been missed, because a limit on memory made the detector forget something. */
+  /** Whether overlaps may have been missed, because of a limit on memory. */
   isCut = false;
   readonly #objects = new Map<string, WrittenObject>();
   readonly #latest = new Map<string, ConcurrentPodWritesPeriod>();
 
-  /** Examines one request from the audit log for concurrent work. Requests must be added in time order. */
+  /** Requests must come in time order. */
   add(request: PodRequestInAuditLog, roleOf: () => PodElectionRole): void {
     const { pod, lock, target, result, arrivedMs: atMs } = request;
     if (!request.isWrite || request.isDryRun || (result !== 'succeeded' && result !== 'fenced')) return;
     if (lock === null && !mayBeLeaderOnlyWrite(target)) return;
     const writer = this.#writerOf(request);
     if (lock !== null) writer.locks = withItems(writer.locks, [lock], podsMax);
-    // A pod may write an object that is named after it, such as its own Pod, whether it leads or not, so that is ignored.
+    // A pod may write an object that is named after it, such as its own Pod, whether it leads or not.
     if (lock !== null || pod === null || identityContainsPodName(target.name, pod.name)) return;
     const role = roleOf();
     const { held, lost } = role;
@@ -144,8 +132,7 @@ export class ConcurrentPodWritesDetector {
     const work = { pod, atMs, held, isLate: lost !== null, writer, request, role, objectName };
     if (result === 'fenced') writer.fencedMs = atMs;
     else writer.writes += 1;
-    // Once a fence has rejected a former holder's write to a resource, its later successful updates are counted as no-ops, because a fence
-    // lets such updates pass only if they change nothing.
+    // Once a fence has rejected a former holder's write to a resource, it lets later updates pass only if they change nothing.
     const isUpdate = (request.verb === 'update' || request.verb === 'patch') && request.impersonated === null;
     if (lost !== null && result === 'fenced') this.#late(work, lost, 'rejected', false);
     else if (lost !== null && isUpdate && role.fencedMs > lost.term.endedMs)
@@ -154,8 +141,8 @@ export class ConcurrentPodWritesDetector {
   }
 
   /**
-   * Whether the audit log shows that the pod which lost a lock went on with a leader's work. The loss is matched to a term with some
-   * tolerance, because it is dated at or near the holder's last renewal.
+   * Whether the pod went on with a leader's work after the loss. Its term is matched with some tolerance, because a loss is dated at or
+   * near the last renewal.
    */
   hasWorkedOn({ lock, atMs }: LockLoss): boolean {
     return this.found.some(
@@ -190,14 +177,14 @@ export class ConcurrentPodWritesDetector {
     const resourceName = kubectlResourceNameOf(request.target.apiGroup, request.target.resource);
     const resource = writer.resources.get(resourceName) ?? { holder: false, standby: false };
     setInLruMap(writer.resources, resourceName, resource, resourcesMax);
-    // Writes are compared only within one program, because the sidecars of one pod share its token, may each have an election of their own,
-    // and work on the same objects.
+    // Writes are compared only within one program: the sidecars of a pod share its token, may each have an election, and work on the same
+    // objects.
     const object = this.#objectOf(`${writer.user} ${request.program} ${work.objectName}`, atMs);
     const other = request.target.name === '' ? null : takeTurn(object, { pod, atMs, held, isLate });
 
     if (lost !== null && !object.standby) {
-      // A former holder's write proves two leaders only if it is of a kind that only holders were seen to make. A container that restarted
-      // as a standby is a former holder too, and may write when it starts.
+      // Only a kind of write that holders alone were seen to make proves two leaders. A container that restarted as a standby is a former
+      // holder too, and may write when it starts.
       const isLeadersWork = !resource.standby && (request.verb === 'create' ? resource : object).holder;
       this.#late(
         work,
@@ -215,7 +202,7 @@ export class ConcurrentPodWritesDetector {
     const sign = other === null || (other.isLate && !object.standby) ? null : signOfTurn(other, work);
     if (other === null || sign === null) return;
     const turns = (object.turns[sign.cause] = (object.turns[sign.cause] ?? 0) + 1);
-    // The period of concurrent work is extended only to the other pod's write, because that pod may have stopped right after it.
+    // The overlap extends only to the other pod's write, because that pod may have stopped right after it.
     const overlap = this.#note(work, sign, [other.pod, pod], other.atMs);
     overlap.turns += 1;
     nameObject(overlap, work);
@@ -229,8 +216,8 @@ export class ConcurrentPodWritesDetector {
     isTwoLeaders: boolean,
   ): void {
     const terms = [lost.term, lost.successor] as const;
-    // If the two pods held the lock together, the cause is a shared identity and not a takeover. One of the pods has merely stopped
-    // renewing, as when a policy rejects its renewals.
+    // If the two pods held the lock together, there was no takeover. One has merely stopped renewing, as when a policy rejects its
+    // renewals.
     const cause = areShared(...terms) ? 'SharedIdentity' : 'FormerLeader';
     if (cause === 'SharedIdentity' && !isTwoLeaders) return;
     const overlap = this.#note(
@@ -239,8 +226,7 @@ export class ConcurrentPodWritesDetector {
       terms.map(({ writer }) => writer),
       work.atMs,
     );
-    // The report names the objects that the former holder changed. Only if it changed none does the report name the objects that a fence
-    // kept it from changing.
+    // Objects that a fence protected are named only if the former holder changed none.
     if (fate === 'stored' && overlap.late.stored + overlap.turns === 0) overlap.objects = [];
     if (fate === 'stored' || overlap.late.stored === 0) nameObject(overlap, work);
     overlap.late[fate] += 1;
@@ -263,8 +249,7 @@ export class ConcurrentPodWritesDetector {
     const subjects = subjectsOf(sign);
     const key = [work.writer.user, sign.cause, ...subjects].join(' ');
     const last = this.#latest.get(key);
-    // Concurrent writes that do not prove two leaders may be intended and go on for ever, so they are reported only once, however long the
-    // gaps between them.
+    // Without proof of two leaders, an overlap may be intended and go on for ever, so it is reported only once, however long its gaps.
     const goesOn =
       last !== undefined && (atMs - last.toMs < pauseMaxMs || (last.isReported && subjects.length === 0));
     const overlap = goesOn ? last : overlapOf(work, sign, atMs);
@@ -285,10 +270,7 @@ export class ConcurrentPodWritesDetector {
   }
 }
 
-/**
- * Returns the values that tell apart periods of concurrent work that have the same user and cause. Each term that a former leader lost is
- * reported as a period of its own.
- */
+/** Tells apart overlaps with the same user and cause. Each term that a former leader lost is one of its own. */
 function subjectsOf({ cause, terms, isTwoLeaders }: ConcurrentPodWritesCause): readonly (string | number)[] {
   if (cause === 'FormerLeader') return [terms[0].lock, terms[0].writer.id, terms[0].seenMs];
   return isTwoLeaders ? terms.map(({ lock }) => lock).sort() : [];
@@ -326,10 +308,7 @@ function nameObject(overlap: ConcurrentPodWritesPeriod, { objectName, request }:
   overlap.impersonated ??= request.impersonated;
 }
 
-/**
- * Whether a holder's term is certain to have lasted until `untilMs`. In an audit log without request bodies, the holder's last write may
- * have been a release, so the term is certain only up to that write.
- */
+/** Without request bodies, the holder's last write may have been a release, so the term is certain only up to that write. */
 function isKnownToLast({ record, renewedMs, endedMs }: LeadershipTermOfPod, untilMs: number): boolean {
   return untilMs <= (record === null ? renewedMs : endedMs);
 }
@@ -338,10 +317,7 @@ function areShared(a: LeadershipTermOfPod, b: LeadershipTermOfPod): boolean {
   return a.isShared && b.isShared && doLeadershipTermsOverlap(a, b);
 }
 
-/**
- * Records a pod's write to an object. If the pod had written the object before and another pod wrote it in between, returns that other
- * pod's write; otherwise null.
- */
+/** Records the write. Returns the write of another pod that came between this pod's last two, if there is one. */
 function takeTurn(object: WrittenObject, write: Write): Write | null {
   const recent = object.writes.filter(({ atMs }) => write.atMs - atMs < pauseMaxMs);
   const others = recent.filter(({ pod }) => pod.id !== write.pod.id);
@@ -351,10 +327,7 @@ function takeTurn(object: WrittenObject, write: Write): Write | null {
   return last !== undefined && last.pod.id !== write.pod.id && others.length < recent.length ? last : null;
 }
 
-/**
- * Returns the reason why two pods wrote one object in turn, such as a shared identity or two different locks. Null if each pod wrote during
- * its own term of the same lock, as around a handover, or if it is too early to tell.
- */
+/** Null if each pod wrote during its own term of the same lock, as around a handover, or if it is too early to tell. */
 function signOfTurn(first: Write, second: Work): ConcurrentPodWritesCause | null {
   const common = first.held.flatMap((a) =>
     second.held.filter((b) => a.lock === b.lock).map((b) => [a, b] as const),
@@ -369,8 +342,7 @@ function signOfTurn(first: Write, second: Work): ConcurrentPodWritesCause | null
   const leader = a ?? b ?? second.role.leader;
   if (leader === null && patched !== null) return { cause: 'Unknown', terms: [patched], isTwoLeaders: false };
   if (leader === null) return { cause: 'NoElection', terms: [], isTwoLeaders: false };
-  // Within the first lease of an audit log, a writing pod is not yet called a standby, because it may hold the lock too and not have
-  // renewed it yet.
+  // Within the log's first lease, the pod may hold the lock too, and just not have renewed it yet.
   const isEarly = leader.fromMs === -Infinity && second.atMs - leader.seenMs < leader.leaseMs;
   return isEarly || !isKnownToLast(leader, second.atMs)
     ? null

@@ -1,6 +1,6 @@
 /**
- * Finds the objects that an audit log shows without content, but that are written like a lock: by one pod at a time, at a steady pace. Such
- * an object is only mentioned as a possible lock, because a ConfigMap with a program's status is written in the same way. Pure.
+ * Finds the objects that an audit log shows without content, but that are written like a lock: by one pod at a time, at a steady pace. They
+ * are only possible locks, because a ConfigMap with a program's status is written in the same way. Pure.
  */
 import {
   applyWriteToLeadershipHistory,
@@ -14,8 +14,8 @@ import type { PodRequestInAuditLog } from './role.ts';
 /** LIMIT: a lock is renewed before its program has written this many other objects of the kinds that can be locks. */
 const objectsMax = 64;
 /**
- * LIMIT: an object's pace is steady if this many intervals between its writes are within this share of their median. Election libraries
- * pause equally long after each renewal, and other work seldom does.
+ * LIMIT: a pace is steady if this many intervals are within this share of their median. Election libraries pause equally long after each
+ * renewal, and other work seldom does.
  */
 const [steadyGapsMin, jitter] = [3, 0.25];
 
@@ -29,7 +29,7 @@ export class LockLikeObjectDetector {
     return [...this.#objects].filter(([, each]) => each.isSteady && !each.isShared).map(([name]) => name);
   }
 
-  /** Records one user's stored write to an object that may be a lock. Writes must be added in time order. */
+  /** Takes the stored writes of one user, in time order. */
   add({ possibleLock, user, pod, doneMs: atMs }: PodRequestInAuditLog): void {
     if (possibleLock === null || pod === null) return;
     const object = this.#objects.get(possibleLock) ?? {
