@@ -1,10 +1,8 @@
 /**
- * Detects writes that bypassed the webhook: stored writes that ended an unexpired lease, although no replica has allowed them. A deletion
- * has no managedFields timestamp, so a lagging watch can misdate it in either direction.
+ * Detects bypasses (see `bypass.ts`). A deletion has no stamp, so a lagging watch can misdate it in either direction.
  *
  * The API server asks only one replica about a write. So each replica lists, in a shared ConfigMap, the writes that it has allowed and
- * those that it has not (`features/bypasses/bypasses.ts`). The response to its patch contains the lists of all replicas. The first replica to add a
- * bypass to that ConfigMap also reports it.
+ * those that it has not. The response to its patch has the lists of all replicas. The first replica to add a bypass there also reports it.
  */
 import { abortAfter, repeatUntilAborted } from '../../runtime/ports.ts';
 import { endsLeaseOfAnotherHolder } from '../../core/decide.ts';
@@ -54,10 +52,7 @@ interface Options
   readonly report: WebhookBypassCallback;
 }
 
-/**
- * Which locks the webhook covered at one moment, whether this replica was ready, and which replicas ran. A stored write is compared with
- * the snapshots from its own time, however late the watch delivers it.
- */
+/** A stored write is compared with the snapshots from its own time, however late the watch delivers it. */
 interface Snapshot {
   readonly at: number;
   readonly isReady: boolean;
@@ -70,12 +65,9 @@ interface Snapshot {
  * without being reported. Replicas and API servers take a few seconds to learn of such a change.
  */
 const settleMs = 10_000;
-/**
- * LIMIT: the replica records once a second which locks the webhook covers. Three minutes of these snapshots are enough to check a late
- * watch event, because a watch that is silent for 150 s is replaced by a list.
- */
+/** LIMIT: three minutes of snapshots are enough for a late watch event, because a watch that is silent for 150 s is replaced by a list. */
 const snapshotsMax = 180;
-/** LIMIT: if the ConfigMap of webhook bypasses is deleted or damaged, `lockwarden status` misses a bypass for about this long. */
+/** LIMIT: if the ConfigMap is deleted or damaged, `lockwarden status` misses a bypass for about this long. */
 const repairMs = 10_000;
 /** LIMIT: the API server waits this long for the webhook's response. */
 const callMs = 2_000;
@@ -84,17 +76,14 @@ const callMs = 2_000;
  * early takeovers can cause at most four ConfigMap writes a second.
  */
 const urgentMs = 250;
-/** LIMIT: the timeout for the last ConfigMap write of a stopping replica. The whole shutdown has only a few seconds. */
+/** LIMIT: for the last write of a stopping replica. The whole shutdown has only a few seconds. */
 const lastWriteMs = 1_000;
 
 export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
   readonly #lists: WebhookBypassListComparer;
   readonly #stopping = new AbortController();
   #snapshots: readonly Snapshot[] = [];
-  /**
-   * Whether this replica has allowed a write that looks like a theft, and has not yet told the other replicas. Unless they learn of it
-   * soon, they report that the write bypassed the webhook.
-   */
+  /** This replica has allowed a write that looks like a theft. Unless the others learn of it soon, they report a bypass. */
   #isUrgent = false;
 
   constructor(options: Options) {
@@ -114,7 +103,7 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
     void repeatUntilAborted(() => this.#takeSnapshot(), 1_000, this.options.sleep, this.#stopping.signal);
   }
 
-  /** Stops, and publishes this replica's last allowed writes. The others would otherwise suspect them of bypassing the webhook. */
+  /** Publishes the last allowed writes, which the others would otherwise suspect. */
   override async stop(): Promise<void> {
     this.#stopping.abort();
     await super.stop();
@@ -128,8 +117,7 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
     if (dryRun || isRoutine || decision.outcome === 'Deny' || this.#isTooLate(write, decision)) return;
     const { nowMs, isStandalone } = this.options;
     const key = lockWriteHashOf(lock, before, after);
-    // The watch has shown this write before the webhook decided on it, so the API server stored it without waiting for the response. The
-    // write must not be listed as allowed.
+    // The watch has shown this write already, so the API server stored it without waiting for the response.
     if (this.#lists.isOpen(key) && endsLeaseOfAnotherHolder(write, decision)) return;
     if (decision.violations[0]?.reason === 'ForeignRelease') this.#lists.markForeign(key);
     this.#lists.allowed(key, nowMs(), !isStandalone);
@@ -139,10 +127,7 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
     this.wake();
   }
 
-  /**
-   * Checks whether a watch event shows a write that may have bypassed the webhook. Call this before the event updates the replica's record
-   * of the lock. If `isDeleted` is true, `state` is the lock's last state.
-   */
+  /** Call this before the event updates the lock's memory. If `isDeleted`, `state` is the lock's last state. */
   event(lock: LockRef, before: ObservedStoredLock | null, state: LockState, isDeleted: boolean): void {
     // If the lock has a finalizer, the write that sets its `deletionTimestamp` counts as the deletion.
     const isDeletion = isDeleted || (state.terminating && before?.state.terminating === false);
@@ -168,14 +153,14 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
     this.wake();
   }
 
-  /** Returns the recent writes to a lock that bypassed the webhook. Null while the replicas are still checking a write to it. */
+  /** Null while the replicas are still checking a write to the lock. */
   recentOf(lock: string): readonly WriteThatBypassedWebhook[] | null {
     return this.#lists.recentOf(lock, this.options.clock.monotonicMs());
   }
 
   /**
-   * Whether another replica has allowed somebody other than the holder to release the lock. Only the replica that answered the admission
-   * request knows who sent it. That replica's report has arrived once `recentOf` returns a list instead of null.
+   * Whether another replica has allowed a foreign release. Only that replica knows the sender, and its report has arrived once `recentOf`
+   * returns a list.
    */
   wasReleasedByStranger(lock: string, holder: string, atMs: number): boolean {
     return this.#lists.wasReleasedByStranger(lock, holder, atMs);
@@ -188,8 +173,8 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
   }
 
   /**
-   * Whether this replica's process was stalled, and handled an admission request only after the API server had given up waiting and stored
-   * the write. Such a write counts as having bypassed the webhook, unless it comes from the holder's own pod.
+   * Whether this replica was stalled, and decided only after the API server had given up waiting and stored the write. That is a bypass,
+   * unless the write comes from the holder's pod.
    */
   #isTooLate({ before, after, requester }: LockWrite, { expiry }: Decision): boolean {
     const { waitedMs, serverMs } = this.#arrival();
@@ -201,8 +186,7 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
       return false;
     const writtenMs =
       stamp === null ? lockRecordOf(after)?.renewTime?.at : subsecondManagedFieldsTimeMs(stamp, after);
-    // A deletion carries no timestamp. So lockwarden assumes that the API server gave up waiting for the webhook only if the lease has
-    // expired meanwhile.
+    // A deletion has no stamp. It counts as too late only if the lease has expired meanwhile.
     if (writtenMs == null) return expiry.verdict === 'expired';
     const isSuspect =
       expiry.verdict !== 'live' || (before !== null && isWriteByForeignFieldManager(before, after));
@@ -211,20 +195,19 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
 
   #takeSnapshot(): void {
     const { clock, readiness, sync, protection, roster } = this.options;
-    // Until its initial sync is done, a replica does not know the webhook configuration, and assumes that it covers every lock.
+    // Until it has synced, a replica assumes that the webhook configuration covers every lock.
     const installation = sync.isDone ? protection.installation : null;
     const covers = (lock: LockRef) =>
       !installation || (!installation.isSuspended && installation.failurePolicyFor(lock) !== null);
-    // The list includes replicas that have stopped publishing their state: a replica that cannot reach the API server may still receive its
-    // webhook calls.
+    // A replica that cannot reach the API server may still receive its calls.
     const replicas = [...roster.living(), ...roster.unheard()].map(({ name }) => name);
     const snapshot = { at: clock.monotonicMs(), isReady: readiness.ready, covers, replicas };
     this.#snapshots = [...this.#snapshots.slice(1 - snapshotsMax), snapshot];
   }
 
   /**
-   * Whether the webhook configuration did not exist yet at `atMs`, or had only just been created. The creationTimestamp decides this,
-   * because a replica that was paused or starting has no record of that moment.
+   * Whether the webhook configuration was missing or brand new at `atMs`. The creationTimestamp decides, because a paused or starting
+   * replica has no snapshot of that moment.
    */
   #wasOffAt(atMs: number): boolean {
     const { configuration } = this.options.webhookWriter;
@@ -233,8 +216,8 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
   }
 
   /**
-   * Returns the replicas that the API server may have asked about a write. Null if the write may legitimately have skipped the webhook, as
-   * an orderly handover does while lockwarden is starting.
+   * The replicas that may have been asked about a write. Null if it may legitimately have skipped the webhook, as an orderly handover does
+   * while lockwarden starts.
    */
   #judgesOf(lock: LockRef, writtenAt: number, isForeign: boolean): readonly string[] | null {
     const first = this.#snapshots.findLastIndex(({ at }) => at <= writtenAt - settleMs);
@@ -243,10 +226,7 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
     return isExpected ? [...new Set(since.flatMap(({ replicas }) => replicas))] : null;
   }
 
-  /**
-   * Runs one round of the search for stored writes that no replica has allowed. Resolves to the delay until the next round. @throws
-   * KubeError
-   */
+  /** Resolves to the delay until the next round. @throws KubeError */
   async #compare(signal: AbortSignal): Promise<number> {
     if (!(await this.#publish(signal))) return this.#lists.isBusy ? webhookBypassCheckIntervalMs : Infinity;
     if (this.#lists.hasClaims) await this.#publish(signal);
@@ -262,11 +242,7 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
     return this.#lists.entry(Math.floor(this.options.nowMs()), this.options.clock.monotonicMs());
   }
 
-  /**
-   * Publishes in the shared ConfigMap which lock writes this replica has allowed, and which it has only seen in the watch. Then compares
-   * the lists of all replicas, and reports the writes that none has allowed. Resolves to false if there was nothing to publish.
-   * @throws KubeError
-   */
+  /** Writes this replica's lists, and reports what no replica has allowed. False if there was nothing to publish. @throws KubeError */
   async #publish(signal: AbortSignal): Promise<boolean> {
     const own = this.#entry();
     if (own === null) return false;

@@ -1,13 +1,10 @@
-/**
- * Describes a write that bypassed the webhook: the write ended an unexpired lease and was stored, although no lockwarden replica is known
- * to have allowed it. Pure.
- */
+/** A bypass is a stored write that ended a live lease, although no replica is known to have allowed it. Pure. */
 import { z } from 'zod';
 import { printable } from '../../text/print/text.ts';
 
 export const webhookBypassLogMessage = 'lock write bypassed lockwarden';
 export const webhookBypassEventReason = 'LockwardenBypassed';
-/** The annotation in which an Event carries, as JSON, the details of a write that bypassed the webhook. */
+/** Carries the bypass as JSON. */
 export const webhookBypassEventAnnotation = 'lockwarden.dev/bypass';
 
 const changes = {
@@ -21,27 +18,24 @@ const changes = {
 
 export type LeaseEndingWriteKind = keyof typeof changes;
 
-/**
- * LIMIT: text fields are truncated to 400 characters, enough for a namespace and a name. Holder identities need a limit, because any tenant
- * can choose them.
- */
+/** LIMIT: enough for a namespace and a name. Identities need a limit, because any tenant can choose them. */
 const text = z.string().transform((each) => printable(each, 400));
 
 export const webhookBypassSchema = z.object({
-  /** The lock whose lease the write ended, as `lease/NAMESPACE/NAME`. */
+  /** As `lease/NAMESPACE/NAME`. */
   lock: text,
   change: z.enum(Object.keys(changes) as LeaseEndingWriteKind[]),
   holder: text,
   newHolder: text.nullable(),
-  /** The write's time in Unix milliseconds, by the API server's clock. LIMIT: up to the year 9999, so that it can be printed. */
+  /** Unix milliseconds by the API server's clock. LIMIT: up to the year 9999, so that it can be printed. */
   atMs: z.number().min(0).max(253_402_300_799_000),
-  /** The lockwarden replicas that might have allowed the write, but have not answered whether they did. */
+  /** The replicas that might have allowed the write, but have not answered. */
   unconfirmedBy: text.optional(),
 });
 
 export type WriteThatBypassedWebhook = Readonly<z.infer<typeof webhookBypassSchema>>;
 
-/** Parses a write that bypassed the webhook from a log line or an Event, which are untrusted. Null if it is not valid. */
+/** For log lines and Events, which are untrusted. Null if invalid. */
 export function parseWebhookBypass(value: unknown): WriteThatBypassedWebhook | null {
   return webhookBypassSchema.safeParse(value).data ?? null;
 }

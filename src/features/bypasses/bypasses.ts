@@ -1,6 +1,6 @@
 /**
- * The format of the ConfigMap in which webhook replicas compare which writes they have allowed, to detect writes that bypassed the webhook.
- * Each replica writes only its own data key. The JSON field names are stored in clusters, so they must not be renamed.
+ * The format of the ConfigMap in which replicas compare the writes that they have allowed. Each writes only its own key. The field names
+ * are stored in clusters, so they must not be renamed.
  */
 import { hash } from 'node:crypto';
 import { z } from 'zod';
@@ -10,42 +10,31 @@ import { lockRecordOf } from '../../core/stamps.ts';
 import { parseJson } from '../../core/locks/json.ts';
 import { webhookBypassSchema, type WriteThatBypassedWebhook } from './bypass.ts';
 
-/** LIMIT: a write that bypassed the webhook is shown to users for as long as Kubernetes keeps Events. */
+/** LIMIT: a bypass is shown for as long as Kubernetes keeps Events. */
 export const webhookBypassRetentionMs = 3_600_000;
 
 const entrySchema = z.object({
-  /** When the replica wrote this ConfigMap entry, in Unix milliseconds on the API server's clock. */
+  /** When the entry was written, in Unix milliseconds on the API server's clock. */
   atMs: z.number(),
-  /**
-   * The ids of recent stored writes that ended a live lease, and for which this replica got no admission request. Usually another replica
-   * got it.
-   */
+  /** The ids of recent stored writes that ended a live lease, and about which this replica was not asked. Usually another one was. */
   notAllowed: z.array(z.string()),
-  /** The latest writes that this replica has reported because they were stored although no replica had allowed them. */
+  /** The latest bypasses that this replica has reported. */
   found: z.array(webhookBypassSchema),
-  /**
-   * The hashes of the latest writes that this replica has allowed. Older lockwarden releases write neither this field nor those below it.
-   */
+  /** The hashes of the latest allowed writes. Older releases write neither this field nor those below it. */
   allowed: z.array(z.string()).default([]),
-  /**
-   * The hashes of the writes that this replica allowed although they released another pod's lock. Other replicas need the list, because in
-   * a watch event such a write looks like the holder's own release.
-   */
+  /** The hashes of allowed writes that released another pod's lock. In a watch event, they look like the holder's own release. */
   foreign: z.array(z.string()).optional(),
-  /** When this replica allowed the newest write that has dropped out of its list of allowed writes. 0 if none has dropped out. */
+  /** When the newest write that has dropped out of `allowed` was allowed. 0 if none has. */
   droppedAtMs: z.number().default(0),
-  /**
-   * The ids of the writes that bypassed the webhook and that this replica volunteers to report. Only the first replica to list a write
-   * reports it, which avoids duplicates.
-   */
+  /** The ids of the bypasses that this replica volunteers to report. Only the first replica to list one reports it. */
   claimed: z.array(z.string()).default([]),
 });
 
 export type ReplicaWebhookBypassReport = z.infer<typeof entrySchema>;
 
 /**
- * A hash that identifies a write to a lock, and is the same whether computed from the admission request or from the watch event. The hash
- * includes the replaced resource version, because many releases of a lock have identical results.
+ * The same for a write's admission request and its watch event. It includes the replaced resource version, because many releases of a lock
+ * have identical results.
  */
 export function lockWriteHashOf(lock: LockRef, before: LockState | null, after: LockState | null): string {
   const replaced = lockRecordOf(before) && String(before?.version);
@@ -54,7 +43,7 @@ export function lockWriteHashOf(lock: LockRef, before: LockState | null, after: 
   return hash('sha256', JSON.stringify(fields), 'base64').slice(0, 16);
 }
 
-/** Parses the ConfigMap in which replicas list the writes that they allowed, by replica name. A damaged entry is omitted. */
+/** By replica name. A damaged entry is omitted. */
 export function readWebhookBypassReports(
   configMap: ConfigMap,
 ): ReadonlyMap<string, ReplicaWebhookBypassReport> {
@@ -65,7 +54,6 @@ export function readWebhookBypassReports(
   return new Map(entries);
 }
 
-/** The writes of the last hour that were stored without any webhook replica allowing them, newest first. */
 export function recentWebhookBypasses(
   configMap: ConfigMap,
   nowMs: number,
@@ -76,7 +64,6 @@ export function recentWebhookBypasses(
     .sort((a, b) => b.atMs - a.atMs);
 }
 
-/** The replicas whose entry in the ConfigMap `lockwarden-bypasses` is so old that it can be removed. */
 export function replicasWithStaleBypassReports(configMap: ConfigMap, nowMs: number): readonly string[] {
   return [...readWebhookBypassReports(configMap)].flatMap(([key, { atMs }]) =>
     nowMs - atMs > webhookBypassRetentionMs ? key : [],

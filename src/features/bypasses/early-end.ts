@@ -23,32 +23,23 @@ import {
 interface EarlyLeaseEnd {
   readonly change: LeaseEndingWriteKind;
   readonly holder: string;
-  /** How much longer the holder's lease would have lasted without the write. */
+  /** How much longer the lease would have lasted. */
   readonly leftMs: number;
-  /** When the write that ended the lease was made, in Unix milliseconds by the API server's clock. */
+  /** When the write was made, in Unix milliseconds by the API server's clock. */
   readonly atMs: number;
-  /**
-   * Whether the write that ended the lease is known to come from somebody other than the holder. False if a holder that steps down would
-   * have left the same versions of the object.
-   */
+  /** Known to come from somebody other than the holder. False if a holder that steps down would have left the same versions. */
   readonly isForeign: boolean;
 }
 
-/** One watch event, as the state of the lock before and after the write. A null state means that the object does not exist. */
+/** One watch event. A null state means that the object does not exist. */
 interface LockBeforeAndAfterWrite {
   readonly before: ObservedStoredLock | null;
   readonly after: LockState | null;
-  /**
-   * The lock's last lease and who ended that lease before its expiry, as the replica remembers them. Set if an earlier write, such as a
-   * deletion or a release, has already removed that lease from the lock object.
-   */
+  /** Set if an earlier write, such as a deletion or a release, has already removed the lease from the object. */
   readonly ending: EndedLeaseWithSharedFacts | null;
 }
 
-/**
- * Returns the lease that was ended before its expiry according to this replica's watch; null if there is no such lease. For a deletion, the
- * information that replicas share with each other may tell who deleted the lock.
- */
+/** The early end that this replica's watch has seen, if any. For a deletion, the shared facts may tell who did it. */
 export function earlyLeaseEndSeenByWatch(
   { ending, known: { deleted } }: LockMemory,
   { at }: WatchEventArrivalTime,
@@ -80,13 +71,10 @@ export function detectEarlyLeaseEnd(
   return { change, holder: promise.holder, leftMs, atMs, isForeign };
 }
 
-/**
- * Classifies how a write ended the lease that the lock had before, such as by a takeover, release or deletion. Null if the write leaves
- * that lease intact, or if the lock had no lease.
- */
+/** Null if the write leaves the lease intact, or if the lock had none. */
 function changeOf({ before, after }: LockBeforeAndAfterWrite): LeaseEndingWriteKind | null {
-  // The final removal of a terminating lock does not count as ending its lease: with a finalizer, the DELETE request was checked when the
-  // deletion began, perhaps by a lockwarden replica that no longer runs.
+  // With a finalizer, the DELETE was checked when the deletion began, perhaps by a replica that no longer runs. So the final removal does
+  // not count.
   if (before === null || (after === null && before.state.terminating)) return null;
   if (lockRecordOf(after) === null) return 'delete';
   const transition = lockWriteKindOf({ operation: 'UPDATE', before: before.state, after });
@@ -102,9 +90,9 @@ function changeOf({ before, after }: LockBeforeAndAfterWrite): LeaseEndingWriteK
 }
 
 /**
- * Detects a write that takes a lock after an earlier write, such as a deletion, ended the holder's unexpired lease. Null if the holder
- * itself ended the lease, or takes the lock back. The write is detected even if replicas attribute the deletion to Kubernetes itself
- * (`system`), because a faster replica publishes that attribution as soon as it has seen this very write.
+ * Detects a write that takes a lock after an earlier write ended the live lease. Null if the holder itself ended the lease, or takes the
+ * lock back. A deletion attributed to `system` counts too, because a faster replica publishes that attribution as soon as it has seen this
+ * very write.
  */
 function secondStepOf(
   { before, after }: LockBeforeAndAfterWrite,
@@ -116,10 +104,7 @@ function secondStepOf(
   return by === 'other' && record.holder !== null ? 'takeover' : null;
 }
 
-/**
- * Whether managedFields show that a field manager other than the holder's made the write. False when lockwarden itself released the lock
- * early, because that is an intended handover.
- */
+/** False for lockwarden's own early release, which is an intended handover. */
 export function isWriteByForeignFieldManager(promised: LockState, after: LockState | null): boolean {
   const isOwnRelease = after?.stamps.entries.some(
     ({ manager, ownsHolder }) => ownsHolder && classifyNonHolderFieldManager(manager) === 'lockwarden',

@@ -1,4 +1,4 @@
-/** Reports a write that ended a lease without passing the webhook: in the log, an Event, the metrics and the summary ConfigMap. */
+/** Reports a bypass in the log, an Event, the metrics and the summary. */
 import { createHash } from 'node:crypto';
 import { lockKinds, parseLockRef } from '../../core/lock.ts';
 import { apiVersionOf } from '../../core/locks/lock-object.ts';
@@ -28,7 +28,7 @@ export function createWebhookBypassReporter(
   return (bypass, { uid, id }) => {
     const lock = parseLockRef(bypass.lock);
     count.inc({ kind: lock.kind });
-    // The keys of the log line are listed one by one, so that the test that tracks lockwarden's public log fields finds them in the source.
+    // Listed one by one, so that the test of the public log fields finds the keys in the source.
     const { change, holder, newHolder, atMs, unconfirmedBy } = bypass;
     const fields = { lock: bypass.lock, change, holder, newHolder, atMs, unconfirmedBy };
     logger.warn({ ...fields, remedy: webhookBypassAdvice }, webhookBypassLogMessage);
