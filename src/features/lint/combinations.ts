@@ -1,6 +1,6 @@
 /**
- * Lints a policy in combination with other policies: finds its values that a floor overrules, and the inherited values that it drops. The
- * checks compute the effective settings of made-up locks that several policies cover.
+ * Lints a policy together with others, on made-up locks that they all cover: finds its values that a floor overrules, and the inherited
+ * values that it drops.
  */
 import type { EffectivePolicy } from '../../policy/effective.ts';
 import type { Policy } from '../../policy/policy.ts';
@@ -17,7 +17,6 @@ import {
 import { lintRemarksPerPolicyMax, type LintRemark } from './finding.ts';
 import { lintValuesOverruledByFloor } from './floors.ts';
 
-/** Reports, for one lock, the values of a policy that a floor overrules, and the inherited values that the policy drops. */
 export function lintOverriddenValuesForLock(
   policy: Policy,
   effective: EffectivePolicy,
@@ -26,8 +25,7 @@ export function lintOverriddenValuesForLock(
 }
 
 /**
- * Lints a policy in combination with other policies, using made-up locks that they cover together. The generator yields the new problems
- * after each such lock, so that the caller can stop early.
+ * Yields the new remarks after each made-up lock, so that the caller can stop early.
  *
  * @param all the ClusterLockPolicies, and the LockPolicies of the policy's namespace. Another version of `policy` in this list is ignored
  */
@@ -54,7 +52,7 @@ function* lintAgainstOtherPolicies(
         { ...example, policies, ownNamespace: context.ownNamespace },
         shared,
       );
-      // Skip an example lock that is covered by the same policies as an earlier one, because it has the same problems.
+      // A lock with the same policies as an earlier one has the same problems.
       const remarks = (
         effective === null || shared.size === known ? [] : lintOverriddenValuesForLock(policy, effective)
       ).filter(({ message }) => !reported.has(message));
@@ -62,21 +60,17 @@ function* lintAgainstOtherPolicies(
       yield remarks;
       if (reported.size >= lintRemarksPerPolicyMax) return;
     }
-    // Yield even if no example lock was found, because the search took time and the caller may want to stop.
+    // Even a search that finds no lock takes time, so the caller may want to stop.
     yield [];
   }
 }
 
-/**
- * LIMIT: if a namespace's labels are unknown, lint tries at most this many namespace selectors as if they matched, because each selector
- * repeats the whole check of a policy.
- */
+/** LIMIT: each selector that is assumed to match repeats the whole check of a policy. */
 const assumedSelectorsMax = 8;
 
 /**
- * Lints a policy in combination with the other policies in the given files. The files often lack the Namespace object, whose labels decide
- * whether a ClusterLockPolicy's floor applies. Lint then also reports what would happen if that ClusterLockPolicy's namespace selector
- * matched.
+ * Files often lack the Namespace, whose labels decide whether a floor applies. Lint then also reports what would happen if the
+ * ClusterLockPolicy's selector matched.
  */
 export function lintAgainstPoliciesInFiles(
   policy: Policy,
@@ -108,7 +102,7 @@ export function lintAgainstPoliciesInFiles(
   return [...remarks.values()];
 }
 
-/** Lints a policy together with the other policies in the cluster. `added` is a ClusterLockPolicy that is about to be stored. */
+/** `added` is a ClusterLockPolicy that is about to be stored. */
 export function lintAgainstPoliciesInCluster(
   policy: Policy,
   store: PolicyStore,
@@ -130,9 +124,8 @@ function isFloorFor({ ref }: Policy, other: Policy): boolean {
 }
 
 /**
- * Yields the sets of other policies that a policy is linted together with: each ClusterLockPolicy with a floor, and each policy whose
- * values it may drop. A floor is also paired with each narrower ClusterLockPolicy, because the floor protects that policy's values too, on
- * the locks that both cover.
+ * Yields each ClusterLockPolicy with a floor, and each policy whose values `policy` may drop. A floor is also paired with each narrower
+ * ClusterLockPolicy, whose values it protects on the locks that both cover.
  */
 function* partnersOf(
   policy: Policy,

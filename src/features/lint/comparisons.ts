@@ -8,10 +8,10 @@ import { subexpressionsOf } from '../../policy/expression.ts';
 import type { Policy } from '../../policy/policy.ts';
 import { didYouMean, quotedList, type LintRemark } from './finding.ts';
 
-/** The values of the CEL variable `transition` in a `holderExpression`, which checks only acquisitions (docs/semantics.md, P3). */
+/** A `holderExpression` checks only these transitions (docs/semantics.md, P3). */
 const acquisitions: readonly LockWriteKind[] = ['create-held', 'acquire', 'takeover'];
 const endings: readonly LockWriteKind[] = ['release', 'shorten', 'strip-timing', 'strip-record', 'delete'];
-/** The values of the CEL variable `transition` in a policy's `conditions`, which skip renewals (docs/semantics.md, P4). */
+/** `conditions` check these, and skip renewals (docs/semantics.md, P4). */
 const changes: readonly LockWriteKind[] = ['create-free', ...acquisitions, ...endings];
 
 const enumVariables = new Map<string, readonly string[]>([
@@ -58,7 +58,7 @@ function* remarksOn(
   }
 }
 
-/** Yields the values that a CEL expression compares with `==` or `!=`, in both orders, and with each element of an `in` list. */
+/** The operands of `==` and `!=` in both orders, and those of `in` with each element of its list. */
 function* comparedPairs(node: ASTNode): Generator<readonly [ASTNode, ASTNode]> {
   if (node.op === '==' || node.op === '!=') {
     yield node.args;
@@ -69,7 +69,7 @@ function* comparedPairs(node: ASTNode): Generator<readonly [ASTNode, ASTNode]> {
   for (const child of subexpressionsOf(node)) yield* comparedPairs(child);
 }
 
-/** The dotted name of a CEL variable, such as `transition` or `lease.state`. Null if the node is no variable. */
+/** A dotted name, such as `lease.state`. Null if the node is no variable. */
 export function variableNameOf(node: ASTNode): string | null {
   if (node.op === 'id') return node.args;
   if (node.op !== '.') return null;

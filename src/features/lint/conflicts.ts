@@ -13,7 +13,7 @@ import {
 import { lintFindingAtPosition, lintRemarksPerPolicyMax, type LintFinding } from './finding.ts';
 import type { PolicyFromFile } from './read-policy.ts';
 
-/** Finds the first few conflicts of each policy, among the LockPolicies of one namespace or among the ClusterLockPolicies. */
+/** Takes the LockPolicies of one namespace, or the ClusterLockPolicies. */
 export function* lintConflictingPolicies(
   policies: readonly PolicyFromFile[],
   context: LintContext,
@@ -30,13 +30,13 @@ export function* lintConflictingPolicies(
   }
 }
 
-/** The fields that a policy sets, as JSON strings, so that millions of pairs of policies can be compared cheaply. */
+/** As JSON strings, so that millions of pairs of policies can be compared cheaply. */
 function valuesOf({ layer }: PolicyFromFile): Readonly<Record<string, string>> {
   const fields = Object.entries(layer).filter(([, value]) => value !== undefined);
   return Object.fromEntries(fields.map(([field, value]) => [field, JSON.stringify(value)]));
 }
 
-/** Yields each field in which two equally specific policies disagree, with an example of a lock that both cover. */
+/** Yields each disputed field once, with an example lock. */
 export function* conflictsBetween(
   a: Policy,
   b: Policy,

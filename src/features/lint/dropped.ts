@@ -1,6 +1,5 @@
 /**
- * Whether a policy could drop parts of the values that it inherits from another policy. `exempt`, `leaseDuration` and `candidates` replace
- * the inherited field as a whole, so a policy drops the parts that it does not repeat.
+ * `exempt`, `leaseDuration` and `candidates` replace the inherited field as a whole, so a policy drops the parts that it does not repeat.
  */
 import { quoteUntrustedText } from '../../core/message.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
@@ -22,7 +21,7 @@ export function* lintDroppedInheritedValues(
 ): Generator<LintRemark> {
   for (const { field, from, by } of replaced) {
     if (by !== policy) continue;
-    // An inherited value that a floor has restored is not reported as dropped; the lint rule `BelowFloor` covers that case.
+    // A value that a floor has restored is left to the rule `BelowFloor`.
     const isKept =
       by.ref.kind === 'LockPolicy' &&
       (field === 'exempt' || from.ref.kind !== 'LockPolicy') &&
@@ -56,7 +55,7 @@ function droppedParts(
         return bound === undefined || own.leaseDuration?.[key] !== undefined ? [] : `\`${key}: ${bound}\``;
       });
     case 'candidates':
-      // `candidates.holder: Any` counts as unset, because the API server fills in that value as the CRD's default.
+      // `holder: Any` counts as unset, because it is the CRD's default.
       return (['serviceAccounts', 'holder', 'holderExpression'] as const)
         .filter(
           (key) =>

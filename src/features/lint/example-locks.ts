@@ -17,21 +17,18 @@ import { exampleNameForPattern, type LockOrNamespaceNameKind } from '../../polic
 
 export interface LintContext {
   readonly ownNamespace: string;
-  /** The labels of the namespaces that lint knows, by namespace name. */
+  /** The labels of the known namespaces. */
   readonly namespaces: Pick<ReadonlyMap<string, Labels>, 'get'>;
 }
 
 type Example = EffectivePolicy & { readonly lock: LockRef };
 
-/**
- * LIMIT: lint makes up at most this many example locks for a combination of policies. A policy may have 64 patterns for lock names and 64
- * for namespaces, too many to check all their combinations.
- */
+/** LIMIT: a policy may have 64 patterns for lock names and 64 for namespaces, too many to check all their combinations. */
 const examplesMax = 256;
 /** LIMIT: the search for overlapping name patterns may take only milliseconds, because lint checks every pair of policies. */
 const overlapLimits = { overlaps: examplesMax, steps: 20_000 };
 
-/** Yields the effective settings of made-up locks that two policies both cover, for each pair of overlapping name patterns. */
+/** The effective settings of made-up locks that both policies cover. */
 export function* resolveExampleLocksOfPolicyPair(
   a: Policy,
   b: Policy,
@@ -48,10 +45,7 @@ export function* resolveExampleLocksOfPolicyPair(
   }
 }
 
-/**
- * Makes up an example lock for each combination of the policies' overlapping name and namespace patterns. Exclusions such as `excludeNames`
- * are ignored, so a policy may not cover every example.
- */
+/** One for each combination of overlapping name and namespace patterns. Exclusions are ignored, so a policy may not cover every example. */
 export function* exampleLocksMatchingAllPolicies(
   policies: readonly Policy[],
   context: LintContext,
@@ -73,10 +67,7 @@ export function* exampleLocksMatchingAllPolicies(
   }
 }
 
-/**
- * Whether two policies may cover a common lock. This check is cheap: thousands of policies make millions of pairs, and most have nothing in
- * common.
- */
+/** A cheap check: thousands of policies make millions of pairs, and most have nothing in common. */
 export function policiesMayCoverSameLock(a: Policy, b: Policy): boolean {
   return (
     mayOverlap(namesOf(a), namesOf(b)) &&
@@ -102,15 +93,13 @@ function exampleNames(
   lists: readonly (readonly string[])[],
 ): ReadonlySet<string> {
   const shared = lists.reduce(sharedPatterns, ['*']);
-  // Also make an example name with each `*` replaced by `x`. The shortest name that matches `orders*` is `orders`, which a policy may
-  // exclude or select by its exact name.
+  // The shortest name that matches `orders*` is `orders`, which a policy may exclude or select by its exact name.
   const longer = shared.map((pattern) => pattern.replaceAll('*', 'x'));
   return new Set([...shared, ...longer].flatMap((pattern) => exampleNameForPattern(pattern, kind) ?? []));
 }
 
 function sharedPatterns(a: readonly string[], b: readonly string[]): readonly string[] {
-  // The search for overlapping name patterns has a budget, and drops all overlaps of a pattern in the second list if they exceed it. So the
-  // shorter list goes first, which gives each pattern of the second list fewer overlaps.
+  // The search drops all overlaps of a pattern in the second list if they exceed its budget. With the shorter list first, each has fewer.
   const lists = a.length <= b.length ? [a, b] : [b, a];
   const given = new Set(lists.flat());
   const isShared = (pattern: string): boolean =>
@@ -120,7 +109,7 @@ function sharedPatterns(a: readonly string[], b: readonly string[]): readonly st
 
 const namesOf = ({ spec }: Policy): readonly string[] => spec.match?.names ?? ['*'];
 
-/** The name patterns of a policy's namespaces. Names that its selector lists for `kubernetes.io/metadata.name` take precedence. */
+/** Names that the selector lists for `kubernetes.io/metadata.name` take precedence. */
 function namespacesOf({ ref, spec: { match = {} } }: Policy): readonly string[] {
   if (ref.kind === 'LockPolicy') return [ref.namespace];
   const { namespaces = ['*'], namespaceSelector } = match;
@@ -132,8 +121,8 @@ function namespacesOf({ ref, spec: { match = {} } }: Policy): readonly string[] 
 }
 
 /**
- * The labels to assume for the namespace of an example lock. If the namespace is known or has a LockPolicy, they are its known labels.
- * Otherwise they are made up to satisfy the selectors of all the policies; null if that is impossible.
+ * The known labels, if the namespace is known or has a LockPolicy. Otherwise they are made up to satisfy all selectors; null if that is
+ * impossible.
  */
 function labelsOf(namespace: string, policies: readonly Policy[], context: LintContext): Labels | null {
   const known = context.namespaces.get(namespace);
@@ -143,10 +132,10 @@ function labelsOf(namespace: string, policies: readonly Policy[], context: LintC
   return exists ? { ...known, ...name } : labelsSatisfyingSelectors([{ matchLabels: name }, ...selectors]);
 }
 
-/** Makes up labels that satisfy all the given selectors. Null if the selectors contradict each other. */
+/** Null if the selectors contradict each other. */
 export function labelsSatisfyingSelectors(selectors: readonly PolicyNamespaceSelector[]): Labels | null {
   const labels = {};
-  // Requirements on different label keys are independent, so a value is chosen for each key separately.
+  // Requirements on different keys are independent.
   for (const [key, matchExpressions] of Map.groupBy(
     selectors.flatMap(selectorAsRequirements),
     (each) => each.key,

@@ -16,11 +16,7 @@ const schemas = {
 
 type Kind = keyof typeof schemas;
 
-/**
- * Reports the unknown fields, duplicate list items and invalid values in a policy manifest.
- *
- * @param faults the validation errors that `parsePolicy` has found
- */
+/** @param faults what `parsePolicy` has found */
 export function* lintUnknownAndInvalidFields(
   { value }: Manifest,
   kind: Kind,
@@ -35,7 +31,6 @@ export function* lintUnknownAndInvalidFields(
 /** The API server ignores case when it validates annotation keys. */
 const annotationKey = new RegExp(labelKeyRegex, 'i');
 
-/** Reports invalid labels and annotations in a policy's `metadata`, and metadata fields of the wrong type. */
 function* metadataRemarks(value: Manifest['value'], kind: Kind): Generator<LintRemark> {
   for (const [field, content] of Object.entries(valueAtFieldPath(value, ['metadata']) ?? {}) as [
     string,
@@ -75,7 +70,7 @@ function typeOf(value: unknown): string {
   return Number.isInteger(value) ? 'integer' : typeof value;
 }
 
-/** Matches the field names with which people try to select locks by label, which policies cannot do. */
+/** The fields with which people try to select locks by label, which policies cannot do. */
 const labelSelection = /^((lock|object|label)?selector|(match)?labels|matchexpressions)$/i;
 
 function unknownField(path: YamlFieldPath, kind: Kind): LintRemark {
@@ -161,10 +156,7 @@ function oneOf(found: unknown, values: readonly string[]): string {
   return didYouMean(found, values) ?? `it takes ${quotedList(completions.length > 0 ? completions : values)}`;
 }
 
-/**
- * The description of a policy field in the JSON Schema. A field without one gets that of its nearest parent that has one; `spec` always
- * does.
- */
+/** Falls back to the nearest parent with a description; `spec` always has one. */
 function descriptionAt(path: YamlFieldPath, kind: Kind): string {
   const description = schemaAt(schemas[kind], path)?.description;
   if (description === undefined) return descriptionAt(path.slice(0, -1), kind);

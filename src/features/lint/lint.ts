@@ -1,7 +1,4 @@
-/**
- * Implements `lockwarden lint`, which finds mistakes in policy files before they are applied: within each policy, and between policies that
- * cover the same locks. The functions take the text of the files, and do no I/O.
- */
+/** Finds mistakes in policy files: within each policy, and between policies that cover the same locks. No I/O. */
 import {
   readManifests,
   valueAtFieldPath,
@@ -25,7 +22,6 @@ import { lintSinglePolicy } from './policy-remarks.ts';
 import { isPolicy, lintDroppedNamespace, readPolicy, type PolicyFromFile } from './read-policy.ts';
 import { lintMisspeltCandidates } from './subjects.ts';
 
-/** The result of linting policy files: the findings, sorted by file and line, and the number of policies that were checked. */
 interface LintResult {
   readonly findings: readonly LintFinding[];
   readonly policies: number;
@@ -33,20 +29,18 @@ interface LintResult {
 
 interface PoliciesLoadedFromFiles {
   readonly store: PolicyStore;
-  /** The loaded policies that have a `namespaceSelector`. Labels are known only for the Namespaces that the files define. */
+  /** The policies with a `namespaceSelector`. Labels are known only for the Namespaces in the files. */
   readonly byLabels: readonly PolicyRef[];
-  /** The lint findings of severity `error` in the policy files, which may keep the policies from being used. */
   readonly errors: readonly LintFinding[];
 }
 
 interface Contents {
   readonly findings: LintFinding[];
-  /** The valid policies in the linted files, by their kind, namespace and name. */
   readonly policies: Map<string, PolicyFromFile>;
   readonly namespaces: Map<string, Labels>;
-  /** The ServiceAccounts in the linted files, as `namespace/name`. */
+  /** ServiceAccounts, as `namespace/name`. */
   readonly accounts: Set<string>;
-  /** The number of policies in the linted files, including invalid ones. */
+  /** Of policies, including invalid ones. */
   count: number;
 }
 
@@ -79,7 +73,7 @@ export function lint(files: readonly SourceFile[], ownNamespace: string): LintRe
   };
 }
 
-/** Loads the policies and namespace labels in the given files into a store, for commands that work without a cluster. */
+/** For commands that work without a cluster. */
 export function loadPoliciesFromFiles(
   files: readonly SourceFile[],
   ownNamespace: string,
@@ -93,7 +87,7 @@ export function loadPoliciesFromFiles(
   return { store, byLabels: withSelector.map(({ ref }) => ref), errors };
 }
 
-/** Prefixes a lint message with its policy's name, because a line number says little in an export of all of a cluster's policies. */
+/** A line number says little in an export of all of a cluster's policies. */
 function named({ ref }: PolicyFromFile, remark: LintRemark): LintRemark {
   return { ...remark, message: `${describePolicy(ref)}: ${remark.message}` };
 }

@@ -30,11 +30,11 @@ import {
 } from '../../policy/field-traits.ts';
 import { conditionDependsOnRequester, type Policy } from '../../policy/policy.ts';
 
-/** Whether a lock's holder could acquire it again. `unknown` means that this depends on the holder's unknown user or pod. */
+/** `unknown`: it depends on the holder's user or pod, which is not known. */
 export type HolderReelectionVerdict =
   | { readonly kind: 'allowed' | 'unknown' }
   | {
-      readonly kind: 'refused'; /** The name of the policy that would reject the holder. */
+      readonly kind: 'refused';
       readonly policy: string;
       readonly why: string;
     };
@@ -47,12 +47,11 @@ const lasting: readonly ViolationReason[] = [
   'ConditionNotMet',
 ];
 
-/** Whether a policy sets `candidates`, `leaseDuration` or `conditions`, which restrict who may acquire a lock and how. */
 export function restrictsCandidates({ spec }: Policy): boolean {
   return spec.conditions !== undefined || restrictingFields.some((field) => spec[field] !== undefined);
 }
 
-/** Whether a lock's settings could reject a candidate after the lease has expired, and so leave the lock without a leader. */
+/** Whether a candidate could be rejected after the lease has expired, which would leave the lock without a leader. */
 export function mayRejectTakeoverOfExpiredLock(settings: Settings): boolean {
   return floorAndOwnSettings(settings).some(hasLastingRule);
 }
@@ -70,8 +69,7 @@ function hasLastingRule(settings: Settings): boolean {
 }
 
 /**
- * LIMIT: a policy's CEL condition may make candidates wait after the lease has expired. If the holder would still be rejected this long
- * after expiry, it counts as unable to acquire the lock again.
+ * LIMIT: a condition may make candidates wait after the expiry. A holder that would still be rejected this long after it counts as refused.
  */
 const patienceMs = 3_600_000;
 
@@ -133,13 +131,10 @@ function withoutRequester(settings: Settings): Settings {
   };
 }
 
-/** An arbitrary renew time for the simulated takeover: CEL expressions see only how much time has passed. */
+/** Arbitrary: CEL expressions see only how much time has passed. */
 const renewedAtMs = Date.UTC(2026, 0);
 
-/**
- * Simulates that the lock's current holder acquires it again from another holder, whose lease expired `waitedMs` ago. Returns the violation
- * that would reject that write, if any.
- */
+/** Simulates that the holder takes the lock from another one, whose lease expired `waitedMs` ago. */
 function rejectionOf(
   lock: LockRef,
   record: LockRecord,
@@ -179,10 +174,7 @@ function stateOf(record: LockRecord, atMs: number): LockState {
   };
 }
 
-/**
- * Returns a message for each ServiceAccount in a policy's `candidates.serviceAccounts` that does not exist. The callback `exists` takes
- * `namespace/name`, and returns null if it cannot tell.
- */
+/** `exists` takes `namespace/name`, and returns null if it cannot tell. */
 export function describeMissingServiceAccounts(
   { ref, spec }: Policy,
   exists: (account: string) => boolean | null,

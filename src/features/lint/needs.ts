@@ -1,7 +1,4 @@
-/**
- * Finds policy values that have little or no effect without another setting, such as a rule about renewals without `inspectRenewals`.
- * `lockwarden lint`, `lockwarden explain` and the warnings of `kubectl apply` report them.
- */
+/** Finds policy values that have little or no effect without another setting, such as a rule about renewals without `inspectRenewals`. */
 import { hasRecordInAnnotation, type LockKind } from '../../core/lock.ts';
 import {
   milderEnforcement,
@@ -17,18 +14,18 @@ import { toleranceMsMax, type Policy } from '../../policy/policy.ts';
 import { policiesMayCoverSameLock } from './example-locks.ts';
 import type { LintRemark } from './finding.ts';
 
-/** The values in which to look for a setting that a rule requires: those of one policy, or a lock's effective settings. */
+/** The values of one policy, or a lock's effective settings. */
 type Given = Pick<Policy, 'layer' | 'conditions'> & { readonly kinds: readonly LockKind[] };
 
 interface SettingRequiredByRule {
-  /** Whether the values include the setting that the rule needs. Undefined if they leave that field to other policies. */
+  /** Undefined if the values leave that field to other policies. */
   readonly isMet: (given: Given, wanted: Enforcement) => boolean | undefined;
   readonly isMetByDefault?: true;
-  /** Set if the rule is still useful without the setting that it requires. Only `lockwarden explain` then mentions the missing setting. */
+  /** The rule is still useful without the setting, so only `lockwarden explain` mentions it. */
   readonly isMinor?: true;
-  /** The setting that the rule requires, as messages name it, such as `inspectRenewals: true`. */
+  /** As messages name it, such as `inspectRenewals: true`. */
   readonly setting: string;
-  /** A phrase for messages that says how the rule behaves without its required setting, such as "never applies". */
+  /** How the rule behaves without the setting, such as "never applies". */
   readonly without: string;
 }
 
@@ -56,10 +53,7 @@ const annotations: SettingRequiredByRule = {
   without: neverApplies,
 };
 
-/**
- * For each rule that a policy can list in `rules`, the other setting that the rule needs to take full effect, or null.
- * INVARIANT: every rule is listed, so that a new rule does not compile until somebody has decided what it needs.
- */
+/** INVARIANT: every rule is listed, so that a new rule does not compile until somebody has decided what it needs. */
 const needs: Readonly<Record<ViolationReason, SettingRequiredByRule | null>> = {
   PrematureTakeover: null,
   PrematureRecreation: null,
@@ -106,7 +100,7 @@ const needs: Readonly<Record<ViolationReason, SettingRequiredByRule | null>> = {
     setting: '`candidates.holder`',
     without: neverApplies,
   },
-  // A policy without `conditions` may get them from another policy, because the conditions of all matching policies apply together.
+  // Another policy may supply them, because the conditions of all matching policies apply together.
   ConditionNotMet: {
     isMet: ({ conditions }) => conditions.length > 0 || undefined,
     setting: '`conditions`',
@@ -115,19 +109,12 @@ const needs: Readonly<Record<ViolationReason, SettingRequiredByRule | null>> = {
   CouldNotJudge: null,
 };
 
-/**
- * Whether to tell the user that a rule lacks its required setting. A rule that is set to `Audit` is reported only if it would never apply
- * at all; otherwise it still records violations as asked, even if it sees fewer writes.
- */
+/** A rule that is set to `Audit` still records as asked, even if it sees fewer writes. It is reported only if it never applies. */
 function isWorthSaying({ without }: SettingRequiredByRule, wanted: Enforcement): boolean {
   return wanted !== 'Audit' || without === neverApplies;
 }
 
-/**
- * Reports each item of a policy's `rules` that has little or no effect, because no policy has a setting that the rule requires.
- *
- * @param others the other policies, which may supply the required setting
- */
+/** @param others the policies that may supply the setting */
 export function* lintRulesMissingRequiredSetting(
   policy: Policy,
   others: readonly Policy[],
@@ -154,7 +141,7 @@ export function* lintRulesMissingRequiredSetting(
     }
 }
 
-/** Reports the values of a policy that have no effect, whatever other policies set. */
+/** Values that have no effect, whatever other policies set. */
 export function* lintValuesWithoutEffect({ spec }: Policy): Generator<LintRemark> {
   const idle = (path: YamlFieldPath, message: string, suggestion: string): LintRemark => ({
     rule: 'NoEffect',
@@ -191,7 +178,7 @@ export function describeRequiredSetting(
   return `\`${reason}\` ${without} without ${setting}`;
 }
 
-/** The enforcement that a rule really has for a lock, and the missing setting, if any, that keeps it from taking full effect. */
+/** `need` is the missing setting that keeps the rule from taking full effect. */
 export function actualEnforcementOfRule(
   reason: ViolationReason,
   { settings, renewals }: EffectivePolicy,

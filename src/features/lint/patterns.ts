@@ -79,8 +79,7 @@ function* exclusions({ spec: { match = {} } }: Policy, kind: LockOrNamespaceName
 }
 
 /**
- * Reports namespaces that a policy's patterns match but that the policy does not protect: lockwarden's own namespace, and namespaces like
- * `kube-system` that a ClusterLockPolicy must list by their exact name.
+ * Namespaces that match but are not protected: lockwarden's own, and those like `kube-system` that a ClusterLockPolicy must list by name.
  */
 function* uncoveredNamespaces(policy: Policy, ownNamespace: string): Generator<LintRemark> {
   const { namespaces = [], excludeNamespaces = [] } = policy.spec.match ?? {};
@@ -122,10 +121,7 @@ function* uncoveredNamespaces(policy: Policy, ownNamespace: string): Generator<L
   }
 }
 
-/**
- * Warns if a policy selects Istio's namespace without naming any locks. Istio's candidates take some locks over early by design, so a
- * policy applies to those locks only if it selects them by name.
- */
+/** Istio's candidates take some locks over early by design, so a policy applies to those only if it names them. */
 function* uncoveredIstioLocks(policy: Policy): Generator<LintRemark> {
   const { namespace, pattern } = istioPreemptibleLocks;
   const [, path] = namespaceFields(policy).find(([name]) => name === namespace) ?? [];

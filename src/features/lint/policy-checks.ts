@@ -28,23 +28,17 @@ import type { ServiceAccountNameWatch } from './service-accounts.ts';
 
 interface Evaluation {
   readonly effective: EffectivePolicy;
-  /**
-   * The cache key for whether a lock's holder could be elected again, apart from the policy: the holder identity, lease duration,
-   * transition count and user name.
-   */
+  /** The cache key of `reelection`, together with `effective`. */
   readonly inputs: string;
   readonly reelection: HolderReelectionVerdict;
 }
 
-/**
- * LIMIT: up to this many locks are grouped by namespace afresh on every call, which takes a millisecond. With more locks, the grouping is
- * cached for ten seconds, and not repeated for each admission request.
- */
+/** LIMIT: grouping this many locks by namespace takes a millisecond. With more, the result is cached for ten seconds. */
 const sortedAnewMax = 2_000;
 const sortedForMs = 10_000;
 /**
- * LIMIT: one pass spends at most this long on evaluating policies for the locks of one namespace, because a tenant's CEL expressions may
- * take milliseconds for each lock. The remaining locks are evaluated in the next pass.
+ * LIMIT: for one namespace in one pass, because a tenant's CEL expressions may take milliseconds for each lock. The rest wait for the next
+ * pass.
  */
 const namespaceMsMax = 100;
 
@@ -59,15 +53,14 @@ export class PolicyMistakeChecker {
   readonly #options: Options;
   readonly #mistakes = new WeakMap<Policy, readonly string[]>();
   /**
-   * The cached lint warnings of each policy. `among` is the list of all policies that apply in the policy's namespace. The store replaces
-   * that list on any relevant change, which invalidates the cached warnings.
+   * `among` is the list of policies that apply in the namespace. The store replaces it on any relevant change, which invalidates the
+   * warnings.
    */
   readonly #warnings = new WeakMap<
     Policy,
     { readonly among: readonly Policy[]; readonly warnings: readonly string[] }
   >();
   #sorted: { readonly at: number; readonly locks: ReadonlyMap<string, readonly LockRef[]> } | null = null;
-  /** For each lock, the result of the latest check whether its policies would let the current holder acquire it again. */
   #evaluations = new Map<string, Evaluation>();
 
   constructor(options: Options) {
@@ -94,7 +87,7 @@ export class PolicyMistakeChecker {
     return mistakes;
   }
 
-  /** Returns the lint warnings about policy values that do not do what they seem to. They do not depend on which locks exist. */
+  /** Values that do not do what they seem to, whichever locks exist. */
   async warningsAbout(policy: Policy, pacer: WorkTimeSlicer): Promise<readonly string[]> {
     const among = this.#options.store.policiesFor(policy.ref.namespace);
     const known = this.#warnings.get(policy);
@@ -129,10 +122,7 @@ export class PolicyMistakeChecker {
     return describeMissingServiceAccounts(policy, (account) => this.#options.accounts.has(account));
   }
 
-  /**
-   * Begins a pass over all locks. The returned function says whether a lock's policies would let its current holder acquire it again. That
-   * function returns null if the lock has no holder, or if its policies restrict nobody.
-   */
+  /** Begins a pass over all locks. The returned function gives null if a lock has no holder, or if its policies restrict nobody. */
   beginPass(): (lock: LockRef, effective: EffectivePolicy) => HolderReelectionVerdict | null {
     const { clock } = this.#options;
     const earlier = this.#evaluations;
@@ -163,7 +153,7 @@ export class PolicyMistakeChecker {
     };
   }
 
-  /** Returns the locks in a namespace. In a large cluster the list is cached, and may be ten seconds old. */
+  /** In a large cluster, the list may be ten seconds old. */
   locksIn(namespace: string): readonly LockRef[] {
     const { memories, clock } = this.#options;
     const at = clock.monotonicMs();

@@ -13,7 +13,7 @@ import {
 } from './settings.ts';
 import { lintExemptUserAndGroupNames } from './subjects.ts';
 
-/** Lints one policy, and returns a capped list of problems for each check, so that many of one kind do not hide the others. */
+/** Caps the remarks of each check, so that many of one kind do not hide the others. */
 export function lintSinglePolicy(policy: Policy, ownNamespace: string): readonly (readonly LintRemark[])[] {
   return [
     lintNamePatterns(policy, ownNamespace),
@@ -43,12 +43,12 @@ const surprising: readonly LintRule[] = [
   'FailBeyondNames',
 ];
 
-/** Whether a lint warning is about a value that does not do what it seems to, such as an exemption that matches nobody. */
+/** A value that does not do what it seems to, such as an exemption that matches nobody. */
 export function warnsOfMisleadingValue({ rule }: LintRemark): boolean {
   return surprising.includes(rule);
 }
 
-/** Formats a lint problem as one line with its field path, for output that has no file position. */
+/** For output that has no position in a file. */
 export function describeLintRemark({ path, message, suggestion, rule }: LintRemark): string {
   return `${formatFieldPath(path)}: ${message} (${suggestion}) [${rule}]`;
 }

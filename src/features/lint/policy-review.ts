@@ -24,28 +24,24 @@ import type { PolicyStore } from '../../policy/store.ts';
 import type { PolicyWarnings } from '../../webhook/judge/handler.ts';
 import type { AdmissionRequest } from '../../webhook/judge/review.ts';
 
-/** What a replica knows about the cluster, for warning of mistakes in a policy that is being written. */
 interface ClusterStateForPolicyWarnings {
   readonly store: PolicyStore;
   readonly ownNamespace: string;
   readonly monotonicMs: () => number;
   /** The locks of a namespace, or of all namespaces for the empty string. */
   readonly locksIn: (namespace: string) => Iterable<LockRef>;
-  /** The lock's election record, and the user that its holder writes as; null if the lock is free. */
+  /** Null if the lock is free. */
   readonly holdingOf: (lock: LockRef) => LockRecordWithHolderUser | null;
-  /** Whether the ServiceAccount `namespace/name` exists; null: not known. */
+  /** Takes `namespace/name`. Null if unknown. */
   readonly hasAccount: (account: string) => boolean | null;
 }
 
-/**
- * LIMIT: the most time for checking a written policy against the cluster, because admission requests for locks wait meanwhile. Findings
- * that take longer appear later, in the policy's status.
- */
+/** LIMIT: admission requests for locks wait meanwhile. Findings that take longer appear later, in the policy's status. */
 const reviewMsMax = 50;
 /** LIMIT: checking the policies that one namespace writes may take a twentieth of the replica's time, with a burst of one second. */
 const restFactor = 20;
 const debtMsMax = 1_000 * restFactor;
-/** LIMIT: the most locks, ServiceAccounts or other policies that a policy's warnings name. The first few show the mistake. */
+/** LIMIT: of locks, ServiceAccounts or other policies in the warnings. The first few show the mistake. */
 const locksShownMax = 3;
 
 const unfinished = 'lockwarden had no time to check all of this; its status will say what is wrong';
@@ -54,10 +50,7 @@ export class PolicyAdmissionLinter {
   /** The checks of lockwarden's other kinds of object. They share a namespace's budget of time. */
   readonly otherKinds = new Map<string, PolicyWarnings>();
   readonly #facts: ClusterStateForPolicyWarnings;
-  /**
-   * For each namespace, the time at which its budget of time for checking written policies is full again. The namespace that was checked
-   * longest ago comes first.
-   */
+  /** When each namespace's budget of time is full again. The one that was checked longest ago comes first. */
   readonly #paidAt = new Map<string, number>();
 
   constructor(facts: ClusterStateForPolicyWarnings) {
@@ -100,8 +93,7 @@ export class PolicyAdmissionLinter {
         .filter((remark) => hasErrorSeverity(remark) || warnsOfMisleadingValue(remark))
         .map(describeLintRemark),
     ];
-    // Only a limited number of warnings reach the client, so the worst come first: those about current holders that this policy would keep
-    // from taking their locks again.
+    // Only a limited number of warnings reach the client, so the worst come first.
     const lockOuts: string[] = [];
     const deadline = monotonicMs() + reviewMsMax;
     const isFinished =
@@ -112,10 +104,7 @@ export class PolicyAdmissionLinter {
     return [...lockOuts, ...warnings, ...(isFinished ? [] : [unfinished])];
   }
 
-  /**
-   * Warns of current holders that this policy would keep from taking their locks again. The generator yields after each lock, so that the
-   * caller can stop at its deadline.
-   */
+  /** Warns of holders that could not take their locks again. Yields after each lock, so that the caller can stop at its deadline. */
   *#lockOuts(policy: Policy): Generator<readonly string[]> {
     const { store, locksIn, holdingOf } = this.#facts;
     const effectiveFor = store.resolverWith(policy);
@@ -136,10 +125,7 @@ export class PolicyAdmissionLinter {
       ];
   }
 
-  /**
-   * Warns of values in a policy that need a setting that no policy supplies, that a floor overrules, or that discard values inherited from
-   * another policy.
-   */
+  /** Warns of values that lack a required setting, that a floor overrules, or that drop inherited ones. */
   *#idleValues(policy: Policy): Generator<readonly string[]> {
     const { store, ownNamespace } = this.#facts;
     const { namespace } = policy.ref;
@@ -189,7 +175,7 @@ export class PolicyAdmissionLinter {
   }
 }
 
-/** Appends the warnings of each step to `found`. Returns false if the deadline passed before the last step. */
+/** False if the deadline passed before the last step. */
 function collect(steps: Iterable<readonly string[]>, found: string[], isLate: () => boolean): boolean {
   let hasOverrun = false;
   for (const step of steps) {

@@ -14,16 +14,13 @@ export interface PolicyFromFile extends Policy {
 
 const kinds = ['LockPolicy', 'ClusterLockPolicy'];
 
-/** Whether a manifest is meant to be a LockPolicy or ClusterLockPolicy, even with a misspelled kind. */
+/** Also true for a misspelled kind. */
 export function isPolicy({ value: { apiVersion: version, kind } }: Manifest): boolean {
   if (kind === 'LockTest' || kind === 'LockFence') return false;
   return isKind(kind) || (typeof version === 'string' && version.startsWith(`${apiGroup}/`));
 }
 
-/**
- * Parses a policy from a manifest, and returns it with the lint problems of its fields. The policy is null if it is invalid. A LockPolicy
- * without a namespace gets `defaultNamespace`, as with kubectl.
- */
+/** The policy is null if it is invalid. A LockPolicy without a namespace gets `defaultNamespace`, as with kubectl. */
 export function readPolicy(
   manifest: Manifest,
   defaultNamespace = 'default',
@@ -70,7 +67,6 @@ function isKind(kind: unknown): kind is PolicyRef['kind'] {
   return typeof kind === 'string' && kinds.includes(kind);
 }
 
-/** Reads the kind, namespace and name of a policy. Returns a lint error if they or `apiVersion` are invalid, or `spec` is missing. */
 function refOf(value: Manifest['value'], defaultNamespace: string): PolicyRef | LintRemark {
   const { apiVersion: version, kind, spec } = value;
   const name = valueAtFieldPath(value, ['metadata', 'name']);

@@ -38,7 +38,7 @@ export class ServiceAccountNameWatch extends Watch<ServiceAccount> {
     );
   }
 
-  /** Whether the ServiceAccount `namespace/name` exists. Null if it is unknown while the watch is not synced or not connected. */
+  /** Takes `namespace/name`. Null if it is not known, because the watch is not synced or not connected. */
   has(account: string): boolean | null {
     if (this.#names.has(account)) return true;
     return this.#isListed && this.#isConnected ? false : null;

@@ -13,9 +13,8 @@ import type { LintRemark } from './finding.ts';
 const leaseStepMs = 1_000;
 
 /**
- * LIMIT: lint warns if a policy allows only leases shorter than two seconds. client-go requires LeaseDuration > RenewDeadline > 1.2 *
- * RetryPeriod, which a one-second lease cannot meet in whole seconds. Such a lease is also unprotected, because by default a takeover may
- * come one second early.
+ * LIMIT: client-go requires LeaseDuration > RenewDeadline > 1.2 * RetryPeriod, which a one-second lease cannot meet in whole seconds. The
+ * default tolerance also leaves such a lease unprotected.
  * SOURCE: https://github.com/kubernetes/client-go/blob/master/tools/leaderelection/leaderelection.go (NewLeaderElector)
  */
 const shortestUsefulMs = 2_000;

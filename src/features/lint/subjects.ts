@@ -90,7 +90,7 @@ function mistakeInUser(name: string): Mistake | null {
   ];
 }
 
-/** Finds the mistake in an exempt group's name, if any. A slash is no mistake, because groups like `team/ci` are common with OIDC. */
+/** A slash is no mistake, because groups like `team/ci` are common with OIDC. */
 function mistakeInGroup(name: string): Mistake | null {
   if (isBuiltInGroup(name) || !likeAccountPrefix.test(name)) return null;
   const meant = accountMeantBy(name);
