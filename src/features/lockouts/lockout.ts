@@ -14,50 +14,42 @@ import { lockRecordOf } from '../../core/stamps.ts';
 import { parseJson } from '../../core/locks/json.ts';
 import { printable } from '../../text/print/text.ts';
 
-/** The log messages for a lock that has no leader because lockwarden rejects its candidates, and for the end of that state. */
 export const lockoutMessage = 'lock has no leader because of lockwarden';
 export const lockoutEndMessage = 'lockout ended';
 
 /**
- * LIMIT: a lock stops being reported as leaderless this long after a candidate was last rejected. Candidates try again every few seconds,
- * some only twice a minute, so after a longer pause nobody is waiting.
+ * LIMIT: a lockout ends this long after the last rejection. Candidates try again every few seconds, some only twice a minute, so after a
+ * longer pause nobody is waiting.
  */
 export const lockoutReportExpiryMs = 90_000;
-/** LIMIT: the longest name in a report of rejected candidates. It fits any lock's name with its namespace and kind. */
+/** LIMIT: fits any lock's name with its namespace and kind. */
 const textMax = 330;
 
 export const lockoutSchema = z.object({
   lock: z.string(),
-  /** The user whose attempt to take the lock was rejected last. `reason` and `policy` describe the same rejection. */
+  /** Of the last rejection, as are `reason` and `policy`. */
   requester: z.string(),
   reason: z.string(),
   policy: z.string(),
-  /** When the candidate was last rejected, in Unix milliseconds by the API server's clock. */
+  /** The last rejection, in Unix milliseconds by the API server's clock. */
   refusedAtMs: z.number(),
-  /** When a candidate was first rejected. Earlier lockwarden versions write neither this key nor the following ones. */
+  /** The first rejection. Earlier versions write neither this key nor the following ones. */
   sinceMs: z.number().optional(),
   /** Whether releasing the lock would let the rejected candidate take it. */
   isReleasable: z.boolean().optional(),
-  /**
-   * The time of the last renewal by the holder whose lease keeps the candidate out. lockwarden notices only some time later that the lock
-   * has no leader.
-   */
+  /** The last renewal by the holder whose lease keeps the candidate out. The lockout is noticed only some time later. */
   renewedAtMs: z.number().optional(),
 });
 
 export type Lockout = z.infer<typeof lockoutSchema>;
 
-/** A holder's recent activity, which shows whether it is still working while candidates are rejected. */
 interface HolderRenewalHistory {
   readonly renewTimes: RecentRenewTimesByHolder;
   /** For how long candidates have been rejected without any write to the lock being stored. */
   readonly unchangedMs: number;
 }
 
-/**
- * Builds the report that a lock has no leader because of lockwarden. Null unless the rejected write would have given the lock a leader, and
- * no holder is working.
- */
+/** Null unless the rejected write would have given the lock a leader, and no holder is working. */
 export function lockoutShownByRejection(
   write: LockWrite,
   decision: Decision,
@@ -80,10 +72,7 @@ export function lockoutShownByRejection(
   };
 }
 
-/**
- * Whether the decision rejects an attempt to take the lock. Any creation counts, because some clients create an empty lock, and take it
- * with a second write.
- */
+/** Any creation counts, because some clients create an empty lock, and take it with a second write. */
 export function rejectsCandidate({ dryRun, operation, after }: LockWrite, { outcome }: Decision): boolean {
   return outcome === 'Deny' && !dryRun && (lockRecordOf(after)?.holder != null || operation === 'CREATE');
 }
@@ -95,17 +84,14 @@ export function rejectsCandidate({ dryRun, operation, after }: LockWrite, { outc
 export const defaultRenewalOverdueAfterMs = 45_000;
 
 /**
- * The time without a renewal after which a holder that renews every `gapMs` counts as no longer working: a missed renewal, plus the usual
- * renew deadline of ten seconds. That is 13 s with client-go's defaults.
+ * After this silence, a holder that renews every `gapMs` no longer counts as working: a missed renewal, plus the usual renew deadline. That
+ * is 13 s with client-go's defaults.
  */
 export function renewalOverdueAfterMs(gapMs: number): number {
   return 1.5 * gapMs + 10_000;
 }
 
-/**
- * Whether the lock's holder may still be working as leader. An unexpired lease does not prove that, and a deleted lock does not disprove
- * it, because a living holder creates the lock again.
- */
+/** A live lease does not prove that the holder works, and a deleted lock does not disprove it, because a living holder creates it again. */
 function mayBeLed(
   write: LockWrite,
   { expiry, violations }: Decision,
@@ -155,10 +141,7 @@ export function ruleProtectsOnlyLastHolder(reason: string): boolean {
   return ofLastHolder.includes(reason);
 }
 
-/**
- * A clause to append to the report of a leaderless lock, if the reason for the rejection shows that the lock was deleted or shortened while
- * it was held. The stored lock does not show that any more.
- */
+/** A clause to append to the report, with what the stored lock no longer shows. */
 export function describeLockoutOrigin(reason: string): string {
   return reason === 'PrematureRecreation' ? '; the lock was deleted or cut short while it was held' : '';
 }
@@ -170,7 +153,7 @@ export function lockoutRemedy({ lock, isReleasable }: Pick<Lockout, 'lock' | 'is
     : `Correct the policy that \`lockwarden explain ${lock}\` names. Only if no candidate can lead until then: lockwarden suspend --reason TEXT`;
 }
 
-/** Reads from the replicas' ConfigMap the recent reports of locks that have no leader because of lockwarden, the latest for each lock. */
+/** The latest lockout of each lock, unless it has expired. */
 export function readLockouts(configMap: ConfigMap | null, nowMs: number): readonly Lockout[] {
   const recent = Object.values(configMap?.data ?? {})
     .flatMap((text = '') => z.array(lockoutSchema).safeParse(parseJson(text)).data ?? [])
@@ -179,10 +162,7 @@ export function readLockouts(configMap: ConfigMap | null, nowMs: number): readon
   return [...new Map(recent.map((each) => [each.lock, each])).values()];
 }
 
-/**
- * The outdated keys of the ConfigMap in which each replica reports leaderless locks under its own key. A replica that exits while it
- * reports such a lock leaves its key behind.
- */
+/** A replica that exits during a lockout leaves its key behind. */
 export function outdatedLockoutConfigMapKeys(configMap: ConfigMap | null, nowMs: number): readonly string[] {
   return Object.entries(configMap?.data ?? {})
     .filter(

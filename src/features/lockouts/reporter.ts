@@ -1,6 +1,6 @@
 /**
- * Tracks lockouts: locks that have no leader because this replica rejects their candidates. Lockouts are logged, and published in a
- * ConfigMap for the CLI. Only the rejecting replica knows of a lockout, so each replica writes its own key in that ConfigMap.
+ * Tracks lockouts, logs them, and publishes them in a ConfigMap for the commands. Only the rejecting replica knows of a lockout, so each
+ * replica writes its own key.
  */
 import type { Decision } from '../../core/decision.ts';
 import { describeLock, type LockRef, type LockWrite } from '../../core/lock.ts';
@@ -22,34 +22,32 @@ import type { PickDependencies } from '../../webhook/replica/context.ts';
 import { ConfigMapPublisher, type ConfigMapPublisherOptions } from '../../webhook/replica/publisher.ts';
 
 /**
- * LIMIT: the maximum numbers of lockouts (locks left leaderless because their candidates are rejected) that a replica tracks and publishes,
- * at about 1 KiB each. One bad policy can cause more, but the first few show the cause, and the metric still fires the alert.
+ * LIMIT: a lockout takes about 1 KiB. One bad policy can cause more, but the first few show the cause, and the metric still fires the
+ * alert.
  */
 const trackedMax = 1_000;
 const publishedMax = 20;
-/**
- * LIMIT: even during a flood of rejections, the list of locks whose candidates are rejected is written to its ConfigMap at most this often.
- */
+/** LIMIT: the ConfigMap is written at most this often, even in a flood of rejections. */
 const intervalMs = 1_000;
 /**
- * LIMIT: if a lock's candidate was rejected only once, the lock counts in the lockout metric for only this long. A client that does not
- * retry is no real candidate. The time is shorter than the alert's delay, even with a scrape interval added.
+ * LIMIT: a single rejection counts in the metric only for this long, because a client that does not retry is no real candidate. It is
+ * shorter than the alert's delay, even with a scrape interval added.
  */
 const singleRejectionMs = 20_000;
 /**
- * LIMIT: a lock whose candidates are rejected is reported as leaderless only after this time. A replica that was paused answers old
- * admission requests before its watch has caught up, and would think that a healthy holder has stopped renewing.
+ * LIMIT: a lockout is reported only after this time. A replica that was paused answers old requests before its watch has caught up, and
+ * would think that a healthy holder has stopped renewing.
  */
 const confirmMs = 2_000;
 
 type Options = ConfigMapPublisherOptions & PickDependencies<'controls' | 'memories' | 'metrics' | 'nowMs'>;
 
 export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
-  /** The leaderless locks whose candidates this replica rejects, ordered by their last rejection, oldest first. */
+  /** Ordered by their last rejection, oldest first. */
   readonly #lockouts = new Map<string, Lockout>();
   /**
-   * For each lock, the resourceVersion that a rejected candidate tried to replace, and the time of the first such attempt. This shows how
-   * long the lock has gone unrenewed if the lock itself does not reveal that.
+   * By lock, the version that a rejected candidate tried to replace, and since when. This dates the last renewal if the lock itself does
+   * not.
    */
   readonly #contested = new Map<string, { version: ResourceVersion; sinceMs: number }>();
   readonly #logged = new Map<string, Lockout>();
@@ -76,8 +74,7 @@ export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
     if (!rejectsCandidate(write, decision)) return;
     const atMs = this.options.nowMs();
     const { renewTimes, stored } = this.options.memories.memoryOf(write.lock);
-    // An admission request is ignored if the watch has already shown a newer version of the lock than the request's old object. It says
-    // nothing about the present holder.
+    // A request whose old object is outdated says nothing about the present holder.
     if (stored !== null && stored.version > (write.before?.version ?? stored.version)) return;
     const lockout = lockoutShownByRejection(write, decision, atMs, {
       renewTimes,
@@ -99,8 +96,8 @@ export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
   }
 
   /**
-   * Stops reporting that a lock's candidates are locked out once somebody takes or renews the lock, or releases it as lockwarden has
-   * advised. If the release has not helped, the next rejection starts a new report.
+   * Ends a lockout once somebody takes or renews the lock, or releases it as advised. If the release has not helped, the next rejection
+   * starts a new one.
    */
   #shown(lock: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
     if (this.#lockouts.size === 0 || after === null) return;
@@ -127,10 +124,7 @@ export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
     );
   }
 
-  /**
-   * Publishes the list of locks that are leaderless because their candidates are rejected. It does so when the list has changed, and before
-   * readers would consider the last one outdated.
-   */
+  /** Writes the list when it has changed, and before readers would consider it outdated. */
   async #publish(signal: AbortSignal): Promise<number> {
     const atMs = this.options.nowMs();
     const all = this.#current().filter(({ sinceMs = 0 }) => atMs - sinceMs >= confirmMs);
@@ -144,15 +138,11 @@ export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
       await this.write(all.length === 0 ? null : all.slice(-publishedMax), signal);
       this.#published = { locks, atMs };
     }
-    // The list of locks whose candidates are rejected is checked again before the loop goes idle, because it may have changed while the
-    // ConfigMap was being written.
+    // The lockouts may have changed during the write, so look again before going idle.
     return all.length === 0 && this.#lockouts.size === 0 ? Infinity : intervalMs;
   }
 
-  /**
-   * Logs when the rejection of a lock's candidates begins, continues and ends. The log outlives the ConfigMap's record, so `lockwarden
-   * diagnose` can report the lockout later.
-   */
+  /** The log outlives the ConfigMap's record, so `lockwarden diagnose` can report the lockout later. */
   #log(latest: readonly Lockout[]): void {
     const { logger } = this.options;
     for (const [lock, last] of this.#logged) {
