@@ -42,10 +42,7 @@ class LockTally {
   readonly protection = emptyProtectionCounts();
   readonly conflicts = new Map<string, PolicyFieldConflict>();
   readonly whileDown: Record<string, number> = {};
-  /**
-   * For each cause of incomplete protection, one affected lock as an example. The two maps are for normal operation, and for the time while
-   * lockwarden is down.
-   */
+  /** One example lock for each cause. */
   readonly gaps = new Map<ProtectionGap['cause'], [string, ProtectionGap]>();
   readonly gapsWhileDown = new Map<ProtectionGap['cause'], [string, ProtectionGap]>();
   readonly ifHoldersDied = new Map<string, LockCountPerDeadHolderAction>();
@@ -156,17 +153,14 @@ export class PolicyDescriber implements PolicyConditions {
 }
 
 /**
- * Whether a policy's status should report that a lock's current holder could not acquire the lock again. The policy that causes the
- * rejection reports it. So does a team's policy that a floor overrules, because the team may have no permission to read the floor.
+ * The policy that would reject the holder reports that. So does a team's policy that a floor overrules, because the team may have no
+ * permission to read the floor.
  */
 function isConcerned(ref: PolicyRef, responsible: string, { overruled = [] }: EffectivePolicy): boolean {
   return responsible === describePolicy(ref) || overruled.some(({ policy }) => policy.ref === ref);
 }
 
-/**
- * Records a lock as the example for a cause of incomplete protection. The lock whose name sorts first wins, so that the policy's status
- * does not change with the order of renewals.
- */
+/** The name that sorts first wins, so that the status does not change with the order of renewals. */
 function keepExample(examples: LockTally['gaps'], lock: LockRef, gap: ProtectionGap): void {
   const name = describeLock(lock);
   if (name <= (examples.get(gap.cause)?.[0] ?? name)) examples.set(gap.cause, [name, gap]);

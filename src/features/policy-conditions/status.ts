@@ -1,4 +1,4 @@
-/** Computes the `status` of a LockPolicy or ClusterLockPolicy, including its conditions, without sending requests. */
+/** Computes the `status` of a policy, without sending requests. */
 import type { deadHolderActions, PolicyStatus } from '../../policy/api.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { PolicyFieldConflict } from '../../policy/effective.ts';
@@ -8,44 +8,35 @@ export interface PolicyStatusInputs {
   readonly policy: StoredPolicy;
   readonly locksMatched: number;
   readonly rejections: number;
-  /** The fields in which the policy disagrees with another, equally specific policy. */
   readonly conflicts: readonly PolicyFieldConflict[];
-  /** Counts the policy's locks by what protects them while lockwarden is down, such as the stand-in or `Nothing`. */
+  /** Counts the locks by what protects them while lockwarden is down. */
   readonly whileDown: Readonly<Partial<Record<string, number>>>;
-  /**
-   * Whether the stand-in does not protect the policy's namespace, because that namespace's policies are too long to be included in the
-   * stand-in.
-   */
+  /** The namespace's policies are too long for the stand-in, which therefore leaves it out. */
   readonly isTooLarge: boolean;
-  /** A phrase for each reason why an early takeover of the policy's locks would be allowed while lockwarden is down. */
+  /** A phrase for each reason why a theft would pass while lockwarden is down. */
   readonly gapsWhileDown?: readonly string[];
   readonly ifHoldersDied: readonly LockCountPerDeadHolderAction[];
   readonly releaseDeniedIn?: readonly string[];
   /**
-   * How well the policy's locks are protected at present, for the status condition `Enforcing`. `states` lists the locks' protection
-   * states, such as `Enforcing`; `counts` says in words how many locks are in each state; and `gaps` has a phrase for each reason why an
-   * early takeover would be allowed.
+   * For the condition `Enforcing`. `counts` says in words how many locks are in each of `states`, and `gaps` has a phrase for each reason
+   * why a theft would pass.
    */
   readonly protection?: {
     readonly states: readonly string[];
     readonly counts: string;
     readonly gaps: readonly string[];
-    /**
-     * Why the reported protection of the policy's locks may be wrong, such as a replica that has outdated policies. Null or absent if there
-     * is no such reason.
-     */
+    /** Why this may be wrong, such as a replica with outdated policies. */
     readonly doubt?: string | null;
   };
   readonly isSuspended?: boolean;
-  /** Whether the holders of the policy's locks could acquire them again. Absent if the policy does not restrict candidates. */
+  /** Absent if the policy does not restrict candidates. */
   readonly reelections?: HolderReelectionProblems | undefined;
-  /** The messages of the policy's lint errors. They appear in the policy's status, in the condition of the type `Mistaken`. */
+  /** Lint errors, for the condition `Mistaken`. */
   readonly mistakes?: readonly string[] | undefined;
-  /** The messages for the condition `HasWarnings`: values that a floor overrules, that drop inherited ones, or have no effect. */
+  /** Lint warnings, for the condition `HasWarnings`. */
   readonly warnings?: readonly string[] | undefined;
 }
 
-/** Counts the locks of a policy that would get the same `deadHolder` action, for the same reason, if their holders died now. */
 export interface LockCountPerDeadHolderAction {
   readonly action: (typeof deadHolderActions)[number];
   readonly why: string;
@@ -53,27 +44,21 @@ export interface LockCountPerDeadHolderAction {
 }
 
 interface HolderReelectionProblems {
-  /** A message for each lock whose current holder would be rejected if it tried to acquire the lock again. */
+  /** A message for each lock whose holder could not acquire it again. */
   readonly refused: readonly string[];
-  /**
-   * The number of locks for which it is unknown whether the policy would let the holder acquire them again, because the holder's Kubernetes
-   * user is not known.
-   */
+  /** The number of locks for which that is unknown, because the holder's user is. */
   readonly unknown: number;
-  /** A message for each ServiceAccount in the policy's `candidates.serviceAccounts` that does not exist. */
   readonly missingAccounts: readonly string[];
 }
 
 type Condition = readonly [status: 'True' | 'False' | 'Unknown', reason: string, message: string];
 
-/** LIMIT: a status condition lists only the first few conflicts or reasons, which show where to look and keep it short. */
+/** LIMIT: the first few conflicts or reasons show where to look, and keep a condition short. */
 const shownMax = 5;
 
 /**
- * Computes the new `status` of a policy.
- *
- * @param before the current `status`; a condition keeps its `lastTransitionTime` until it changes between True, False and Unknown
- * @param now the current time in RFC 3339, in whole seconds
+ * @param before a condition keeps its `lastTransitionTime` until it changes between True, False and Unknown
+ * @param now in RFC 3339, in whole seconds
  */
 export function policyStatusOf(facts: PolicyStatusInputs, before: PolicyStatus, now: string): PolicyStatus {
   const { policy, locksMatched, rejections, reelections, mistakes = [], warnings = [] } = facts;
@@ -101,7 +86,7 @@ export function policyStatusOf(facts: PolicyStatusInputs, before: PolicyStatus, 
   return { observedGeneration, locksMatched, rejections, conditions, ...denied };
 }
 
-/** Explains why the latest version of a policy is not in force, and which version applies instead. Null if it is in force. */
+/** Also says which version applies instead. Null if the latest one is in force. */
 export function describeWhyPolicyNotInForce(policy: StoredPolicy): string | null {
   const [status, , message] = ready(policy);
   if (status === 'True') return null;
@@ -205,14 +190,11 @@ function locksOut({ refused, unknown, missingAccounts }: HolderReelectionProblem
 }
 
 /**
- * LIMIT: a policy's status lists up to this many warnings, more than for other conditions. A floor may overrule every field of a policy,
- * and the status may be the only place where its author sees that.
+ * LIMIT: more than for other conditions. A floor may overrule every field of a policy, and the status may be the only place where its
+ * author sees that.
  */
 const warningsMax = 16;
-/**
- * LIMIT: each item in the message of a status condition is cut to this length. The longest list of warnings then fills half of the 32 KiB
- * that a condition's message may have.
- */
+/** LIMIT: the longest list of warnings then fills half of the 32 KiB that a condition's message may have. */
 const clauseMax = 1_024;
 
 function firstOf(clauses: readonly string[], max = shownMax): string {
