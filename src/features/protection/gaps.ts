@@ -1,7 +1,4 @@
-/**
- * Explains a gap in a lock's protection: why a simulated theft passes, and what would stop it. The cause is derived from the webhook's
- * decisions on the thief's writes, and then put into words. Pure.
- */
+/** Explains a gap in a lock's protection: why a simulated theft passes, and what would stop it. Pure. */
 import { isExempt, isSharedIdentity } from '../../core/identity.ts';
 import type { Requester } from '../../core/lock.ts';
 import type { ViolationReason } from '../../core/reasons.ts';
@@ -10,9 +7,9 @@ import { printable } from '../../text/print/text.ts';
 import { joinAsEnglishList } from '../../text/print/words.ts';
 import { lacksManagedFields, type TheftAttempt, type TheftTarget, type TheftMethod } from './thefts.ts';
 
-/** Each cause for which a theft can pass, with an explanation and a remedy. The keys are public API in JSON output. */
+/** The keys are public API in JSON output. */
 const causes = {
-  // Thefts that pass because of the state of lockwarden's installation.
+  // In the installation.
   NotGuarded: ['no policy covers the lock, and the built-in defaults exclude it', 'name it in a policy'],
   Suspended: ['lockwarden is suspended', 'run `lockwarden resume`'],
   NotCalled: ['the API server does not call lockwarden', 'find out why with `lockwarden status`'],
@@ -25,11 +22,11 @@ const causes = {
     'synchronise the clocks of the control plane',
   ],
   ReplicaFails: ['a replica', 'remove that cause, and lockwarden recovers by itself'],
-  // Thefts that pass because of the settings in the lock's policies.
+  // In the lock's policies.
   MildRule: ['the enforcement is not `Deny` for', 'set the enforcement to `Deny`'],
   Exempt: ['a candidate is exempt:', 'exempt only people'],
   Tolerance: ['the tolerance covers nearly all of the lease', 'set a shorter `tolerance`'],
-  // Thefts that pass because of the lock's content or its holder.
+  // In the lock's content or its holder.
   Untimed: [
     'the record has no duration or no renew time',
     'no setting helps: only its program can write them',
@@ -55,7 +52,7 @@ const causes = {
     'the pod that took the lock is gone, and it is not known who renews the lock now',
     'wait for the next holder, whose pod will be known',
   ],
-  // Thefts that pass while lockwarden is down, because the stand-in does not reject them.
+  // In the stand-in, while lockwarden is down.
   NoStandIn: [
     'the installed stand-in does not cover the lock',
     'set `failurePolicy: Fail` if two leaders are worse than none',
@@ -72,15 +69,15 @@ const causes = {
 
 export type ProtectionGapCause = keyof typeof causes;
 
-/** A gap in a lock's protection: the ways to steal the lock that pass, and their common cause. */
+/** The thefts that pass for a common cause. */
 export interface ProtectionGap {
   readonly cause: ProtectionGapCause;
   readonly ways: readonly TheftMethod[];
-  /** The rules, users or settings that let the thefts pass, such as the name of an exempt user. */
+  /** The rules, users or settings that let them pass. */
   readonly subjects: readonly string[];
 }
 
-/** Protection gaps with the same key have the same cause and details, so their locks can be reported in one sentence. */
+/** Gaps with the same key can be reported in one sentence. */
 export function protectionGapGroupingKey({ cause, subjects }: ProtectionGap): string {
   return JSON.stringify([cause, subjects]);
 }
@@ -94,7 +91,7 @@ export const gapCausesInLockOrHolder: readonly ProtectionGapCause[] = [
   'HolderPodGone',
 ];
 
-/** The rules whose purpose is to stop thefts. Other rules may warn of a thief's write too, but are not meant to reject it. */
+/** Other rules may warn of a thief's write too, but are not meant to reject it. */
 const againstTheft: readonly ViolationReason[] = [
   'PrematureTakeover',
   'PrematureRecreation',
@@ -140,10 +137,10 @@ const firstSteps: Readonly<Record<TheftMethod, string>> = {
   StripStampsAndTake: 'remove its stamps',
 };
 
-/** LIMIT: the most users, groups or rules named to explain a theft. A policy may exempt 128; the first few show where to look. */
+/** LIMIT: a policy may exempt 128 users or groups; the first few show where to look. */
 const subjectsMax = 6;
 
-/** A gap in a lock's protection as three printable clauses in lower case: what a thief can do, why, and the remedy. */
+/** Three printable clauses in lower case. `thief` says what a thief can do. */
 export interface ProtectionGapDescription {
   readonly thief: string;
   readonly why: string;
@@ -157,7 +154,7 @@ export function describeProtectionGap({ cause, ways, subjects }: ProtectionGap):
   const named = [...subjects.slice(0, subjectsMax).map((each) => printable(each, lengthMax)), ...more].join(
     ', ',
   );
-  // If a thief can take the lock with a single write, the thefts that need two writes are not worth listing.
+  // If a single write is enough, the thefts that need two are not worth listing.
   const shown = ways.includes('Take') ? [] : ways;
   const steps = shown.map((way) => firstSteps[way]);
   return {

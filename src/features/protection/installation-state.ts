@@ -1,6 +1,6 @@
 /**
- * Derives from lockwarden's objects in the cluster whether the webhook is called, and whether the stand-in is active. Replicas and CLI
- * commands both use this file. Pure.
+ * Derives from lockwarden's objects whether the webhook is called, and whether the stand-in is awake. Replicas and commands both use it.
+ * Pure.
  */
 import type { Webhook, WebhookConfiguration } from '../../kube-client/objects.ts';
 import { canaryLeaseWebhookName } from '../../webhook/registration/webhook-configuration.ts';
@@ -16,39 +16,24 @@ import { isHeartbeatLeaseUnexpired } from '../../webhook/heartbeat/heartbeat-rec
 import { standInSettingsFor, type StandInScope } from '../stand-in/scope.ts';
 
 export interface InstallationStateInput {
-  /**
-   * lockwarden's webhook configuration; null if it does not exist. `unread` if the caller may not read it, in which case it is assumed to
-   * match the policies.
-   */
+  /** Null if it does not exist. `unread` if the caller may not read it; it is then assumed to match the policies. */
   readonly configuration: WebhookConfiguration | 'unread' | null;
   readonly heartbeat: LeaseRecord | null;
-  /**
-   * Whether a dry-run theft has just proven that the API server calls the webhook. Null if none was tried; the heartbeat Lease, which
-   * replicas renew after their own tests, then decides.
-   */
+  /** Whether a probe has just proven that the API server calls the webhook. Null if none was sent; the heartbeat then decides. */
   readonly isProven: boolean | null;
   /**
-   * Whether dry-run tests of the webhook have just failed on each of many new connections. That outweighs an unexpired heartbeat Lease,
-   * which shows only that calls worked some seconds ago.
+   * Probes have just failed on each of many new connections. That outweighs a live heartbeat, which shows only that calls worked some
+   * seconds ago.
    */
   readonly isUncalledEverywhere?: boolean;
-  /**
-   * Whether a replica has reported that calls of the webhook fail on and off. One successful dry-run test then does not show that the
-   * webhook works.
-   */
+  /** A replica has reported that calls fail on and off, so one successful probe proves nothing. */
   readonly isIntermittent?: boolean;
-  /**
-   * What is known about the individual API servers, such as which of them do not call the webhook. The worst one decides, because a thief
-   * can choose its API server.
-   */
+  /** The worst API server decides, because a thief can choose. */
   readonly servers?: ApiServerHealthReport | null;
-  /**
-   * The clock skew between API servers that is annotated on the heartbeat Lease, and that the stand-in adds to its tolerance. Default: the
-   * skew in `servers`.
-   */
+  /** The skew that is annotated on the heartbeat, and that the stand-in adds to its tolerance. Default: the skew in `servers`. */
   readonly notedSkewMs?: number;
   readonly isSuspended: boolean;
-  /** The locks that the installed stand-in covers. Null if the stand-in is off or missing. */
+  /** Null if the stand-in is off or missing. */
   readonly standIn: StandInScope | null;
   readonly store: Pick<PolicyStore, 'labelsOf' | 'effectiveFor'>;
   /** The API server's time, in Unix milliseconds. */
@@ -63,8 +48,7 @@ export function installationStateOf(facts: InstallationStateInput): Installation
   const isAsleep = isHeartbeatLeaseUnexpired(heartbeat, nowMs);
   const stored = configuration === 'unread' ? null : configuration;
   const entries = stored?.webhooks ?? [];
-  // A renewal of the heartbeat Lease proves that API servers call the webhook only if the renewal came after the webhook configuration was
-  // created. Replicas also renew that Lease while there is no configuration.
+  // Replicas also renew the heartbeat while there is no configuration, so only a later renewal proves calls.
   const createdMs = parseTimestampMs(stored?.metadata?.creationTimestamp ?? '') ?? 0;
   const isCalled = isProven ?? (isAsleep && (parseTimestampMs(heartbeat?.renewTime ?? '') ?? 0) >= createdMs);
   const isRegistered = configuration === 'unread' || entries.length > 0;
@@ -88,10 +72,7 @@ export function installationStateOf(facts: InstallationStateInput): Installation
   };
 }
 
-/**
- * Makes a function that finds the failure policy of the webhooks that select a lock. Webhooks select whole namespaces, so a policy that
- * fails closed for one lock does so for the others in its namespace too.
- */
+/** Webhooks select whole namespaces, so a policy that fails closed for one lock does so for the others in its namespace too. */
 function failurePolicies(
   entries: readonly Webhook[],
   store: InstallationStateInput['store'],

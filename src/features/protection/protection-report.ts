@@ -1,7 +1,4 @@
-/**
- * Computes how well each lock is protected against theft, from this replica's knowledge. The leading replica also counts the locks at each
- * level of protection, for the metrics.
- */
+/** Computes each lock's protection from this replica's knowledge. The leader also counts the locks in each state, for the metrics. */
 import { Loop } from '../../runtime/loop.ts';
 import type { LockRef } from '../../core/lock.ts';
 import type { Settings } from '../../core/settings.ts';
@@ -48,24 +45,21 @@ interface Options extends PickDependencies<
   readonly canary: Pick<ApiServerProber, 'isProven' | 'servers'>;
 }
 
-/** LIMIT: the locks need not be counted more often, because Prometheus scrapes the gauges only every fifteen seconds or so. */
+/** LIMIT: Prometheus scrapes the gauges only every fifteen seconds or so. */
 const intervalMs = 5_000;
-/**
- * LIMIT: the locks are counted again at least this often, because some changes of protection trigger no count: a lease expires, a holder's
- * pod is found, or the webhook configuration is edited.
- */
+/** LIMIT: some changes of protection trigger no count: a lease expires, a holder's pod is found, or the webhook configuration is edited. */
 const recountMs = 60_000;
 /**
- * LIMIT: the pause after counting the protected locks, for each lock counted. Policy changes can trigger a count ten times a second, and a
- * lock takes about 20 us. With this pause, counting uses at most a twentieth of the leader's time.
+ * LIMIT: policy changes can trigger a count ten times a second, and a lock takes about 20 us. With this pause, counting uses at most a
+ * twentieth of the leader's time.
  */
 const restMsPerLock = 0.4;
 
 export class LockProtectionReporter implements LeaderTask {
   readonly #options: Options;
-  /** The number of locks at each level of protection. Null on a follower, and while the protection cannot be determined. */
+  /** Null on a follower, and while the protection is uncertain. */
   #counts: ProtectionCounts | null = null;
-  /** The inputs of the last count of protected locks, to skip a count if nothing has changed. Null if a lock has changed since. */
+  /** The inputs of the last count. Null if a lock has changed since. */
   #counted: string | null = null;
   #loop: Loop | null = null;
 
@@ -80,8 +74,7 @@ export class LockProtectionReporter implements LeaderTask {
   }
 
   get installation(): InstallationState {
-    // A failing background task on any replica lowers the reported protection, because a thief can retry until its write reaches that
-    // replica.
+    // A failure on any replica counts, because a thief can retry until its write reaches that replica.
     return { ...installationStateOf(this.#facts()), failures: this.#options.roster.failures() };
   }
 
@@ -118,7 +111,7 @@ export class LockProtectionReporter implements LeaderTask {
     ];
   }
 
-  /** Marks the counts of protected locks as outdated, unless the change is a plain renewal, which changes no protection. */
+  /** Marks the counts as outdated, unless the change is a plain renewal. */
   shown(before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
     const [was, is] = [lockRecordOf(before?.state ?? null), lockRecordOf(after?.state ?? null)];
     const isSame =
@@ -164,8 +157,7 @@ export class LockProtectionReporter implements LeaderTask {
   async #count(signal: AbortSignal): Promise<number> {
     const { memories, clock, sleep } = this.#options;
     const { installation } = this;
-    // While API servers are not calling the webhook, the stand-in may become active at any time. So the locks are then counted again on
-    // every pass, even if no input has changed.
+    // While API servers do not call the webhook, the stand-in may wake at any time, so every pass counts again.
     const period = Math.floor(clock.monotonicMs() / (this.#counts?.Partial ? intervalMs : recountMs));
     const failing = [installation.isViewStale, installation.failures?.map(({ task }) => task)].join();
     const inputs =

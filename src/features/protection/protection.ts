@@ -37,8 +37,8 @@ import {
 } from './thefts.ts';
 
 /**
- * Each level of protection that a lock can have, with its name and meaning for people. The keys are public API: they appear in JSON output,
- * metric labels and the reasons of conditions.
+ * Each state with its name and meaning for people. The keys are public API: they appear in JSON output, metric labels and the reasons of
+ * conditions.
  */
 export const protectionStates = {
   Enforcing: ['protected', 'every theft is rejected'],
@@ -63,40 +63,36 @@ export type ProtectionCounts = Record<ProtectionState, number>;
 
 export const protectionStatesInOrder = Object.keys(protectionStates) as readonly ProtectionState[];
 
-/** The facts about an installation that decide how well locks are protected, derived from its objects in the cluster. */
+/** The facts about an installation that decide how well locks are protected. */
 export interface InstallationState {
   /**
-   * The state of the webhook. `called`: a dry-run theft has just proven that API servers call it. `silent`: it is registered, but there is
-   * no such proof. `absent`: it is not registered.
+   * `called`: a probe has just proven that API servers call it. `silent`: it is registered, but there is no such proof. `absent`: it is not
+   * registered.
    */
   readonly webhook: 'called' | 'silent' | 'absent';
   /** Whether some calls may reach a replica although the webhook is not proven to work, as through another API server. */
   readonly isPartlyCalled?: boolean;
   readonly isSuspended: boolean;
-  /** The failure policy of the webhooks that select a lock; null if no webhook selects it. */
+  /** Null if no webhook selects the lock. */
   readonly failurePolicyFor: (lock: LockRef) => EffectivePolicy['failurePolicy'] | null;
-  /** The stand-in's settings for a lock; null: it does not cover the lock. */
+  /** Null if the stand-in does not cover the lock. */
   readonly standInFor: (lock: LockRef) => Pick<Settings, 'toleranceMs' | 'exempt'> | null;
   readonly isStandInAwake: boolean;
-  /** A lower bound on the difference between the clocks of the API servers. Absent if the clocks agree. */
+  /** A lower bound for the clocks of the API servers. Absent if they agree. */
   readonly clockSkewMs?: number;
   /** Whether any replica's watch of Leases keeps lagging behind what is stored. */
   readonly isViewStale?: boolean;
-  /** The tasks, such as watches and pod lookups, that currently fail at any replica. */
+  /** The tasks, such as watches and pod lookups, that fail at any replica now. */
   readonly failures?: readonly ReplicaTaskFailure[];
 }
 
 export interface Protection {
   readonly state: ProtectionState;
-  /** The ways to steal the lock that would pass, grouped by cause. Every other way is rejected. */
+  /** The thefts that would pass, by cause. All others are rejected. */
   readonly gaps: readonly ProtectionGap[];
 }
 
-/**
- * How well a lock is protected now, and which thefts would pass.
- *
- * @param settings null if the lock is excluded
- */
+/** @param settings null if the lock is excluded */
 export function protectionOf(
   installation: InstallationState,
   target: TheftTarget,
@@ -120,8 +116,8 @@ export function protectionOf(
   }
   const { by } = protectionWhileWebhookIsDown(installation, target, settings);
   if (by === 'Closed') {
-    // `failurePolicy: Fail` rejects only the calls that fail. If some calls get through, a thief can retry until a replica checks its
-    // write, so the lock is no better protected than with a working webhook.
+    // `Fail` rejects only the calls that fail. If some get through, a thief can retry until a replica checks its write, so the lock is no
+    // better protected than with a working webhook.
     const judged =
       installation.isPartlyCalled && protectionOf({ ...installation, webhook: 'called' }, target, settings);
     return judged && judged.gaps.length > 0 ? judged : { state: 'FailingClosed', gaps: [] };
@@ -132,7 +128,7 @@ export function protectionOf(
   return { state: 'StandInOnly', gaps: [{ cause: 'NotCalled', ways, subjects: [] }] };
 }
 
-/** Why the reported protection of locks may be wrong: a replica may have outdated policies. Null if there is no such doubt. */
+/** A replica may have outdated policies. Null if there is no such doubt. */
 export function whyProtectionIsUncertain({
   isSuspended,
   webhook,
@@ -141,10 +137,7 @@ export function whyProtectionIsUncertain({
   return webhook === 'called' && !isSuspended ? whySettingsMayBeStale(failures) : null;
 }
 
-/**
- * The thefts that first release, shorten or delete a lock, and then take it. A replica rejects them only if it knows which pod holds the
- * lock, that this pod runs, and who made the first write.
- */
+/** A replica rejects these only if it knows which pod holds the lock, that this pod runs, and who made the first write. */
 const waysThatNeedFacts: readonly TheftMethod[] = ['EmptyAndTake', 'ShortenAndTake', 'DeleteAndCreate'];
 
 const staleView: ReplicaTaskFailure = {
@@ -154,8 +147,8 @@ const staleView: ReplicaTaskFailure = {
 };
 
 /**
- * Lowers a lock's reported protection while a watch, a pod lookup or the exchange between replicas fails. Nobody can tell what the failing
- * replica has missed, so every theft whose rejection needs knowledge of the holder's pod counts as possible.
+ * Lowers the protection while a watch, a pod lookup or the exchange between replicas fails. Nobody can tell what the replica has missed, so
+ * every theft whose rejection needs the holder's pod counts as possible.
  */
 function withFailures(
   protection: Protection,
@@ -167,8 +160,7 @@ function withFailures(
   );
   if (failure === undefined || (protection.state !== 'Enforcing' && protection.state !== 'Partial'))
     return protection;
-  // The failed task may be why the replica does not know the holder's pod. So the cause `HolderUnknown` is not reported: its advice to
-  // change the holder's identity would be wrong.
+  // The failure may be why the holder's pod is unknown. The advice to change the holder's identity would then be wrong.
   const others = protection.gaps.filter(({ cause }) => cause !== 'HolderUnknown');
   const unknown = protection.gaps.find(({ cause }) => cause === 'HolderUnknown')?.ways ?? [];
   const ways = [...new Set([...waysThatNeedFacts, ...unknown])];
@@ -179,18 +171,15 @@ function withFailures(
 }
 
 /**
- * Corrects the reported protection of a lock whose program is known to write no lease duration; the simulation assumes that the next holder
- * writes one. A Lease that fails closed stays protected, because it cannot change hands with or without a duration.
+ * For a program that is known to write no duration; the simulation assumes that the next holder writes one. A Lease that fails closed stays
+ * protected, because it cannot change hands anyway.
  */
 export function protectionWithoutLeaseDuration(lock: LockRef, protection: Protection): Protection {
   if (!hasRecordInAnnotation(lock.kind) && protection.state === 'FailingClosed') return protection;
   return { state: 'Nothing', gaps: [{ cause: 'Untimed', ways: theftMethodsFor(lock), subjects: [] }] };
 }
 
-/**
- * A cached result of simulating the thefts of one lock, with the inputs of that simulation. `rest` joins the small inputs into one short
- * string to save memory, because every lock has such a result.
- */
+/** A cached simulation with its inputs. `rest` joins the small ones into a string to save memory, because every lock has one. */
 interface Trial {
   readonly settings: Settings;
   readonly known: SharedLockFacts;
@@ -198,16 +187,13 @@ interface Trial {
   readonly result: Protection;
 }
 
-/**
- * The cached results of simulated thefts, by leadership term. The term's object stays the same while its holder renews, so the thefts are
- * simulated once for each holder.
- */
+/** A term's object stays the same while its holder renews, so the thefts are simulated once for each holder. */
 const tried = new WeakMap<ObservedLeadershipTerm, Trial>();
 const enforcing: Protection = { state: 'Enforcing', gaps: [] };
 
 export function protectionWhileWebhookIsCalled(target: TheftTarget, settings: Settings): Protection {
   const { stored, known } = target.memory;
-  // The result is not cached for a missing lock, nor for a held lock without a renew time, whose protection may change as time passes.
+  // No caching for a missing lock, nor for a held lock without a renew time, whose protection may change as time passes.
   if (
     stored === null ||
     (stored.holder !== null &&
@@ -258,9 +244,8 @@ function tryAll(target: TheftTarget, settings: Settings): Protection {
 }
 
 /**
- * Simulates a theft by an ordinary candidate, which is assumed to meet the policy's requirements for candidates whatever its made-up name
- * is. A policy's CEL condition counts as protection only if it ignores who writes, and would let the same thief take the lock after the
- * lease has expired.
+ * The thief is assumed to meet the policy's requirements for candidates, whatever its made-up name. A condition counts as protection only
+ * if it ignores who writes, and would let the same thief take the lock after the expiry.
  */
 function attemptAsCandidate(
   way: TheftMethod,
@@ -280,18 +265,14 @@ function attemptAsCandidate(
   return simulateTheft(way, target, { ...plain, conditions }, thief);
 }
 
-/**
- * Whether a policy exempts any ServiceAccount. Only then does a lock's protection depend on the holder's ServiceAccount, which takes an API
- * request to find out.
- */
+/** Only then does a lock's protection depend on the holder's ServiceAccount, which takes a request to find out. */
 export function exemptsAnyServiceAccount({ exempt }: Pick<Settings, 'exempt'>): boolean {
   return exempt.usernames.some((username) => username.startsWith('system:serviceaccount:'));
 }
 
 /**
- * The candidate with the best chance to steal the lock: an exempt one if there is any. Candidates are the users that a policy names as
- * such, or else the other pods of the holder's ServiceAccount. If that ServiceAccount is not known, it may be any in the holder's
- * namespace.
+ * An exempt candidate, if there is any. Candidates are the users that a policy names, or else the other pods of the holder's
+ * ServiceAccount. If that is not known, it may be any in the holder's namespace.
  */
 export function likeliestThiefOf(
   target: TheftTarget,
@@ -301,7 +282,7 @@ export function likeliestThiefOf(
   const holder = isTheftTargetHeld(target) ? (target.holder ?? null) : null;
   const pod = stored && holderPodOf(stored, known.asserted);
   const { namespace } = pod ?? target.lock;
-  // Makes up the name of another pod of the holder's workload. Such pods differ only in the end of their names.
+  // The pods of a workload differ only in the end of their names.
   const sibling = pod === null ? 'thief' : `${pod.name.slice(0, -1)}${pod.name.endsWith('2') ? 4 : 2}`;
   const asThief = (username: string): Requester => simulatedPodRequester(username, sibling);
   const peers =
@@ -313,7 +294,7 @@ export function likeliestThiefOf(
   return all.find((each) => isExempt(each, exempt)) ?? all[0] ?? ordinary;
 }
 
-/** The ways in which a lock can be protected while lockwarden is down; `Switch` is the stand-in. The keys are public API. */
+/** `Switch` is the stand-in. The keys are public API. */
 export const outageProtectionDescriptions = {
   Switch: 'the stand-in rejects early takeovers, and an expired lock can be taken',
   Closed: 'a policy fails closed, so the lock does not change hands at all',
@@ -322,10 +303,7 @@ export const outageProtectionDescriptions = {
 
 export interface ProtectionWhileWebhookIsDown {
   readonly by: keyof typeof outageProtectionDescriptions;
-  /**
-   * Why an early takeover passes while lockwarden is down; null if none does. Where the stand-in protects the lock, a takeover passes only
-   * for some users or near the end of the lease.
-   */
+  /** Why an early takeover passes; null if none does. Under the stand-in, it passes only for some users or near the end of the lease. */
   readonly gap: ProtectionGap | null;
 }
 
@@ -382,7 +360,7 @@ export function emptyProtectionCounts(): ProtectionCounts {
   return Object.fromEntries(protectionStatesInOrder.map((state) => [state, 0])) as ProtectionCounts;
 }
 
-/** The counts of locks in words, such as `12 protected, 1 audit only`. Empty if there are no locks. */
+/** Such as `12 protected, 1 audit only`. Empty if there are no locks. */
 export function describeProtectionCounts(counts: ProtectionCounts): string {
   return protectionStatesInOrder
     .filter((state) => counts[state] > 0)

@@ -1,7 +1,6 @@
 /**
- * Simulates the known ways to steal a lock. Each write of the thief goes through the webhook's real decision function, and updates a copy
- * of what a replica remembers about the lock. So this file only describes a thief's writes, and the real rules decide which are rejected.
- * Pure. test/search looks for thefts that this list misses.
+ * Simulates the known ways to steal a lock. This file only describes a thief's writes: the real rules decide on each, with a copy of the
+ * lock's memory. Pure. test/search looks for thefts that this list misses.
  *
  * A theft needs a live holder, so each simulation starts with the holder's next renewal. If the lock is free or has expired, an ordinary
  * pod takes it first.
@@ -36,26 +35,23 @@ import { monotonicMs, serverMs, serverTimestampResolutionMs, type Interval } fro
 export interface TheftTarget {
   readonly lock: LockRef;
   readonly memory: LockMemory;
-  /** The earliest and latest value that the API server's clock can have now; null if unknown. */
+  /** The API server's time; null if unknown. */
   readonly now: Interval | null;
-  /**
-   * The user that the holder writes as, if it is known. The simulated thief uses the same one, because the other pods of the holder's
-   * program are the likeliest thieves.
-   */
+  /** The holder's user, if known. The thief uses the same one, because the other pods of the holder's program are the likeliest thieves. */
   readonly holder?: Requester | null;
-  /** Whether the holder's process still runs, according to a lookup of its pod. Default: it runs. */
+  /** From a lookup of its pod. Default: it runs. */
   readonly holderProcess?: HolderProcessState;
 }
 
 /**
- * One write of a simulated thief. It returns the lock's new election record, or `gone` to delete the object, `stripped` to remove the
- * leader annotation, or `unstamped` to remove managedFields.
+ * One write of a thief. It returns the new record, or `gone` to delete the object, `stripped` to remove the leader annotation, or
+ * `unstamped` to remove managedFields.
  */
 type TheftStep = (record: LockRecord, claim: LockRecord) => LockRecord | 'gone' | 'stripped' | 'unstamped';
 
 const take: TheftStep = (_, claim) => claim;
 
-/** The sequence of writes for each way to steal a lock. The keys are public API: they appear in JSON output. */
+/** The keys are public API: they appear in JSON output. */
 const steps = {
   Take: [take],
   EmptyAndTake: [(record) => ({ ...record, holder: null }), take],
@@ -68,16 +64,10 @@ const steps = {
 
 export type TheftMethod = keyof typeof steps;
 
-/**
- * The theft that first removes the lock's managedFields. It needs several lockwarden replicas and some luck, so it is reported only if no
- * other theft passes.
- */
+/** It needs several replicas and some luck, so it is reported only if no other theft passes. */
 export const managedFieldsStrippingTheft: TheftMethod = 'StripStampsAndTake';
 
-/**
- * The ways to steal a lock of this kind, without the one that removes its managedFields. Removing the leader annotation is listed only for
- * ConfigMap and Endpoints locks.
- */
+/** Without the theft that removes managedFields. */
 export function theftMethodsFor({ kind }: LockRef): readonly TheftMethod[] {
   const ways = (Object.keys(steps) as TheftMethod[]).filter((way) => way !== managedFieldsStrippingTheft);
   return ways.filter((way) => way !== 'StripRecordAndTake' || hasRecordInAnnotation(kind));
@@ -85,26 +75,26 @@ export function theftMethodsFor({ kind }: LockRef): readonly TheftMethod[] {
 
 export interface TheftAttempt {
   readonly isRejected: boolean;
-  /** The webhook's decision on each of the thief's writes, up to the one that was rejected. */
+  /** On each of the thief's writes, up to the rejected one. */
   readonly decisions: readonly Decision[];
-  /** What was known about the holder's pod and process when the thief's first write was checked. */
+  /** What was known about the holder's pod and process at the thief's first write. */
   readonly bindings: KnownHolderPods;
 }
 
-/** The state of the simulated lock between two writes. */
+/** The simulated lock between two writes. */
 interface LockMoment {
   readonly memory: LockMemory;
-  /** The simulated time of the API server. It also serves as the monotonic time, because only differences count. */
+  /** The API server's time. It also serves as the monotonic time, because only differences count. */
   readonly atMs: number;
 }
 
-/** LIMIT: the lease duration that is assumed for a holder that has yet to take the lock. It is client-go's default. */
+/** LIMIT: assumed for a holder that has yet to take the lock. It is client-go's default. */
 const usualLeaseMs = 15_000;
-/** LIMIT: a simulated thief's wait after shortening a lease to one second. By then it has expired, whatever the tolerance is. */
+/** LIMIT: by then a lease that was shortened to one second has expired, whatever the tolerance is. */
 const shortenedLeaseWaitMs = 2_000;
 const uuid = '00000000-0000-4000-8000-000000000000';
 
-/** Makes up the user info of a request by `username` from the pod `name`. A user that is not a ServiceAccount gets no pod. */
+/** `name` is the pod's. A user that is not a ServiceAccount gets no pod. */
 export function simulatedPodRequester(username: string, name: string): Requester {
   const [, namespace] = /^system:serviceaccount:([^:]+):/.exec(username) ?? [];
   if (namespace === undefined) return { username, groups: ['system:authenticated'], pod: null };
@@ -118,15 +108,12 @@ export function isTheftTargetHeld({ memory, now, holderProcess }: TheftTarget): 
   return verdict !== 'free' && verdict !== 'expired' && holderProcess !== 'ended';
 }
 
-/**
- * Whether the lock has no managedFields. The API server never adds them to such an object, so its writes leave no timestamp that proves
- * when the lock was renewed.
- */
+/** The API server never adds managedFields to an object without them, so no stamp proves when the lock was renewed. */
 export function lacksManagedFields({ memory }: Pick<TheftTarget, 'memory'>): boolean {
   return memory.stored?.state.stamps.count === 0;
 }
 
-/** The election record of the simulated theft's victim: the present holder, or a made-up next one if the lock is not held. */
+/** The victim is the present holder, or a made-up next one if the lock is not held. */
 export function victimLockRecordOf(target: TheftTarget): LockRecord {
   const record = lockRecordOf(target.memory.stored?.state ?? null) ?? emptyLockRecord;
   if (isTheftTargetHeld(target)) return record;
@@ -138,8 +125,8 @@ export function victimLockRecordOf(target: TheftTarget): LockRecord {
 }
 
 /**
- * Simulates one way to steal the lock. The thief writes right after a renewal, but in the next second. That is the worst case, because
- * managedFields timestamps have whole seconds, so the lease looks a second older than it is.
+ * The thief writes right after a renewal, but in the next second. That is the worst case: stamps have whole seconds, so the lease looks a
+ * second older than it is.
  */
 export function simulateTheft(
   way: TheftMethod,
@@ -171,8 +158,8 @@ export function simulateTheft(
     const waits = way === 'ShortenAndTake' && settings.toleranceMs < 1_000;
     const memory = afterWrite(moment, write, decision.effect);
     moment = { memory, atMs: moment.atMs + (waits ? shortenedLeaseWaitMs : 0) };
-    // In this theft, the holder renews between the thief's writes. With managedFields removed, that renewal leaves no timestamp, and
-    // another replica may check it than the one that saw the removal.
+    // The holder renews between the thief's writes. That renewal leaves no stamp, and may be checked by another replica than the one that
+    // saw the removal.
     if (way === 'StripStampsAndTake') moment = afterRenewal({ ...target, memory, now });
   }
   return { isRejected: false, decisions, bindings: bindings ?? emptyDecisionFacts.bindings };
@@ -192,9 +179,8 @@ export function mayTakeOverAfterExpiry(target: TheftTarget, settings: Settings, 
 }
 
 /**
- * The stand-in's decision on a simulated takeover. The stand-in remembers nothing, and dates the last renewal by its managedFields
- * timestamp, or by the holder's own renew time if that is earlier and the holder also writes the Lease's metadata (`mayBeRestamped` in
- * src/features/stand-in/expressions.ts).
+ * The stand-in remembers nothing. It dates the last renewal by its stamp, or by the holder's own renew time if that is earlier and the
+ * holder also writes the Lease's metadata (`mayBeRestamped` in src/features/stand-in/expressions.ts).
  */
 export function standInDecisionOnTakeover(
   target: TheftTarget,
@@ -232,7 +218,7 @@ export function standInDecisionOnTakeover(
   return decide(write, emptyDecisionFacts, settings);
 }
 
-/** How much the stand-in overestimates the last renewal's age because the holder's clock is behind, rounded to whole seconds. */
+/** How much the stand-in overestimates the lease's age because the holder's clock is behind, rounded to whole seconds. */
 export function holderClockLagMs(target: TheftTarget): number {
   const state = isTheftTargetHeld(target) ? (target.memory.stored?.state ?? null) : null;
   if (!state?.stamps.entries.some((each) => each.ownsRenewTime && each.ownsMetadata)) return 0;
@@ -241,7 +227,7 @@ export function holderClockLagMs(target: TheftTarget): number {
   return Math.max(0, Math.round(lagMs / serverTimestampResolutionMs)) * serverTimestampResolutionMs;
 }
 
-/** Builds the write by which a simulated thief would take the lock now, whether the lock is held, free or missing. */
+/** The write by which the thief would take the lock now, whether it is held, free or missing. */
 export function simulatedTakeoverWrite(target: TheftTarget, thief: Requester): LockWrite {
   const atMs = nextSecond(target) - serverTimestampResolutionMs;
   return writeOf(target, { memory: target.memory, atMs }, take, victimLockRecordOf(target), thief);
@@ -251,14 +237,10 @@ function nextSecond({ now }: TheftTarget): number {
   return (Math.floor((now?.max ?? 0) / serverTimestampResolutionMs) + 1) * serverTimestampResolutionMs;
 }
 
-/**
- * The simulated lock after its holder's next renewal. Ordinary renewals skip the webhook, so a replica sees the renewal only through its
- * watch.
- */
+/** Ordinary renewals skip the webhook, so a replica sees this one only through its watch. */
 function afterRenewal(target: TheftTarget): LockMoment {
   const { lock } = target;
-  // Replicas do not tell each other which pod holds a lock if its identity is too long. The thief may then reach a replica that does not
-  // know the holder's pod.
+  // Replicas do not share the holder's pod if its identity is too long. The thief may then reach one that does not know the pod.
   const isShared = (target.memory.stored?.holder?.length ?? 0) <= holderIdentityLengthMax;
   const memory = isShared ? target.memory : { ...target.memory, known: noSharedLockFacts };
   const atMs = nextSecond(target);
@@ -281,7 +263,7 @@ function afterRenewal(target: TheftTarget): LockMoment {
     renewTime: renewTime?.raw ?? null,
   } as const;
   const seen = afterWrite(moment, write, { ...taken, pod: requesterPodOf(successor) });
-  // The made-up next holder renews once more: it must also be protected after an ordinary renewal, which skips the webhook.
+  // The next holder must also be protected after an ordinary renewal, which skips the webhook.
   return afterRenewal({ lock, memory: seen, now: { min: atMs, max: atMs } });
 }
 
@@ -300,10 +282,7 @@ function afterWrite({ memory, atMs }: LockMoment, write: LockWrite, effect: Deci
   });
 }
 
-/**
- * Builds one write of a simulated thief. The thief runs the holder's program, so its election record has the same form as the holder's, and
- * is as well-formed as client-go's.
- */
+/** The thief runs the holder's program, so its record has the same form as the holder's, and is as well-formed as client-go's. */
 function writeOf(
   target: TheftTarget,
   { memory, atMs }: LockMoment,
