@@ -1,7 +1,7 @@
 import type { Clock } from '../../runtime/clock.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 
-/** A bounded cache with expiry for responses of the API server. Concurrent lookups of the same key share one request. */
+/** A bounded cache with expiry. Concurrent lookups of a key share one request. */
 export class ApiServerResponseCache<T> {
   readonly #max: number;
   readonly #clock: Clock;
@@ -18,7 +18,7 @@ export class ApiServerResponseCache<T> {
     return entry !== undefined && this.#clock.monotonicMs() < entry.expiresAt ? entry.value : undefined;
   }
 
-  /** Returns a key's cached value, or else loads and caches it. An error goes to all waiting callers, and is not cached. */
+  /** An error goes to all waiting callers, and is not cached. */
   async get(key: string, load: () => Promise<T>, timeToLiveMs: (value: T) => number): Promise<T> {
     const cached = this.peek(key);
     if (cached !== undefined) return cached;

@@ -25,25 +25,22 @@ interface User {
 
 export interface AuthenticatedCaller {
   readonly user: User;
-  /** The cache key for this caller: a hash of its bearer token, so that the caches do not hold the token itself. */
+  /** A hash of the bearer token, so that the caches do not hold the token itself. */
   readonly key: string;
-  /** When the caller's bearer token expires, in Unix milliseconds by the API server's clock. */
+  /** The token's expiry, in Unix milliseconds by the API server's clock. */
   readonly expiresMs: number;
 }
 
 type Access = Pick<ReadQuery, 'resource' | 'verb' | 'namespace'>;
 
-/**
- * The result of authenticating a bearer token. `remembered` means that a cached TokenReview accepted the token, and `rejected` that the API
- * server did not accept it.
- */
+/** `remembered`: a cached TokenReview accepted the token. `rejected`: the API server did not. */
 type Authentication =
   | { readonly outcome: 'accepted' | 'remembered'; readonly caller: AuthenticatedCaller }
   | { readonly outcome: 'missing' | 'rejected' | TokenRejectionReason };
 
 /** LIMIT: a TokenReview or SubjectAccessReview for a user with a thousand groups takes some 100 KiB. */
 const answerBytesMax = 1024 * 1024;
-/** LIMIT: failures to check callers are logged only this often, because other log lines report an unreachable API server. */
+/** LIMIT: other log lines already report an unreachable API server. */
 const warnEveryMs = 60_000;
 
 type Options = Pick<ReadApiDependencies, 'client' | 'clock' | 'limits' | 'log' | 'metrics' | 'nowMs'>;
@@ -63,7 +60,7 @@ export class Authorizer {
     this.#permissions = new ApiServerResponseCache(options.limits.cacheEntriesMax, options.clock);
   }
 
-  /** Authenticates the caller by the `Authorization` header. @throws StatusError */
+  /** Takes the `Authorization` header. @throws StatusError */
   async authenticate(authorization = ''): Promise<AuthenticatedCaller> {
     const { authentications } = this.#options.metrics;
     const result = await this.#identify(authorization).catch((error: unknown) => {
@@ -75,7 +72,7 @@ export class Authorizer {
     throw unauthorizedError;
   }
 
-  /** Checks the caller's permission with a cached SubjectAccessReview. @throws StatusError if it is missing or cannot be checked */
+  /** @throws StatusError if the permission is missing or cannot be checked */
   async authorize({ user, key }: AuthenticatedCaller, access: Access): Promise<void> {
     const { resource, verb, namespace } = access;
     const { allowedTtlMs, deniedTtlMs } = this.#options.limits;
@@ -99,7 +96,7 @@ export class Authorizer {
     const expiry = await this.#verify(token);
     if (typeof expiry !== 'number') return { outcome: expiry };
 
-    // INVARIANT: the token's signature has been verified at this point, so a forged token costs neither a TokenReview nor a cache entry.
+    // INVARIANT: the signature is verified by now, so a forged token costs neither a TokenReview nor a cache entry.
     const key = createHash('sha256').update(token).digest('base64url');
     const outcome = this.#users.peek(key) === undefined ? 'accepted' : 'remembered';
     const user = await this.#users.get(
@@ -119,12 +116,12 @@ export class Authorizer {
     return newer === null ? result : verifyToken(token, newer, nowMs());
   }
 
-  /** Sends a TokenReview, and returns the token's user. Null if the token is invalid, or not for lockwarden's audience. */
+  /** Null if the token is invalid, or not for lockwarden's audience. */
   async #reviewToken(token: string): Promise<User | null> {
     const spec = { token, audiences: [readApiAudience] };
     const { status } = await this.#review(tokenReviews, { kind: 'TokenReview', spec });
-    // INVARIANT: the TokenReview's status must confirm lockwarden's audience. An authenticator without audience support omits the
-    // audiences, and the token may then be meant for any service.
+    // INVARIANT: the status must confirm lockwarden's audience. An authenticator without audience support omits the audiences, and the
+    // token may then be meant for any service.
     const isForUs = status?.audiences?.includes(readApiAudience) === true;
     if (status?.authenticated !== true || !isForUs) return null;
     const user = readUser(status.user);
@@ -174,7 +171,7 @@ export class Authorizer {
 }
 
 function readUser(user: NonNullable<TokenReview['status']>['user']): User {
-  // A key `__proto__` in the user's `extra` map is dropped, as a precaution against prototype pollution.
+  // A precaution against prototype pollution.
   const extra = Object.entries(user?.extra ?? {}).filter(([key]) => key !== '__proto__');
   return {
     username: user?.username ?? '',

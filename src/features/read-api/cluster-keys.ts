@@ -1,17 +1,16 @@
 /**
- * Caches the public keys that verify the cluster's ServiceAccount tokens. The keys are fetched from the API server on demand, and kept for
- * minutes. A token with an unknown key, as after a key rotation, triggers an early refresh. One cooldown for all callers limits these
- * refreshes.
+ * Caches the public keys that verify ServiceAccount tokens. A token with an unknown key, as after a rotation, triggers an early refresh.
+ * One cooldown for all callers limits these.
  */
 import { createLocalJWKSet, type JSONWebKeySet } from 'jose';
 import { isObject, listAt, textAt } from '../../core/locks/json.ts';
 import type { ReadApiDependencies } from './context.ts';
 import type { IssuerKeys } from './token.ts';
 
-/** LIMIT: an RSA key for signing tokens takes 500 bytes. A cluster has one or two, and a few more during a rotation. */
+/** LIMIT: an RSA key takes 500 bytes. A cluster has one or two, and a few more during a rotation. */
 const answerBytesMax = 64 * 1024;
 const keysMax = 32;
-/** LIMIT: a failed fetch of the token signing keys is retried soon, but not for every request. */
+/** LIMIT: a failed fetch is retried soon, but not for every request. */
 const failedMs = 1_000;
 
 type Options = Pick<ReadApiDependencies, 'client' | 'clock' | 'limits'>;
@@ -35,7 +34,7 @@ export class TokenIssuerKeyCache {
     return this.#sharedFetch(now);
   }
 
-  /** Returns newer token signing keys than `known`, fetching them if necessary. Null if the last such fetch is too recent. */
+  /** Null if the last such fetch is too recent. */
   async newerThan(known: IssuerKeys): Promise<IssuerKeys | null> {
     if (this.#keys !== known) return this.#keys;
     if (this.#fetching !== null) return this.#fetching;
@@ -54,8 +53,7 @@ export class TokenIssuerKeyCache {
     try {
       const [discovery, keySet] = await Promise.all([
         this.#get('/.well-known/openid-configuration'),
-        // The `jwks_uri` of the OIDC discovery document is ignored, because it may point anywhere. The keys are fetched from the API
-        // server, whose identity is verified.
+        // The document's `jwks_uri` is ignored, because it may point anywhere. The API server's identity is verified.
         this.#get('/openid/v1/jwks'),
       ]);
       const issuer = textAt(discovery, 'issuer');
@@ -85,8 +83,8 @@ export class TokenIssuerKeyCache {
 }
 
 /**
- * Extracts the token signing keys from a JWKS response. INVARIANT: only RSA and EC keys are kept, the kinds that API servers sign with.
- * Anybody who can read a symmetric key could forge tokens with it.
+ * INVARIANT: only RSA and EC keys are kept, the kinds that API servers sign with. Anybody who can read a symmetric key could forge tokens
+ * with it.
  */
 function keySetOf(body: unknown): JSONWebKeySet {
   const keys = listAt(body, 'keys')

@@ -11,15 +11,15 @@ export interface ReadApiDependencies {
   readonly client: Pick<KubeClient, 'request'>;
   readonly recent: RecentRejectionsStore;
   readonly sources: {
-    /** The name of this replica. Responses include it, because each replica reports only its own decisions and observations. */
+    /** Responses name the replica, because each reports only its own decisions and observations. */
     readonly replica: string;
     readonly locks: () => Iterable<LockRef>;
-    /** Returns a lock's current state for the list of locks. Null if the lock was deleted meanwhile. */
+    /** Null if the lock was deleted meanwhile. */
     readonly viewOf: (lock: LockRef) => LockDisplayState | null;
   };
   readonly metrics: ReadApiMetrics;
   readonly clock: Clock;
-  /** Returns this replica's best estimate of the API server's time, in Unix milliseconds. */
+  /** The estimate of the API server's time, in Unix milliseconds. */
   readonly nowMs: () => number;
   readonly log: Log;
   readonly limits: ReadApiLimits;

@@ -8,8 +8,8 @@ const algorithm = 'aes-256-gcm';
 const ivBytes = 12;
 const tagBytes = 16;
 /**
- * LIMIT: the maximum length of a continue token. It holds a lock's namespace, name and kind (63 + 253 + 9 characters). With the IV and the
- * authentication tag, in base64, that stays below 600.
+ * LIMIT: a token holds a lock's namespace, name and kind (63 + 253 + 9 characters). With the IV and the tag, in base64, that stays below
+ * 600.
  */
 const tokenLengthMax = 700;
 
@@ -24,7 +24,7 @@ export class ContinueTokenCipher {
     return Buffer.concat([iv, cipher.getAuthTag(), text]).toString('base64url');
   }
 
-  /** Decrypts a continue token into a list position. Null if the token is from another process, or for another query. */
+  /** Returns the position in the list. Null if the token is from another process, or for another query. */
   decrypt(scope: string, token: string): string | null {
     if (token.length > tokenLengthMax) return null;
     const bytes = Buffer.from(token, 'base64url');

@@ -16,8 +16,8 @@ import { RejectionStream } from './rejection-stream.ts';
 type Resource = ReadApiResourceName | 'other';
 
 /**
- * LIMIT: the cost of a request against the rate limits, by resource. A page of locks counts ten times, because it scans all known locks.
- * Measured: 20 ms with 100,000 locks, and 1 ms for a page of 500 rejections.
+ * LIMIT: the costs against the rate limits. A page of locks scans all known locks. Measured: 20 ms with 100,000 locks, and 1 ms for a page
+ * of 500 rejections.
  */
 const costs: Readonly<Record<Resource, number>> = { rejections: 1, locks: 10, other: 1 };
 
@@ -30,7 +30,7 @@ export class ReadApiRequestHandler {
   readonly #tokens = new ContinueTokenCipher();
   readonly #sharedRate: TokenBucket;
   readonly #connectionRates = new WeakMap<Socket, TokenBucket>();
-  /** The open watch streams of rejections, each with the name of the user who opened it. */
+  /** With the name of the user who opened each. */
   readonly #streams = new Map<RejectionStream, string>();
   #closed = false;
 
@@ -42,7 +42,7 @@ export class ReadApiRequestHandler {
 
   async serve(response: ServerResponse, resource: Resource): Promise<void> {
     const [, search = ''] = (response.req.url ?? '').split(/\?(.*)/s, 2);
-    // Socket errors are ignored: without a listener, a connection reset after the response would crash the process.
+    // Without a listener, a connection reset after the response would crash the process.
     response.req.on('error', () => undefined);
     response.on('error', () => undefined);
     try {
@@ -67,7 +67,7 @@ export class ReadApiRequestHandler {
     const { limits, clock } = this.#context;
     const { headers, url = '', method, socket } = response.req;
     if (headers['transfer-encoding'] !== undefined || (headers['content-length'] ?? '0') !== '0') {
-      // The unexpected request body is never read, so the connection must be closed after the response.
+      // The body is never read, so the connection must be closed.
       response.shouldKeepAlive = false;
       throw new StatusError(413, 'RequestEntityTooLarge', 'no request has a body');
     }
@@ -82,7 +82,7 @@ export class ReadApiRequestHandler {
 
   async #answer(response: ServerResponse, resource: ReadApiResourceName, search: string): Promise<void> {
     const caller = await this.#authenticate(response);
-    // INVARIANT: only authenticated requests count against the rate limit that all callers share. Otherwise anybody could exhaust it.
+    // INVARIANT: only authenticated requests count against the shared rate limit. Otherwise anybody could exhaust it.
     if (!this.#sharedRate.take(this.#context.clock.monotonicMs(), costs[resource]))
       throw tooManyRequestsError;
     const query = parseReadQuery(resource, search);
@@ -91,7 +91,7 @@ export class ReadApiRequestHandler {
     if (query.verb === 'watch') return this.#watch(response, query, caller);
 
     const list = buildListResponsePage(this.#context, query, this.#tokens);
-    // A client that stops reading is disconnected after a timeout, because it would keep the unsent response in memory.
+    // A client that stops reading would keep the unsent response in memory.
     response.setTimeout(this.#context.limits.stalledMs, () => response.destroy());
     this.#send(response, resource, 200, list);
   }

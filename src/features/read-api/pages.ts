@@ -10,11 +10,11 @@ type Sources = Pick<ReadApiDependencies, 'recent' | 'sources'>;
 interface Page {
   readonly kind: string;
   readonly items: readonly object[];
-  /** Where the next page of the list starts. Undefined on the last page. */
+  /** Where the next page starts. Undefined on the last page. */
   readonly next: string | undefined;
 }
 
-/** The error for an unusable continue token has the same status code and reason as the API server's. */
+/** It has the same code and reason as the API server's. */
 const expired = new StatusError(
   410,
   'Expired',
@@ -22,8 +22,7 @@ const expired = new StatusError(
 );
 
 /**
- * Builds one page of the list of rejections or locks. INVARIANT: the caller is already authorized for `query.namespace`, and no items of
- * other namespaces are returned.
+ * INVARIANT: the caller is already authorized for `query.namespace`, and no items of other namespaces are returned.
  * @throws StatusError
  */
 export function buildListResponsePage(
@@ -31,7 +30,7 @@ export function buildListResponsePage(
   query: ReadQuery,
   tokens: ContinueTokenCipher,
 ): object {
-  // A continue token is bound to the query, except for `limit`, because the page size may change between pages.
+  // The token is not bound to `limit`, because the page size may change between pages.
   const scope = JSON.stringify([query.resource, query.namespace, query.sinceMs]);
   const position = query.continueToken === null ? '' : tokens.decrypt(scope, query.continueToken);
   if (position === null) throw expired;
@@ -46,10 +45,10 @@ function rejectionPage({ recent }: Sources, query: ReadQuery, position: string):
   return { kind: 'RejectionList', items: rejections.map(({ record }) => record), next: next?.toString() };
 }
 
-/** The scan for a page of locks keeps only the first `limit` keys, which avoids sorting all locks of a 5,000-node cluster. */
+/** Keeps only the first `limit` keys, which avoids sorting all locks of a 5,000-node cluster. */
 function lockPage({ sources }: Sources, { namespace, limit }: ReadQuery, position: string): Page {
   const first: { readonly key: string; readonly lock: LockRef }[] = [];
-  // The key of the page's last lock so far, for the continue token. Undefined until a lock does not fit on the page.
+  // The key of the page's last lock so far. Undefined until a lock does not fit on the page.
   let next: string | undefined;
   const trim = (): void => {
     const rest = first.sort((a, b) => (a.key < b.key ? -1 : 1)).splice(limit);

@@ -1,11 +1,8 @@
-/**
- * Parses the query string of a request to the read API, without side effects. Parsing comes before authorization, so its errors must reveal
- * nothing about the cluster.
- */
+/** Parses a request's query string. That comes before authorization, so errors must reveal nothing about the cluster. */
 import { isValidName } from '../../policy/names.ts';
 import { StatusError } from './status-error.ts';
 
-/** The API group that RBAC rules name to grant access to the read API. The API server stores no objects of this group. */
+/** RBAC rules name this group to grant access. The API server stores no objects of it. */
 export const readApiRbacGroup = 'review.lockwarden.dev';
 export const readApiGroupVersion = `${readApiRbacGroup}/v1`;
 
@@ -16,20 +13,19 @@ export type ReadApiResourceName = (typeof readApiResourceNames)[number];
 export interface ReadQuery {
   readonly resource: ReadApiResourceName;
   readonly verb: 'list' | 'watch';
-  /** The namespace whose locks or rejections the caller asks for. Null means all namespaces. */
+  /** Null means all namespaces. */
   readonly namespace: string | null;
   readonly limit: number;
-  /** The encrypted continue token from the previous page. */
   readonly continueToken: string | null;
-  /** The earliest time of the rejections to return, in Unix milliseconds. Null if the `since` parameter is absent. */
+  /** The earliest rejection to return, in Unix milliseconds. Null without `since`. */
   readonly sinceMs: number | null;
 }
 
-/** LIMIT: the maximum page size. A page of 500 typical rejections is some 350 KiB, and 3 MiB with the longest possible ones. */
+/** LIMIT: a page of 500 typical rejections is some 350 KiB, and 3 MiB with the longest possible ones. */
 const limitMax = 500;
 const limitDefault = 100;
 
-/** Parses and validates the query string. @throws StatusError */
+/** @throws StatusError */
 export function parseReadQuery(resource: ReadApiResourceName, query: string): ReadQuery {
   const parameters = new URLSearchParams(query);
   const keys = [...parameters.keys()];
@@ -58,7 +54,7 @@ export function parseReadQuery(resource: ReadApiResourceName, query: string): Re
 
 export const queryParametersByResource: Readonly<Record<ReadApiResourceName, readonly string[]>> = {
   rejections: ['namespace', 'limit', 'continue', 'since', 'watch'],
-  // The resource `locks` has no `watch` parameter, because clients can watch the Leases at the API server.
+  // No `watch`, because clients can watch the Leases at the API server.
   locks: ['namespace', 'limit', 'continue'],
 };
 

@@ -14,7 +14,7 @@ interface ReadApiOptions extends Omit<ReadApiDependencies, 'limits'> {
   readonly connectionMetrics: WebhookMetrics;
 }
 
-/** LIMIT: the shutdown wait for read requests in flight. They take milliseconds, unless the API server is unresponsive. */
+/** LIMIT: requests in flight at shutdown take milliseconds, unless the API server is unresponsive. */
 const graceMs = 2_000;
 
 export class ReadApi extends HttpsListener {

@@ -1,6 +1,6 @@
 /**
- * Streams rejected writes to one client of the read API: first the existing rejections, then each new or updated one. Each line is a JSON
- * event, as in a Kubernetes watch. The stream respects backpressure, and disconnects a slow client whose queue is full.
+ * Streams rejections to one client: first the existing ones, then each new or updated one. Each line is a JSON event, as in a Kubernetes
+ * watch. The stream respects backpressure, and disconnects a slow client whose queue is full.
  */
 import type { Writable } from 'node:stream';
 import type { RecentRejection } from '../../webhook/log/recent-rejections.ts';
@@ -8,11 +8,11 @@ import type { ReadApiDependencies } from './context.ts';
 import { readApiGroupVersion, type ReadQuery } from './query.ts';
 import { StatusError, unavailableError } from './status-error.ts';
 
-/** The parameters of one client's watch on rejections. INVARIANT: the client is already authorized for `namespace`. */
+/** INVARIANT: the client is already authorized for `namespace`. */
 export interface RejectionSubscription extends Pick<ReadQuery, 'namespace' | 'sinceMs'> {
-  /** When the caller's bearer token expires, by the API server's clock. The watch stream ends at that time at the latest. */
+  /** The token's expiry, by the API server's clock. The stream ends then at the latest. */
   readonly expiresMs: number;
-  /** Checks the caller's permission again while the stream is open, and throws if the caller may no longer read rejections. */
+  /** Throws if the caller may no longer read rejections. */
   readonly reauthorize: () => Promise<void>;
 }
 
@@ -21,7 +21,7 @@ interface Line {
   readonly object: object;
 }
 
-/** LIMIT: a stream checks once a second whether a keep-alive bookmark or a deadline is due. Neither needs more precision. */
+/** LIMIT: neither bookmarks nor deadlines need more precision. */
 const tickMs = 1_000;
 
 type Options = Pick<ReadApiDependencies, 'clock' | 'limits' | 'nowMs' | 'recent' | 'sources'>;
@@ -30,11 +30,11 @@ export class RejectionStream {
   readonly #options: Options;
   readonly #output: Writable;
   readonly #subscription: RejectionSubscription;
-  /** The watch events to write, by the rejection's sequence number, so that a record takes one slot however often it changes. */
+  /** By sequence number, so that a record takes one slot however often it changes. */
   readonly #queue = new Map<number, Line>();
   readonly #ended = Promise.withResolvers<undefined>();
   readonly #endsAt: number;
-  /** Whether the stream has sent the BOOKMARK event that marks the end of the initial list of rejections. */
+  /** Whether the BOOKMARK after the initial list has been sent. */
   #caughtUp = false;
   #state: 'flowing' | 'blocked' | 'ended' = 'flowing';
   #wroteAt: number;
@@ -72,7 +72,7 @@ export class RejectionStream {
     unsubscribe();
   }
 
-  /** Ends the stream with `statusError` as a last ERROR event. A client that has stopped reading is disconnected instead. */
+  /** Sends `statusError` as a last ERROR event. A client that has stopped reading is disconnected instead. */
   close(statusError?: StatusError): void {
     if (this.#state === 'blocked') this.#output.destroy();
     if (this.#state === 'flowing') {
@@ -83,7 +83,7 @@ export class RejectionStream {
   }
 
   #enqueue({ sequence, record }: RecentRejection, kind: 'added' | 'modified'): void {
-    // Writing to the stream is deferred, so that it does not delay the response to an admission request.
+    // Deferred, so that it does not delay the response to an admission request.
     if (this.#queue.size === 0) setImmediate(() => this.#flush());
     const type = this.#queue.get(sequence)?.type ?? (kind === 'added' ? 'ADDED' : 'MODIFIED');
     this.#queue.set(sequence, { type, object: record });
@@ -116,7 +116,7 @@ export class RejectionStream {
     if (!this.#caughtUp) this.#bookmark();
   }
 
-  /** Sends a BOOKMARK event, which tells the client that it has received all rejections so far. */
+  /** Tells the client that it has received all rejections so far. */
   #bookmark(): void {
     if (this.#state !== 'flowing') return;
     this.#caughtUp = true;

@@ -1,6 +1,6 @@
 /** Error responses in the API server's format, so that Kubernetes clients understand them. */
 
-/** An HTTP error of the read API. INVARIANT: the message reveals only what the caller sent or is allowed to know. */
+/** INVARIANT: the message reveals only what the caller sent or is allowed to know. */
 export class StatusError extends Error {
   override readonly name = 'Rejection';
   readonly code: number;

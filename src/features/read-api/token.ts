@@ -1,17 +1,13 @@
-/**
- * Checks a bearer token locally before the TokenReview: its format, issuer, audience, validity period and signature. The library jose does
- * the cryptography. A token that fails costs no TokenReview. A token that passes still needs one, because it may have been revoked.
- */
+/** Checks a bearer token locally. One that fails costs no TokenReview. One that passes still needs it, because it may have been revoked. */
 import { decodeJwt, decodeProtectedHeader, errors, jwtVerify, type JWTVerifyGetKey } from 'jose';
 import { readApiAudience } from '../../webhook/replica/names.ts';
 
-/** The cluster's token issuer and its public keys. */
 export interface IssuerKeys {
   readonly issuer: string;
   readonly find: JWTVerifyGetKey;
 }
 
-/** Why a bearer token fails the local JWT check. `unknownKey`: its signing key may be newer than the cached keys. */
+/** `unknownKey`: the token's signing key may be newer than the cached keys. */
 export type TokenRejectionReason =
   'malformed' | 'issuer' | 'audience' | 'expired' | 'notYetValid' | 'unknownKey' | 'signature';
 
@@ -23,8 +19,8 @@ export type TokenRejectionReason =
  */
 const algorithms: readonly string[] = ['RS256', 'ES256', 'ES384', 'ES512'];
 /**
- * LIMIT: the clock tolerance when a token's validity period is checked locally. The API server's time is known only to within a second or
- * two, and tokens carry whole seconds. The TokenReview makes the final decision.
+ * LIMIT: the API server's time is known only to within a second or two, and tokens carry whole seconds. The TokenReview makes the final
+ * decision.
  */
 const toleranceSeconds = 5;
 
@@ -42,8 +38,8 @@ export function isWellFormedJwt(token: string, lengthMax: number): boolean {
 }
 
 /**
- * Verifies the claims and signature of a token that passed `isWellFormedJwt`. `nowMs` is the API server's time. Resolves to the token's
- * expiry time in Unix milliseconds, or to the reason why the token is invalid.
+ * For a token that passed `isWellFormedJwt`. `nowMs` is the API server's time. Resolves to the expiry in Unix milliseconds, or to why the
+ * token is invalid.
  */
 export async function verifyToken(
   token: string,
@@ -51,8 +47,8 @@ export async function verifyToken(
   nowMs: number,
 ): Promise<number | TokenRejectionReason> {
   const { issuer, find } = keys;
-  // The issuer and audience are checked before the signature. That saves the signature check, and keeps tokens for other services from
-  // triggering a key refresh. INVARIANT: these unverified claims can only reject a token, never accept it.
+  // Checking these first saves the signature check, and keeps tokens for other services from triggering a key refresh. INVARIANT: these
+  // unverified claims can only reject a token, never accept it.
   const { iss, aud } = decodeJwt(token);
   if (iss !== issuer) return 'issuer';
   if (![aud].flat().includes(readApiAudience)) return 'audience';
@@ -77,6 +73,6 @@ function faultOf(error: unknown): TokenRejectionReason {
   if (error instanceof errors.JWTClaimValidationFailed)
     return error.claim === 'nbf' ? 'notYetValid' : 'malformed';
   if (error instanceof errors.JWTInvalid || error instanceof errors.JWSInvalid) return 'malformed';
-  // INVARIANT: an unexpected error from the JWT library also rejects the token. It is reported as a bad signature.
+  // INVARIANT: an unexpected error also rejects the token.
   return 'signature';
 }
