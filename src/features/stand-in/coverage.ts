@@ -6,24 +6,24 @@ import type { Policy } from '../../policy/policy.ts';
 import { toStandInSettings, defaultAndPerNameSettings, type LockNamePatternSettings } from './overrides.ts';
 import { mildestSettingsOf, sortedUnion, type StandInNamespaceCoverage } from './scope.ts';
 
-/** The settings that the policies give to a typical lock name of a pattern; undefined if they do not reject an early takeover. */
+/** The settings of a typical lock name of the pattern; undefined if they do not reject an early takeover. */
 export type EnforcedSettingsForNamePattern = (pattern: string) => Settings | undefined;
 
-/** The lock name patterns in the policies of one namespace, sorted by whether the stand-in must protect their locks. */
+/** The lock name patterns in the policies of one namespace. */
 interface LockNamePatternsByCoverage {
-  /** The lock name patterns for which the policies reject early takeovers. */
+  /** Those for which the policies reject early takeovers. */
   readonly guarded: readonly string[];
-  /** The settings for each lock name pattern that is protected against early takeovers, and for their intersections. */
+  /** The settings of the guarded patterns and of their intersections. */
   readonly rejecting: readonly LockNamePatternSettings[];
-  /** The lock name patterns for which the stand-in must reject nothing. */
+  /** Those for which the stand-in must reject nothing. */
   readonly excluded: readonly string[];
-  /** The lock name patterns that intersect with too many others to work out the settings of their locks. */
+  /** Those that intersect with too many others to work out their settings. */
   readonly unresolved: readonly string[];
 }
 
 /**
- * LIMIT: the most intersections of lock name patterns that are worked out for a namespace, and the most intersections times policies. An
- * intersection costs as much as one of a namespace's 512 patterns, and more for each policy that may cover it.
+ * LIMIT: the most intersections for a namespace, and the most intersections times policies. One costs as much as one of a namespace's 512
+ * patterns, and more for each policy that may cover it.
  */
 const [overlapsMax, mergesMax] = [512, 8_192];
 
@@ -35,8 +35,7 @@ export function groupLockNamePatternsByCoverage(
     .flatMap(({ spec: { match } }) => [match?.names ?? [], match?.excludeNames ?? []])
     .map((list) => list.filter((pattern) => !matchesEveryName(pattern)));
   const given = new Map(sortedUnion([['*'], ...lists]).map((pattern) => [pattern, settingsFor(pattern)]));
-  // Intersections are worked out only for the lock name patterns whose early takeovers are rejected. The stand-in excludes all locks that
-  // match the other patterns.
+  // The other patterns need no intersections, because the stand-in excludes all their locks.
   const guardedLists = lists.map((list) => list.filter((each) => given.get(each) !== undefined));
   const wide = policies.filter(({ spec }) => spec.match?.names?.some((name) => name.includes('*')) ?? true);
   const limits = { overlaps: Math.min(overlapsMax, mergesMax / wide.length), steps: 200_000 };
@@ -57,10 +56,10 @@ export function groupLockNamePatternsByCoverage(
 }
 
 /**
- * The locks of a namespace that the stand-in covers, and its settings for them. Null if it covers none.
+ * Null if the stand-in covers no lock of the namespace.
  *
- * @param extremes two fallbacks for name patterns with too many intersections to work out: the settings without any policy, and those with
- * the mildest value of every policy. Such patterns get the mildest values of both, or are excluded if either lets early takeovers pass
+ * @param extremes two fallbacks for unresolved patterns: the settings without any policy, and those with the mildest value of every policy.
+ * Such patterns get the mildest values of both, or are excluded if either lets early takeovers pass
  */
 export function standInCoverageOf(
   regions: LockNamePatternsByCoverage,

@@ -25,14 +25,14 @@ import {
 
 export const isClusterPolicy = ({ ref }: Policy): boolean => ref.kind === 'ClusterLockPolicy';
 
-/** Whether a policy has a floor that rejects early takeovers. The stand-in can only reject, so milder floors do not concern it. */
+/** The stand-in can only reject, so milder floors do not concern it. */
 function hasRejectingFloor({ spec: { floor } }: Policy): boolean {
   return floor !== undefined && floorEnforcementForRule(floor, 'PrematureTakeover') === 'Deny';
 }
 
 /**
- * The locks of a namespace that the stand-in covers, and its settings for them, if the lock name patterns in the namespace's LockPolicies
- * are ignored. Null if the namespace has no LockPolicy, or no lock that a floor keeps protected.
+ * The coverage if the name patterns of the namespace's LockPolicies are ignored. Null if it has no LockPolicy, or no lock that a floor
+ * keeps protected.
  */
 export function standInCoverageAtFloor(
   policies: readonly Policy[],
@@ -58,8 +58,8 @@ export function standInCoverageAtFloor(
     return least !== undefined && !isMilder(toStandInSettings(least), toStandInSettings(settings));
   });
   if (isIntact) return standInCoverageOf({ ...inherited, rejecting: [...inherited.rejecting, ...relaxed] });
-  // The team's LockPolicies weaken the protection of some locks that no floor covers. Their name patterns are ignored here, so it is
-  // unknown which locks those are, and the stand-in excludes all locks that no floor covers.
+  // The team weakens some locks that no floor covers. Without its patterns it is unknown which, so all locks that no floor covers are
+  // excluded.
   const named = floors.flatMap(({ spec }) => spec.match?.names ?? '*');
   const lost = outside
     .map(({ pattern }) => pattern)
@@ -72,16 +72,10 @@ export function standInCoverageAtFloor(
   };
 }
 
-/**
- * LIMIT: at most this many sample lock names are checked against a floor. Each is compared with up to 512 name patterns, which takes a
- * tenth of a second for this many.
- */
+/** LIMIT: each sample name is compared with up to 512 patterns, which takes a tenth of a second for this many. */
 const namesMax = 1_024;
 
-/**
- * Whether the stand-in's settings `coverage` may be milder than `atFloor` for some lock that a floor covers. `atFloor` are settings that
- * are known to respect the floors.
- */
+/** Whether `coverage` may be milder, for some lock under a floor, than `atFloor`, which is known to respect the floors. */
 export function coverageFallsBelowFloor(
   coverage: StandInNamespaceCoverage | null,
   atFloor: StandInNamespaceCoverage,
@@ -112,7 +106,7 @@ function overriddenIn({ overrides = [] }: StandInNamespaceCoverage): readonly st
   return overrides.flatMap(({ names }) => names);
 }
 
-/** Whether the stand-in allows some write with the settings `a` that it rejects with the settings `b`. */
+/** Whether `a` allows some write that `b` rejects. */
 function isMilder(a: StandInSettings, b: StandInSettings): boolean {
   const exemptsMore = (list: 'usernames' | 'groups') =>
     a.exempt[list].some((name) => !setOf(b.exempt[list]).has(name));
@@ -120,7 +114,7 @@ function isMilder(a: StandInSettings, b: StandInSettings): boolean {
   return checksLess || a.toleranceMs > b.toleranceMs || exemptsMore('usernames') || exemptsMore('groups');
 }
 
-/** Caches each list of exempt users as a set. A team may exempt thousands, which are compared for each lock name pattern. */
+/** A team may exempt thousands of users, which are compared for each pattern. */
 const sets = new WeakMap<readonly string[], ReadonlySet<string>>();
 
 function setOf(list: readonly string[]): ReadonlySet<string> {

@@ -1,6 +1,6 @@
 /**
- * A task of the leading replica that detects API servers whose admission policies read Leases from a frozen informer cache. It asks each
- * server which renewal of lockwarden's heartbeat Lease it sees, and records the outdated answers on that Lease.
+ * The leader's task that detects API servers whose admission policies read Leases from a frozen cache. It asks each server which renewal of
+ * the heartbeat it sees, and notes the outdated answers on the heartbeat.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { LeaderTask } from '../../election/leader-task.ts';
@@ -29,19 +29,13 @@ interface Options extends PickDependencies<CommonDependencyKeys | 'nowMs', 'name
 }
 
 /**
- * LIMIT: the interval between checks for frozen Lease caches. Each check is a rejected dry run, which shows in the API servers' rejection
- * metrics. So checks are frequent only while the result is uncertain.
+ * LIMIT: each check is a rejected dry run, which shows in the API servers' rejection metrics. So checks are frequent only while the result
+ * is uncertain.
  */
 const gapMs = { inDoubt: 2_500, settled: 60_000 };
-/**
- * LIMIT: the loop that looks for frozen Lease caches in API servers can tick this often, because it sends requests only when a check is
- * due.
- */
+/** LIMIT: a tick sends requests only when a check is due. */
 const tickMs = 500;
-/**
- * The number of connections that each check for frozen Lease caches opens through the load balancer, in addition to one for each known API
- * server address. `quiet` applies while no API server is suspected of such a cache.
- */
+/** Opened through the load balancer for each check, beside one for each known address. `quiet` applies while no cache is suspected. */
 const connections = { usual: 4, quiet: 2 };
 
 const remedy =
@@ -49,16 +43,10 @@ const remedy =
 
 export class FrozenLeaseViewDetector implements LeaderTask {
   readonly #options: Options;
-  /**
-   * The evidence so far of API servers with stale Lease caches. Null unless this replica leads and the stand-in's admission policy, which
-   * answers the checks, is installed.
-   */
+  /** Null unless this replica leads and the stand-in, which answers the checks, is installed. */
   #sightings: StaleLeaseCacheEvidence | null = null;
   #dueAt = -Infinity;
-  /**
-   * The frozen Lease caches that were recorded on lockwarden's heartbeat Lease at the last look. When that list changes, the controller of
-   * the stand-in's admission policies is told to reconcile.
-   */
+  /** What the heartbeat had noted at the last look. */
   #noted: readonly CachedHeartbeatRenewTime[] = [];
 
   constructor(options: Options) {
@@ -79,7 +67,7 @@ export class FrozenLeaseViewDetector implements LeaderTask {
   }
 
   wake(): void {
-    // This task ignores wake-ups, because its loop runs every half second anyway.
+    // The loop runs every half second anyway.
   }
 
   async #tick(signal: AbortSignal): Promise<number> {
@@ -93,8 +81,7 @@ export class FrozenLeaseViewDetector implements LeaderTask {
     }
     const before = (this.#sightings ??= cacheEvidenceFromPreviousLeader(this.#noted));
     const at = clock.monotonicMs();
-    // Frozen Lease caches cannot be detected while lockwarden's heartbeat Lease is not being renewed: a frozen cache then shows the same
-    // renewTime as a healthy cache.
+    // While the heartbeat is not renewed, a frozen cache shows the same renewTime as a healthy one.
     if (at < this.#dueAt || !isHeartbeatLeaseUnexpired(record, nowMs())) return tickMs;
     const isQuiet = isLeaseCacheEvidenceStable(before) && before.suspects.length === 0;
     const seen = await this.#ask(isQuiet ? connections.quiet : connections.usual, signal);

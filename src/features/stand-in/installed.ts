@@ -1,7 +1,6 @@
 /**
- * Reads from the stand-in's installed admission policy which locks it covers: the inverse of `tables.ts`. That can differ from what the
- * LockPolicies ask for, because they may have changed since, or an earlier lockwarden version or `lockwarden render` may have written the
- * admission policy. Pure.
+ * Reads which locks the installed stand-in covers: the inverse of `tables.ts`. That can differ from what the policies ask for, because they
+ * may have changed since, or an earlier version or `lockwarden render` may have written it. Pure.
  */
 import { z } from 'zod';
 import type { AdmissionPolicySpec } from '../../kube-client/objects.ts';
@@ -15,7 +14,7 @@ import { standInAdmissionPolicyNames } from '../../webhook/replica/names.ts';
 import { noOpStandInObjects } from './policies.ts';
 import type { StandInNamespaceCoverage, StandInScope, StandInSettings } from './scope.ts';
 
-/** The stand-in's admission policy against thefts, and its binding, in the no-op form that the manifests install. */
+/** In the no-op form that the manifests install. */
 export const standInTheftPolicyAndBinding = noOpStandInObjects.filter(
   (object) => object.metadata?.name === standInAdmissionPolicyNames.locks,
 );
@@ -23,9 +22,9 @@ export const standInTheftPolicyAndBinding = noOpStandInObjects.filter(
 const texts = z.array(z.string());
 
 /**
- * The locks that the installed stand-in covers. Null if its objects reject nothing, or are not understood.
+ * Null if the objects reject nothing, or are not understood.
  *
- * @param objects the stand-in's stored admission policy and binding (`standInTheftPolicyAndBinding`); null for one that does not exist
+ * @param objects as stored, for each of `standInTheftPolicyAndBinding`; null for one that does not exist
  */
 export function installedStandInScope(objects: readonly (AdmissionObject | null)[]): StandInScope | null {
   const found = objects.filter((each) => each !== null);
@@ -68,7 +67,7 @@ export function installedStandInScope(objects: readonly (AdmissionObject | null)
   };
 }
 
-/** Reads a CEL map literal back from the stand-in's admission policy, where it may be split over several variables. */
+/** Reads back a CEL map literal, which may be split over several variables. */
 function tableOf<Value>(
   { variables = [] }: AdmissionPolicySpec,
   name: string,
@@ -83,7 +82,7 @@ function tableOf<Value>(
   );
 }
 
-/** Converts a CEL map literal to JSON, by replacing its single quotes and quoting its numeric keys. */
+/** Replaces the single quotes of a CEL map literal, and quotes its numeric keys. */
 function asJson(map: string): string {
   const parts: string[] = [];
   for (let at = 0; at < map.length;) {

@@ -20,10 +20,7 @@ export function policyAffectsStandIn({ spec, layer }: Policy): boolean {
   return spec.floor !== undefined || fields.some((field) => layer[field] !== undefined);
 }
 
-/**
- * Merges lock policies into one that has no floor, covers all locks, and relaxes each value as far as any of them does. Returns an empty
- * list if there are no policies.
- */
+/** The result has no floor, covers all locks, and relaxes each value as far as any of the policies does. Empty if there are none. */
 export function mergeIntoMildestPolicy(policies: readonly Policy[]): readonly Policy[] {
   const layer = mildestLayer(policies);
   return policies
@@ -31,14 +28,13 @@ export function mergeIntoMildestPolicy(policies: readonly Policy[]): readonly Po
     .map((first) => ({ ...first, spec: {}, scope: new PolicyLockMatcher(first.ref, {}), layer }));
 }
 
-/** The mildest value of each field among the policies. The stand-in can only reject, so `Warn` also stands for `Audit`. */
+/** The stand-in can only reject, so `Warn` also stands for `Audit`. */
 function mildestLayer(policies: readonly Policy[]): ValuesSetByOnePolicy {
   const valuesOf = <F extends keyof ValuesSetByOnePolicy>(field: F) =>
     policies.map(({ layer }) => layer[field]).filter((value) => value != null);
   const [tolerances, exempt] = [valuesOf('tolerance'), valuesOf('exempt')];
   const layer: ValuesSetByOnePolicy = {
-    // The merged policy can take any of the policies' `profile` values: in a LockPolicy, each of them discards the per-rule enforcement
-    // that ClusterLockPolicies set.
+    // Any `profile` will do: in a LockPolicy, each discards the per-rule enforcement that ClusterLockPolicies set.
     profile: valuesOf('profile')[0],
     tolerance: tolerances.length > 0 ? Math.max(...tolerances) : undefined,
     exempt: exempt.length > 0 ? mergeExemptions(exempt) : undefined,

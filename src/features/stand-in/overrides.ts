@@ -15,7 +15,7 @@ interface StandInPattern {
 }
 
 /**
- * The stand-in's default settings for a namespace, taken from the widest lock name pattern, and overrides for the narrower patterns.
+ * A namespace's default settings, from the widest pattern, and overrides for the narrower ones.
  *
  * INVARIANT: no lock gets stricter settings than its policies give it. The stand-in uses the narrowest pattern that a lock's name matches.
  * `regions` has the exact settings of the patterns and their intersections, so each pattern gets the mildest settings of the regions for
@@ -30,8 +30,7 @@ export function defaultAndPerNameSettings(
   const overrides: { names: string[]; settings: StandInSettings }[] = [];
   const kept: StandInPattern[] = [];
   for (const entry of entries.toReversed()) {
-    // A lock name pattern with the namespace's default settings needs an override only if the override of a wider pattern would otherwise
-    // apply to its locks.
+    // A pattern with the default settings needs an override only if that of a wider pattern would otherwise apply.
     if (entry.settings !== usual || kept.some(({ pattern }) => patternsOverlap(entry.pattern, pattern)))
       kept.unshift(entry);
   }
@@ -63,18 +62,18 @@ function narrowestFirst(
   });
 }
 
-/** Of two equally specific lock name patterns, the one with fewer `*` is narrower: `db*` lies within `*db*`. */
+/** Of two equally specific patterns, the one with fewer `*` is narrower: `db*` lies within `*db*`. */
 const starsOf = (pattern: string): number => pattern.split('*').length;
 
 export function toStandInSettings({ toleranceMs, exempt, enforcement }: Settings): StandInSettings {
   const denies = (...rules: readonly ViolationReason[]): boolean =>
     rules.every((rule) => enforcement[rule] === 'Deny');
   const stamps = denies('StrippedTiming', 'EvidenceTampered');
-  // `mildestSettingsOf` is called only to sort the lists of exempt users, so that equal settings serialize to equal text.
+  // The call only sorts the exempt lists, so that equal settings serialize to equal text.
   return mildestSettingsOf([{ toleranceMs, exempt, shortening: denies('ForeignRelease'), stamps }]);
 }
 
-/** Makes a function that returns the same object for equal stand-in settings, so that they can be compared with `===`. */
+/** Equal settings become one object, so that they can be compared with `===`. */
 function interner(): (settings: StandInSettings) => StandInSettings {
   const byText = new Map<string, StandInSettings>();
   return (settings) => {

@@ -1,9 +1,8 @@
 /**
- * Builds the ValidatingAdmissionPolicies of the stand-in, and their bindings. There are always two:
+ * Builds the stand-in's two ValidatingAdmissionPolicies, and their bindings:
  *
- * - lockwarden-switch rejects takeovers and other writes that are certainly too early, while the heartbeat Lease is expired. Replicas renew
- *   that Lease while the webhook works.
- * - lockwarden-guard lets only lockwarden write the heartbeat Lease. Others may label and annotate it.
+ * - lockwarden-switch rejects writes that are certainly too early, while the heartbeat is expired.
+ * - lockwarden-guard lets only lockwarden write the heartbeat. Others may label and annotate it.
  *
  * One admission policy covers all locks, because each matching policy costs a renewal a tenth of a millisecond, mostly for converting both
  * objects for CEL.
@@ -54,33 +53,29 @@ import { standInAdmissionPolicyNames } from '../../webhook/replica/names.ts';
 interface StandInOptions {
   readonly scope: StandInScope;
   readonly ownNamespace: string;
-  /** The user name under which lockwarden calls the API server. Only this user may write the heartbeat Lease. */
+  /** lockwarden's own user. Only it may write the heartbeat. */
   readonly username: string;
-  /**
-   * The renew times of the heartbeat Lease at which some API server's cache is frozen. The stand-in rejects nothing at an API server that
-   * sees one of them.
-   */
+  /** The heartbeat's renew times at which some cache is frozen. The stand-in rejects nothing at an API server that sees one of them. */
   readonly frozenViews?: readonly CachedHeartbeatRenewTime[];
 }
 
 /**
- * LIMIT: the selector of the stand-in's policy binding excludes at most this many namespaces, because the API server parses it again on
- * each write. The selector only saves evaluating the admission policy, which ignores all excluded namespaces anyway.
+ * LIMIT: the API server parses the binding's selector again on each write. It only saves evaluating the admission policy, which ignores all
+ * excluded namespaces anyway.
  */
 const bindingExclusionsMax = 50;
 
-/** The parts of the stand-in's objects that the manifests leave empty: they depend on policies and on lockwarden's user name. */
+/** What the manifests leave empty, because it depends on policies and on lockwarden's user name. */
 type Contents = Partial<
   Record<'locks' | 'heartbeat', AdmissionPolicySpec> &
     Record<'locksBinding' | 'heartbeatBinding', AdmissionBindingSpec>
 >;
 
-/** Builds the stand-in's admission policies and their bindings, policies first. Equal options give equal objects. */
+/** Policies come before bindings. Equal options give equal objects. */
 export function standInObjects(options: StandInOptions): readonly AdmissionObject[] {
   const { scope, ownNamespace, username } = options;
   if (scope.others === null && scope.classes.length === 0) return noOpStandInObjects;
-  // The binding still selects lockwarden's own namespace, because the dry run that asks the stand-in how fresh an API server's Lease cache
-  // is goes to a Lease there.
+  // lockwarden's own namespace stays selected, because the dry run that asks for the cached heartbeat goes to a Lease there.
   const excluded = scope.unguarded.filter((each) => each !== ownNamespace).slice(0, bindingExclusionsMax);
   const [locks, ...others] = objectsWith({
     locks: lockPolicy(options),
@@ -98,8 +93,8 @@ export function standInObjects(options: StandInOptions): readonly AdmissionObjec
 }
 
 /**
- * Adds the validation that answers a special dry run with the renew time of the heartbeat Lease in the API server's cache. It also answers
- * while lockwarden is suspended, because no answer means that the cache lacks that Lease.
+ * Adds the validation that answers a special dry run with the cached heartbeat's renew time. It also answers during a suspension, because
+ * no answer means that the cache lacks the heartbeat.
  */
 function answering(policy: AdmissionPolicy, ownNamespace: string): AdmissionPolicy {
   const { spec = {} } = policy;
@@ -110,8 +105,7 @@ function answering(policy: AdmissionPolicy, ownNamespace: string): AdmissionPoli
 }
 
 /**
- * The stand-in's admission policies and bindings in a form that validates nothing, as in the manifests and whenever the stand-in covers no
- * lock.
+ * The form that validates nothing, as in the manifests and whenever the stand-in covers no lock.
  *
  * INVARIANT: each equals its counterpart in `standInObjects`, minus some `spec` fields. So reapplying the manifests removes nothing that
  * lockwarden has filled in. A server-side apply replaces a policy's `matchConstraints` as a whole, so lockwarden puts its namespace
@@ -120,7 +114,7 @@ function answering(policy: AdmissionPolicy, ownNamespace: string): AdmissionPoli
  */
 export const noOpStandInObjects: readonly AdmissionObject[] = objectsWith({});
 
-/** Whether none of these admission policies has a validation. Such objects need not exist in the cluster. */
+/** Such objects need not exist in the cluster. */
 export function objectsValidateNothing(objects: readonly AdmissionObject[]): boolean {
   return objects.every((object) => !('validations' in (object.spec ?? {})));
 }
@@ -183,7 +177,7 @@ function lockPolicy({ scope, ownNamespace, frozenViews = [] }: StandInOptions): 
   };
 }
 
-/** A validation that rejects the tampering with a Lease's times or managedFields that the CEL variable `variable` detects. */
+/** Rejects the tampering that the CEL variable `variable` detects. */
 function keepsEvidence(
   variable: string,
   clause: SpecClauseId,
@@ -198,8 +192,8 @@ function keepsEvidence(
 }
 
 /**
- * A CEL test that the object `to` has every `lockwarden.dev/` annotation of `from`, with the same value. The stand-in and the replicas act
- * on these annotations, so nobody else may change them.
+ * `to` has every `lockwarden.dev/` annotation of `from`, with the same value. The stand-in and the replicas act on these, so nobody else
+ * may change them.
  */
 function keepsNotes(from: string, to: string): string {
   const [ours, theirs] = [from, to].map((each) => `${each}.metadata.?annotations.orValue({})`) as [
@@ -210,8 +204,8 @@ function keepsNotes(from: string, to: string): string {
 }
 
 /**
- * A CEL test of whether a write to lockwarden's heartbeat Lease changes only labels, or annotations that are not lockwarden's. An owner
- * reference would let the garbage collector delete the Lease, and a finalizer would block the removal of lockwarden.
+ * The write changes only labels, or annotations that are not lockwarden's. An owner reference would let the garbage collector delete the
+ * heartbeat, and a finalizer would block the removal of lockwarden.
  */
 const onlyLabels = all(
   isUpdateCel,

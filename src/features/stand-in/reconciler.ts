@@ -1,8 +1,8 @@
 /**
- * Reconciles the stand-in's admission policies and their bindings while this replica is lockwarden's leader.
+ * Reconciles the stand-in's admission policies and bindings while this replica leads.
  *
- * The manifests install these objects in a form that validates nothing, and do not allow lockwarden to create them, so a deleted object
- * stays deleted. A standalone process, which runs without the manifests, creates them, and deletes those it created at shutdown.
+ * The manifests install them in a form that validates nothing, and do not allow lockwarden to create them, so a deleted object stays
+ * deleted. A standalone process creates them, and deletes those it created at shutdown.
  */
 import type { Term } from '../../election/term.ts';
 import { messageOf } from '../../runtime/errors.ts';
@@ -41,9 +41,9 @@ interface StandInReconcilerOptions {
     readonly generatePolicies: boolean;
   };
   readonly isStandalone: boolean;
-  /** While lockwarden is turned off, the stand-in is made to validate nothing, so that it stays off when the replicas stop. */
+  /** While lockwarden is turned off, the stand-in validates nothing, so that it stays off when the replicas stop. */
   readonly controls: { readonly isTurnedOff: boolean };
-  /** The user name under which lockwarden calls the API server. If null, the reconciler looks it up and stores it here. */
+  /** lockwarden's own user. If null, the reconciler looks it up and stores it here. */
   readonly identity: { username: string | null };
   readonly heartbeat?: { readonly frozenViews: readonly CachedHeartbeatRenewTime[] } | null;
   readonly client: KubeClient;
@@ -52,11 +52,11 @@ interface StandInReconcilerOptions {
   readonly logger: Logger;
 }
 
-/** LIMIT: how often the stand-in's objects are read again, to find changes that the watches have missed. */
+/** LIMIT: finds changes that the watches have missed. */
 const resyncMs = 300_000;
 /**
- * LIMIT: the delay before writing the stand-in is retried after a missing permission, a missing API or an invalid object. Permissions and
- * API server versions change about once a month, so a minute is acceptable.
+ * LIMIT: after a missing permission, a missing API or an invalid object. Permissions and API server versions change about once a month, so
+ * a minute is acceptable.
  */
 const slowRetryMs = 60_000;
 
@@ -70,22 +70,18 @@ export class StandInReconciler implements LeaderTask {
     readonly objects: readonly AdmissionObject[];
   } | null = null;
   #loop: Loop | null = null;
-  /** Resolves when the reconciliation of the last leadership term has ended. The next term waits, so that two never overlap. */
+  /** The next term waits for this, so that two never overlap. */
   #running = Promise.resolve();
   #isEnabled = false;
-  /** The last warning that was logged, so that it is not repeated. */
   #lastWarning: string | null = null;
   #watches: readonly Watch<AdmissionObject>[] = [];
   #resyncedAt = -Infinity;
-  /** Whether the last reconciliation found all of the stand-in's objects in place, with their validations. */
+  /** Whether the last pass found all objects in place, with their validations. */
   #standsIn = false;
   #installed: StandInScope | null = null;
-  /** Whether the installed stand-in answers the dry run that asks for the API server's cached copy of the heartbeat Lease. */
+  /** Whether the installed stand-in answers the dry run that asks for the cached heartbeat. */
   #answers = false;
-  /**
-   * Whether the stand-in's objects must be read again. It matters only if somebody else manages those objects, so that lockwarden only
-   * reads them.
-   */
+  /** Matters only if somebody else manages the objects. */
   #mayHaveChanged = true;
 
   constructor(options: StandInReconcilerOptions, store: PolicyStore) {
@@ -96,21 +92,20 @@ export class StandInReconciler implements LeaderTask {
   }
 
   /**
-   * The locks that the installed stand-in covers, as far as this replica has seen as leader. Null if the stand-in is off or missing, or if
-   * the Lease cache of any API server is frozen, which disables the stand-in there. One such API server is enough, because a thief can
-   * choose its API server.
+   * As far as this replica has seen as leader. Null if the stand-in is off or missing, or if any API server's Lease cache is frozen, which
+   * disables the stand-in there. One is enough, because a thief can choose its API server.
    */
   get activeScope(): StandInScope | null {
     const { config, heartbeat } = this.#options;
     return config.standIn && !heartbeat?.frozenViews.length ? this.#installed : null;
   }
 
-  /** Whether a dry run can ask the installed stand-in how fresh an API server's cached copy of the heartbeat Lease is. */
+  /** Whether a dry run can ask the installed stand-in for an API server's cached heartbeat. */
   get answersQuestion(): boolean {
     return this.#installed !== null && this.#answers;
   }
 
-  /** Lets the stand-in be written with its validations. Call it once the webhook is registered and all policies are known. */
+  /** Lets the validations be written. Call it once the webhook is registered and all policies are known. */
   enable(): void {
     this.#isEnabled = true;
     this.wake();
@@ -126,13 +121,13 @@ export class StandInReconciler implements LeaderTask {
   }
 
   /**
-   * Cleans up after this replica's leadership term: deletes the stand-in's objects that this process has created, bindings first, and
-   * rewrites the other admission policies to validate nothing. @throws KubeError
+   * After the term, deletes the objects that this process has created, bindings first, and makes the other policies validate nothing.
+   * @throws KubeError
    */
   async remove(signal: AbortSignal): Promise<void> {
-    // Waits for the reconciliation to end first: a write that is still under way would otherwise undo this cleanup.
+    // A write that is still under way would undo this cleanup.
     await Promise.race([this.#running, untilAborted(signal)]);
-    // A process that was never allowed to read the stand-in's objects has created none.
+    // A process that was never allowed to read the objects has created none.
     const hasKept = [...this.#kept.values()].some(({ applied }) => applied !== null);
     if (!hasKept) return;
     const conditions = { signal, writeTimeoutMs: () => defaultRequestTimeoutMs, mayCreate: false };
@@ -149,7 +144,7 @@ export class StandInReconciler implements LeaderTask {
       check: () => this.#check(term),
       onError: (error, retryInMs) => this.#failed(error, retryInMs),
       retryAfterMs: (error) => {
-        // A missing permission or API is retried only rarely, and not on each policy change, which cannot fix it.
+        // A policy change cannot fix a missing permission or API, so it triggers no retry.
         if (isPathNotServedError(error) || isKubeErrorOfKind(error, 'forbidden')) return slowRetryMs;
         return error instanceof KubeError ? error.retryAfterMs : 0;
       },
@@ -181,15 +176,14 @@ export class StandInReconciler implements LeaderTask {
       return Math.min(waitMs, scope?.dueInMs ?? Infinity, resyncMs);
     } catch (error) {
       this.#installed = null;
-      // If the API server rejects the stand-in's objects as invalid, the error is logged and not thrown. There is then no backoff, so the
-      // next change of a LockPolicy, which may fix them, is written at once.
+      // Logged and not thrown, so that there is no backoff: the next change of a policy may fix the objects, and is written at once.
       if (!isKubeErrorOfKind(error, 'invalid')) throw error;
       this.#warn('switch not written', { reason: messageOf(error) });
       return slowRetryMs;
     }
   }
 
-  /** Reads the stand-in's objects without writing them, for installations in which somebody else manages them. */
+  /** Only reads the objects, where somebody else manages them. */
   async #follow(term: Term): Promise<number> {
     if (!this.#mayHaveChanged) return resyncMs;
     this.#mayHaveChanged = false;
@@ -214,7 +208,7 @@ export class StandInReconciler implements LeaderTask {
     return installedStandInScope(objects);
   }
 
-  /** Builds the stand-in's objects, and caches them, because reconciliations are far more frequent than changes of its scope. */
+  /** Cached, because passes are far more frequent than changes of the scope. */
   #objectsFor(scope: StandInScope, username: string): readonly AdmissionObject[] {
     const ownNamespace = this.#options.config.namespace;
     const frozenViews = this.#options.heartbeat?.frozenViews ?? [];
@@ -232,10 +226,7 @@ export class StandInReconciler implements LeaderTask {
     for (const kept of this.#kept.values()) kept.invalidate();
   }
 
-  /**
-   * Writes those of the stand-in's objects that differ from the desired state. If somebody else keeps changing an object, resolves to the
-   * delay before it is restored again; otherwise to Infinity.
-   */
+  /** Resolves to Infinity or, if somebody else keeps changing an object, to the delay before it is restored again. */
   async #keepAll(desired: readonly AdmissionObject[], term: Term): Promise<number> {
     const { isStandalone, logger } = this.#options;
     const inert = objectsValidateNothing(desired);
@@ -269,7 +260,7 @@ export class StandInReconciler implements LeaderTask {
       try {
         await this.#keptFor(object).keep(object, conditions);
       } catch (error) {
-        // An unknown API is no error here, because Kubernetes before 1.36 has no MutatingAdmissionPolicies.
+        // Kubernetes before 1.36 has no MutatingAdmissionPolicies.
         if (!isPathNotServedError(error)) throw error;
       }
     }
@@ -293,7 +284,7 @@ export class StandInReconciler implements LeaderTask {
   #watch(objects: readonly AdmissionObject[]): void {
     if (this.#watches.length > 0) return;
     const { client, logger } = this.#options;
-    // Each object has its own watch, because RBAC with `resourceNames` allows a list or watch only for a single name.
+    // RBAC with `resourceNames` allows a list or watch only for a single name.
     this.#watches = objects.map((object) => {
       const { name, ...collection } = admissionObjectPlaceOf(object);
       const resource = { ...collection, fieldSelector: `metadata.name=${name}` };
@@ -318,7 +309,6 @@ export class StandInReconciler implements LeaderTask {
     else this.#options.logger.warn({ reason, retryInMs }, 'switch not written');
   }
 
-  /** Logs a warning, unless it is the same as the last one. */
   #warn(message: string, fields: Readonly<Record<string, unknown>>): void {
     const warning = JSON.stringify({ message, fields });
     if (this.#lastWarning === warning) return;

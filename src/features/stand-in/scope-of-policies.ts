@@ -23,7 +23,7 @@ import { policyAffectsStandIn, mergeIntoMildestPolicy } from './mildest-policy.t
 import { sortedUnion, type StandInNamespaceCoverage, type StandInScope } from './scope.ts';
 import { fitScopeToObjectSizeLimit } from './tables.ts';
 
-/** The namespaces with built-in rules, such as kube-system. The stand-in lists them even if the replica has not seen them. */
+/** Namespaces with built-in rules are listed even if the replica has not seen them. */
 const builtIn = [...excludedNamespaces, istioPreemptibleLocks.namespace];
 
 /** LIMIT: a placeholder for all namespaces that the replica has not seen yet. It is no valid name, so it collides with none. */
@@ -33,24 +33,18 @@ interface KeyedCoverage {
   readonly coverage: StandInNamespaceCoverage | null;
   readonly key: string;
   /**
-   * Simpler stand-in settings for the namespace, which ignore the name patterns of its LockPolicies but still respect its floors. They are
-   * used if the exact settings do not fit into the admission policy.
+   * A simpler coverage that ignores the patterns of LockPolicies but respects the floors, in case the exact one does not fit into the
+   * admission policy.
    */
   readonly atFloor?: KeyedCoverage;
 }
 
-/**
- * Caches the stand-in's settings for each namespace, keyed by the namespace's array of policies. That array is replaced on any change, so
- * one tenant's change recomputes no other namespace.
- */
+/** A namespace's array of policies is replaced on any change, so one tenant's change recomputes no other namespace. */
 const cache = new WeakMap<readonly Policy[], KeyedCoverage>();
 
 type Coverages = (namespace: string) => KeyedCoverage;
 
-/**
- * Makes a function that computes which locks of a namespace the stand-in covers. Namespaces with equal policies share one result, because a
- * change of a ClusterLockPolicy concerns thousands of them.
- */
+/** Namespaces with equal policies share one result, because a change of a ClusterLockPolicy concerns thousands of them. */
 function coveragesIn(store: PolicyStore): Coverages {
   const byPolicies = new Map<string, KeyedCoverage>();
   return (namespace) => {
@@ -79,8 +73,8 @@ function keyed(wanted: StandInNamespaceCoverage | null, namespace: string): Keye
 }
 
 /**
- * The lock policies that affect the stand-in in a namespace, ClusterLockPolicies first and then by name. With that order, any name patterns
- * that are dropped for having too many intersections are a team's, and the same in every replica.
+ * ClusterLockPolicies first, and then by name. So any patterns that are dropped for having too many intersections are a team's, and the
+ * same in every replica.
  */
 function relevantOf(policies: readonly Policy[], namespace: string): readonly Policy[] {
   // In a namespace that is excluded by default, such as kube-system, even an empty policy turns protection on.
@@ -100,7 +94,7 @@ function coverageWithFloors(
   const settingsAmong = (among: readonly Policy[]): EnforcedSettingsForNamePattern => {
     const shared = new Map<string, EffectivePolicy>();
     return (pattern) => {
-      // The real locks are not known here, so the policies are resolved for a made-up lock name that matches the name pattern.
+      // The real locks are not known here.
       const lock = { kind: 'Lease', namespace, name: placeholderNameForPattern(pattern) } as const;
       const settings = store.resolveAmong(lock, among, shared)?.settings;
       return settings?.enforcement.PrematureTakeover === 'Deny' ? settings : undefined;
@@ -118,10 +112,7 @@ function coverageWithFloors(
     : { ...exact, atFloor };
 }
 
-/**
- * Computes which locks the stand-in should cover, and with which settings, from the lock policies in force. The result is reduced until it
- * fits into one admission policy.
- */
+/** The result is reduced until it fits into one admission policy. */
 export function standInScopeFromPolicies(store: PolicyStore, ownNamespace: string): StandInScope {
   const coverageIn = coveragesIn(store);
   const wanted = scopeOf(store, ownNamespace, coverageIn);
@@ -155,8 +146,7 @@ function scopeOf(store: PolicyStore, ownNamespace: string, coverageIn: Coverages
     }
   }
   return {
-    // If the stand-in does not cover unlisted namespaces anyway, the list of excluded namespaces keeps only lockwarden's own and those that
-    // are excluded by default.
+    // If unlisted namespaces are not covered anyway, only lockwarden's own and those excluded by default stay listed.
     unguarded: [...unguarded]
       .filter((name) => others !== null || isExcludedOrOwnNamespace(name, ownNamespace))
       .sort(),

@@ -1,4 +1,4 @@
-/** The types and lookups for the stand-in's scope: the locks that it covers, and its settings for them. */
+/** The stand-in's scope: the locks that it covers, and its settings for them. A coverage is the part for one namespace. */
 import type { LabelSelector } from '../../kube-client/objects.ts';
 import type { LockRef } from '../../core/lock.ts';
 import type { Settings } from '../../core/settings.ts';
@@ -6,30 +6,24 @@ import { unenforcedLockNames, openShiftNamespacePrefix } from '../../policy/buil
 import { matchesPattern } from '../../policy/pattern.ts';
 
 export interface StandInSettings {
-  /** How long before a lease expires the stand-in already allows a takeover. */
   readonly toleranceMs: number;
-  /** The requesters that the stand-in never rejects. */
   readonly exempt: Settings['exempt'];
-  /** Whether the stand-in also stops clients other than the holder from shortening a lease (the rule `ForeignRelease`). */
+  /** Whether only the holder may shorten a lease (`ForeignRelease`). */
   readonly shortening: boolean;
-  /**
-   * Whether the stand-in rejects the removal of a lease's times and tampering with managedFields (`StrippedTiming`, `EvidenceTampered`).
-   */
+  /** Whether a lease's times and managedFields are protected (`StrippedTiming`, `EvidenceTampered`). */
   readonly stamps: boolean;
 }
 
-/** Stand-in settings that replace the namespace's default ones for the locks whose names match a pattern. */
 export interface LockNameSettingsOverride {
   readonly names: readonly string[];
   readonly settings: StandInSettings;
 }
 
-/** The locks of a namespace that the stand-in covers, and its default settings for them. */
 export interface StandInNamespaceCoverage extends StandInSettings {
-  /** Patterns of the lock names that the stand-in covers (`*` is any run of characters); null: all. */
+  /** Patterns with `*`. Null covers all names. */
   readonly names: readonly string[] | null;
   readonly excludeNames: readonly string[];
-  /** Settings that replace the namespace's default ones for some lock names. The first matching override applies. */
+  /** Replace the namespace's default settings for some lock names. The first match applies. */
   readonly overrides?: readonly LockNameSettingsOverride[];
 }
 
@@ -38,29 +32,26 @@ interface NamespacesWithSameCoverage {
   readonly namespaces: readonly string[];
 }
 
-/** The locks that the stand-in covers. Lists are sorted, so equal policies give equal scopes. */
+/** Lists are sorted, so equal policies give equal scopes. */
 export interface StandInScope {
-  /** The namespaces that the stand-in excludes. */
+  /** The excluded namespaces. */
   readonly unguarded: readonly string[];
-  /**
-   * The lock names that the stand-in covers, and its settings, in all namespaces that the scope does not list, except those of OpenShift.
-   * Null if it does not cover unlisted namespaces.
-   */
+  /** For all unlisted namespaces except those of OpenShift. Null if they are not covered. */
   readonly others: StandInNamespaceCoverage | null;
   readonly classes: readonly NamespacesWithSameCoverage[];
   /**
-   * The namespaces that the stand-in does not cover because their lock policies do not fit into its admission policy. The empty string
-   * stands for all namespaces that this scope does not list; it is also the namespace of cluster-wide policies.
+   * The namespaces whose policies do not fit into the admission policy. The empty string stands for all unlisted ones; it is also the
+   * namespace of cluster-wide policies.
    */
   readonly leftOut: readonly string[];
-  /** The namespace selector of the stand-in's policy binding, if this scope was read from the installed objects. */
+  /** The binding's namespace selector, if the scope was read from the installed objects. */
   readonly selector?: LabelSelector;
 }
 
-/** Caches each scope's settings by namespace, because thousands of locks are looked up among thousands of namespaces. */
+/** Thousands of locks are looked up among thousands of namespaces. */
 const cache = new WeakMap<StandInScope, ReadonlyMap<string, StandInNamespaceCoverage | null>>();
 
-/** The stand-in's settings for a lock; null: it does not cover the lock. */
+/** Null if the stand-in does not cover the lock. */
 export function standInSettingsFor(scope: StandInScope, lock: LockRef): StandInSettings | null {
   if (lock.kind !== 'Lease') return null;
   const byNamespace = cache.get(scope) ?? coverageByNamespace(scope);
@@ -83,7 +74,7 @@ export function standInSettingsForLockName(
   return { toleranceMs, exempt, shortening, stamps };
 }
 
-/** Merges several stand-in settings into the strictest ones that still allow every write that any of them allows. */
+/** The strictest settings that still allow every write that any of `all` allows. */
 export function mildestSettingsOf(all: readonly StandInSettings[]): StandInSettings {
   return {
     toleranceMs: Math.max(...all.map(({ toleranceMs }) => toleranceMs)),

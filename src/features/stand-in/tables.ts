@@ -19,18 +19,17 @@ import {
   type StandInSettings,
 } from './scope.ts';
 
-/** LIMIT: the longest CEL map in one variable. Kubernetes allows 100,000 characters per expression, so larger maps are split. */
+/** LIMIT: Kubernetes allows 100,000 characters per expression, so larger maps are split. */
 const expressionMax = 90_000;
 /**
- * LIMIT: the most bytes for all CEL maps in the stand-in's admission policy. etcd allows 1.5 MiB per object, and the remainder is for the
- * other expressions and the syntax around the map entries.
+ * LIMIT: bytes for all maps. etcd allows 1.5 MiB per object, and the remainder is for the other expressions and the syntax around the
+ * entries.
  */
 const tablesMax = 1_200_000;
 
 /**
- * Reduces the stand-in's scope until it fits into one admission policy. The namespaces with the largest settings are reduced first, so that
- * one tenant's policies cannot push out those of others. Their locks first all get the mildest of their settings; if that is not enough,
- * the stand-in excludes those namespaces.
+ * Reduces a scope until it fits into one admission policy. The namespaces with the largest settings go first, so that one tenant's policies
+ * cannot push out those of others. Their locks all get the mildest of their settings; if that is not enough, they are excluded.
  */
 export function fitScopeToObjectSizeLimit({
   unguarded,
@@ -39,8 +38,8 @@ export function fitScopeToObjectSizeLimit({
 }: StandInScope): StandInScope {
   const listingSize = sizeOfNamespaces([...unguarded, ...classes.flatMap(({ namespaces }) => namespaces)]);
   const room = new Room(tablesMax - listingSize);
-  // If the stand-in covers unlisted namespaces, space is reserved for naming every listed one: a namespace whose settings do not fit must
-  // be listed as excluded, or the settings of the unlisted ones would apply to it.
+  // If unlisted namespaces are covered, space is reserved for naming every listed one: a namespace that does not fit must be listed as
+  // excluded, or their settings would apply to it.
   const others = wanted && room.admit(wanted, 0);
   if (others === null) room.free += listingSize;
   const smallestFirst = classes
@@ -62,10 +61,10 @@ export function fitScopeToObjectSizeLimit({
     : { unguarded, others, classes: kept, leftOut: wanted === null ? leftOut : ['', ...leftOut] };
 }
 
-/** LIMIT: the bytes that are reserved for the key of each CEL map entry, and for its index of up to six digits. */
+/** LIMIT: bytes for the key of a map entry, and for its index of up to six digits. */
 const keySize = 16;
 
-/** Tracks how many bytes are left for the CEL maps in the stand-in's admission policy. */
+/** The bytes that are left for the maps. */
 class Room {
   free: number;
   readonly #storedSettings = new Set<string>();
@@ -75,8 +74,8 @@ class Room {
   }
 
   /**
-   * Reserves space for a namespace's stand-in settings, or else for a smaller form in which all its locks get the mildest of them. Returns
-   * the form that fits, or null.
+   * Reserves space for a coverage, or else for a smaller form in which all locks get its mildest settings. Returns the form that fits, or
+   * null.
    */
   admit(coverage: StandInNamespaceCoverage, extraSize: number): StandInNamespaceCoverage | null {
     const [names, settings] = entriesOf(coverage);
@@ -105,8 +104,8 @@ function entriesOf(
 }
 
 /**
- * The CEL variables that look up the request's lock in the stand-in's scope: `variables.names` has the lock name patterns of its namespace
- * (empty if that is not covered), and `variables.settings` the lock's settings.
+ * `variables.names` gets the name patterns of the request's namespace (empty if that is not covered), and `variables.settings` the lock's
+ * settings.
  */
 export function scopeLookupCelVariables({ unguarded, others, classes }: StandInScope): readonly Variable[] {
   const numbers = [
@@ -148,15 +147,15 @@ const user = 'request.userInfo';
 const isNamedIn = (patterns: string): string => `request.name.matches('^(' + ${patterns} + ')$')`;
 
 /**
- * A CEL test of whether the storage system Longhorn writes a Lease that it manages on behalf of a node. The webhook allows such writes too.
- * Longhorn's real elections stay protected; here they can be recognised only by a holder of the form `HOST_UUID`.
+ * The storage system Longhorn writes Leases on behalf of nodes, which the webhook allows too. Its real elections stay protected; here they
+ * can be recognised only by a holder of the form `HOST_UUID`.
  */
 const isLonghornShare = all(
   `${user}.?username.orValue('') == 'system:serviceaccount:' + request.namespace + ${celString(`:${longhornServiceAccountName}`)}`,
   not(`${oldLeaseCel.holder}.matches('_[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$')`),
 );
 
-/** A CEL test of whether the stand-in covers the lock, and the requester is not exempt. */
+/** The stand-in covers the lock, and the requester is not exempt. */
 export const isLockCoveredCel = all(
   'size(variables.names) > 0',
   isNamedIn('variables.names[1]'),
@@ -168,26 +167,16 @@ export const isLockCoveredCel = all(
   not(`${user}.?groups.orValue([]).exists(group, group in variables.settings[2])`),
 );
 
-/**
- * A CEL test of whether the stand-in covers the lock, and the lock's settings enable an optional rule: against shortening the lease, or
- * against tampering with its timestamps.
- */
 export function enforcesRuleCel(rule: 'shortening' | 'stamps'): string {
   return all('variables.isCovered', `${celString(rule)} in variables.settings[0]`);
 }
 
-/**
- * Encodes a namespace's stand-in coverage as a CEL list: the index of its default settings, a regular expression for the covered lock
- * names, and one for the excluded names.
- */
+/** A CEL list: the index of the default settings, a regular expression for the covered names, and one for the excluded names. */
 function namesOf({ names, excludeNames }: StandInNamespaceCoverage, settings: number): string {
   return celList([String(settings), names === null ? '.*' : patternOf(names), patternOf(excludeNames)]);
 }
 
-/**
- * Encodes a namespace's per-name stand-in settings as a CEL list of pairs: the index of the settings, and a regular expression for their
- * lock names.
- */
+/** A CEL list of pairs: the index of the settings, and a regular expression for their lock names. */
 function overridesOf(
   overrides: readonly LockNameSettingsOverride[],
   indexOf: (settings: StandInSettings) => number,
@@ -195,15 +184,15 @@ function overridesOf(
   return `[${overrides.map(({ names, settings }) => celList([String(indexOf(settings)), patternOf(names)])).join(', ')}]`;
 }
 
-/** The stand-in's settings as a CEL list. All values are strings, because CEL does not allow lists of mixed types. */
+/** All values are strings, because CEL does not allow lists of mixed types. */
 function settingsOf({ toleranceMs: ms, exempt, shortening, stamps }: StandInSettings): string {
   const rules = [...(shortening ? ['shortening'] : []), ...(stamps ? ['stamps'] : [])];
   return `[${[[String(ms), ...rules], exempt.usernames, exempt.groups].map(celList).join(', ')}]`;
 }
 
 /**
- * Converts lock name patterns with `*` to one regular expression. No patterns give the empty expression, which matches no name. Object
- * names contain only letters, digits, `-`, `.` and `:`, so other characters in a pattern cannot match.
+ * One regular expression. No patterns give the empty one, which matches no name. Object names contain only letters, digits, `-`, `.` and
+ * `:`, so other characters in a pattern cannot match.
  */
 function patternOf(patterns: readonly string[]): string {
   const escaped = patterns.map((pattern) =>
@@ -212,7 +201,7 @@ function patternOf(patterns: readonly string[]): string {
   return escaped.join('|');
 }
 
-/** One entry of the CEL map from each namespace to the number of its group; -1 if the stand-in does not cover the namespace. */
+/** `number` is that of the namespace's group; -1 if it is not covered. */
 function entryOf(namespace: string, number = -1): string {
   return `${celString(namespace)}: ${number}`;
 }
@@ -225,10 +214,7 @@ function sizeOf(entries: readonly string[]): number {
   return entries.reduce((sum, entry) => sum + Buffer.byteLength(entry) + ', '.length, 0);
 }
 
-/**
- * Builds the CEL variables for one map: those that hold its parts, each within the length limit of an expression, and then the variable
- * that looks up `key` in them.
- */
+/** The variables that hold the parts of one map, and then the one that looks up `key` in them. */
 function lookUp(
   name: string,
   key: string,
