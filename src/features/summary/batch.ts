@@ -1,7 +1,4 @@
-/**
- * Pure functions that merge one replica's unsaved observations into the summary: the ConfigMap that keeps violations and lost leaders after
- * the replicas' logs are gone.
- */
+/** Merges one replica's unsaved observations into the summary. Pure. */
 import { mergeOverlappingPeriods, clipPeriodsToBounds, type TimePeriod } from './coverage.ts';
 import { idleSummarySaveIntervalMs, type ReplicaProcessRun, type ReplicaActivitySummary } from './summary.ts';
 import { mergeActivitySummaryRows, type ActivitySummaryRows } from './rows.ts';
@@ -10,38 +7,23 @@ export interface UnsavedActivitySummaryBatch extends ActivitySummaryRows {
   readonly run: ReplicaProcessRun;
   readonly watched: readonly TimePeriod[];
   readonly suspended?: readonly TimePeriod[];
-  /**
-   * For each other replica, the first and the last time at which it has published its state since this replica last wrote the summary
-   * ConfigMap.
-   */
+  /** When each other replica first and last published its state since this one last wrote the summary. */
   readonly peers: ReadonlyMap<string, TimePeriod>;
 }
 
-/**
- * LIMIT: the summary ConfigMap keeps violations and lost leaders this long, because users collect a week of evidence before they enforce,
- * and may decide weeks later.
- */
+/** LIMIT: users collect a week of evidence before they enforce, and may decide weeks later. */
 const keptMs = 30 * 86_400_000;
-/**
- * LIMIT: the summary ConfigMap lists at most this many replica processes. That covers a hundred rollouts of two replicas, in 40 KiB with
- * typical pod names.
- */
+/** LIMIT: a hundred rollouts of two replicas, in 40 KiB with typical pod names. */
 const runsMax = 200;
-/**
- * LIMIT: the summary ConfigMap keeps at most this many periods in which lockwarden was checking writes, which take 25 KiB. Only an outage
- * of all replicas begins a new period.
- */
+/** LIMIT: this many watched periods take 25 KiB. Only an outage of all replicas begins a new one. */
 const periodsMax = 500;
 /**
- * LIMIT: the tolerance when the times at which a replica published its state are matched to one of the processes listed in the summary
- * ConfigMap. A stopping replica writes the summary and its state for the last time at about the same moment.
+ * LIMIT: the tolerance when a replica's published state is matched to a run. A stopping replica writes the summary and its state for the
+ * last time at about the same moment.
  */
 const leavingMs = 10_000;
 
-/**
- * Returns the content of the summary ConfigMap with a replica's batch of new observations merged in. Null if it already contains the batch,
- * which happens when only the response to an earlier write was lost.
- */
+/** Null if the summary already has the batch, because only the response to an earlier write was lost. */
 export function mergeBatchIntoActivitySummary(
   summary: ReplicaActivitySummary,
   batch: UnsavedActivitySummaryBatch,
@@ -49,16 +31,15 @@ export function mergeBatchIntoActivitySummary(
   const known = summary.runs.find(({ id }) => id === batch.run.id);
   if (known !== undefined && known.batch >= batch.run.batch) return null;
   const own = { ...known, ...batch.run, fromMs: known?.fromMs ?? batch.run.fromMs };
-  // Before this process first wrote the summary ConfigMap, other replicas may have listed it there without its id. Such a placeholder is
-  // replaced too.
+  // Other replicas may have listed this run without its id, before it first wrote the summary.
   const isOwn = (run: ReplicaProcessRun): boolean =>
     run === known || (run.id === '' && run.replica === own.replica && run.fromMs >= own.fromMs - leavingMs);
   const runs = [...batch.peers]
     .reduce(withPeer, [...summary.runs.filter((run) => !isOwn(run)), own])
     .toSorted((a, b) => b.aliveMs - a.aliveMs);
 
-  // The summary ConfigMap lists a limited number of replica processes. If one drops off, nobody can tell any more whether it saved all its
-  // records. So the ConfigMap stops claiming to have complete records of the time up to that process's end.
+  // If a run drops off the list, nobody can tell any more whether it saved all its records. So the summary stops claiming to be complete up
+  // to that run's end.
   const oldestMs = own.savedMs - keptMs;
   const forgotten = runs[runsMax];
   const fromMs = Math.max(
@@ -83,8 +64,8 @@ export function mergeBatchIntoActivitySummary(
 }
 
 /**
- * Records in the summary ConfigMap that another replica was running. A replica of an earlier lockwarden release answers webhook calls but
- * never writes that ConfigMap, so readers must learn that its records exist only in its log.
+ * Notes that another replica was running. One of an earlier release answers calls but never writes the summary, so readers must learn that
+ * its records exist only in its log.
  */
 function withPeer(
   runs: readonly ReplicaProcessRun[],

@@ -5,7 +5,7 @@
 import { formatTimeSpan } from '../../core/span.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
 
-/** A period of time, with its start and end in Unix milliseconds. */
+/** In Unix milliseconds. */
 export interface TimePeriod {
   readonly fromMs: number;
   readonly toMs: number;
@@ -25,19 +25,15 @@ export interface PeriodMissingFromReport extends TimePeriod {
   readonly cause: keyof typeof causes;
 }
 
-/**
- * A report's period, split into the parts that records cover (`seen`) and the parts that they do not cover (`gaps`).
- * INVARIANT: both lists are sorted, do not overlap, and together make up the period.
- */
+/** A report's period. INVARIANT: both lists are sorted, do not overlap, and together make up the period. */
 export interface ReportTimeCoverage extends TimePeriod {
   readonly seen: readonly TimePeriod[];
   readonly gaps: readonly PeriodMissingFromReport[];
 }
 
 /**
- * Splits the period `asked` into the parts that records cover and the parts that they do not. The periods in `seen` may overlap and come in
- * any order. A period in `lost` counts as uncovered even where `seen` includes it, because each replica records only the admission requests
- * that it handled itself.
+ * `seen` may overlap and come in any order. A period in `lost` is a gap even where `seen` includes it, because each replica records only
+ * the requests that it handled itself.
  */
 export function computeReportTimeCoverage(
   asked: TimePeriod,
@@ -49,8 +45,7 @@ export function computeReportTimeCoverage(
     cause: 'NoRecord',
   }));
   const gaps: PeriodMissingFromReport[] = [];
-  // Unreadable log lines and writes that bypassed the webhook take precedence as the cause of an uncovered period. A check in CI tolerates
-  // a short time without records, so those two causes must not be labelled as merely missing records.
+  // A check in CI tolerates a short time without records, so unreadable lines and bypasses must not be labelled as merely that.
   const lostBy = (cause: PeriodMissingFromReport['cause']) => lost.filter((gap) => gap.cause === cause);
   const inOrder = [...lostBy('Unreadable'), ...lostBy('Bypassed'), ...unseen, ...lost];
   for (const [cause, periods] of Map.groupBy(inOrder, (gap) => gap.cause))
@@ -61,21 +56,21 @@ export function computeReportTimeCoverage(
 }
 
 /**
- * Returns the period before a write that bypassed the webhook, which reports must mark as not observed. LIMIT: the period is ten seconds,
- * because other writes may have bypassed the webhook too since a replica last tested, with a dry-run write, that the API server calls it.
+ * LIMIT: ten seconds, because other writes may have bypassed the webhook too since the last probe. Reports must mark the period as not
+ * seen.
  */
 export function unverifiedPeriodBeforeBypass(atMs: number): TimePeriod {
   return { fromMs: Math.max(0, atMs - 10_000), toMs: atMs };
 }
 
-/** Returns the period that spans all given periods, or null if there are none. A report without `--since` covers this span. */
+/** Null if there are none. A report without `--since` covers this span. */
 export function smallestPeriodContainingAll(periods: readonly TimePeriod[]): TimePeriod | null {
   const all = mergeOverlappingPeriods(periods);
   const [first, last] = [all[0], all.at(-1)];
   return first === undefined || last === undefined ? null : { fromMs: first.fromMs, toMs: last.toMs };
 }
 
-/** Sorts periods of time, and merges the periods that overlap or touch. */
+/** Sorts them, and also merges those that only touch. */
 export function mergeOverlappingPeriods(periods: readonly TimePeriod[]): readonly TimePeriod[] {
   const result: { fromMs: number; toMs: number }[] = [];
   for (const { fromMs, toMs } of periods.toSorted((a, b) => a.fromMs - b.fromMs)) {
@@ -117,14 +112,14 @@ export function totalLengthOfPeriodsMs(periods: readonly TimePeriod[]): number {
   return periods.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0);
 }
 
-/** Whether records cover the whole period of a report. A check in CI may pass only if they do. */
+/** A check in CI may pass only if this holds. */
 export function isWholePeriodCovered({ seen, gaps }: ReportTimeCoverage): boolean {
   return gaps.length === 0 && seen.length > 0;
 }
 
 type Times = Readonly<Record<'from' | 'to', string>>;
 
-/** The key `coverage` in JSON output: which parts of a report's period records cover. Times are RFC 3339. */
+/** The key `coverage` in JSON output. Times are RFC 3339. */
 interface ReportTimeCoverageJson extends Times {
   readonly complete: boolean;
   readonly seenMs: number;
@@ -146,10 +141,10 @@ export function reportTimeCoverageAsJson(coverage: ReportTimeCoverage): ReportTi
   };
 }
 
-/** LIMIT: text output lists only the longest periods without records. The JSON output lists all of them. */
+/** LIMIT: text lists only the longest gaps. JSON lists all of them. */
 const gapsShown = 3;
 
-/** Returns one sentence on how much of a report's period records cover, and an indented line for each of the longest gaps. */
+/** One sentence, and an indented line for each of the longest gaps. */
 export function describeReportTimeCoverage(coverage: ReportTimeCoverage): readonly string[] {
   const { fromMs, toMs, seen, gaps } = coverage;
   const period = `the ${duration([coverage])} from ${formatRfc3339Seconds(fromMs)} to ${formatRfc3339Seconds(toMs)}`;
@@ -169,7 +164,7 @@ export function describeReportTimeCoverage(coverage: ReportTimeCoverage): readon
   ];
 }
 
-/** Formats the total length of some periods. Less than a second is shown as one second, because `0s` would read as no time at all. */
+/** At least a second, because `0s` would read as no time at all. */
 function duration(periods: readonly TimePeriod[]): string {
   return formatTimeSpan(Math.max(1_000, totalLengthOfPeriodsMs(periods)));
 }

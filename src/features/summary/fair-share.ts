@@ -1,7 +1,4 @@
-/**
- * Pure functions that trim the rows of the summary ConfigMap to a byte limit, so that a flood from one tenant displaces only that tenant's
- * own rows.
- */
+/** Trims the summary's rows to a byte limit, so that a flood from one tenant displaces only its own rows. Pure. */
 
 interface ActivitySummaryRowOwner {
   readonly namespace: string;
@@ -9,10 +6,7 @@ interface ActivitySummaryRowOwner {
   readonly lastMs: number;
 }
 
-/**
- * Splits rows into those that fit within `bytesMax` and those that are dropped. Namespaces share the space equally, and so do the locks
- * within a namespace. Each lock keeps its newest rows.
- */
+/** Namespaces share the space equally, and so do the locks within a namespace. Each lock keeps its newest rows. */
 export function trimRowsFairlyToByteLimit<Row>(
   rows: readonly Row[],
   bytesMax: number,

@@ -1,4 +1,4 @@
-/** Pure functions that merge the rows of the summary ConfigMap (violations, holder changes and lost leaders) within their size limits. */
+/** Merges the summary's rows (violations, holder changes and lost leaders) within their size limits. Pure. */
 import { parseLockRef } from '../../core/lock.ts';
 import { smallestPeriodContainingAll, mergeOverlappingPeriods, type TimePeriod } from './coverage.ts';
 import {
@@ -18,32 +18,23 @@ type Incident = ActivitySummaryRows['incidents'][number];
 type Dropped = ActivitySummaryRows['dropped'][number];
 
 /**
- * LIMIT: the byte budget for each kind of row in the summary ConfigMap, which can hold 1 MiB. The budgets fit about 400 violations, 150
- * lost leaders and the holder changes of 300 namespaces. The other fields take less than 200 KiB.
+ * LIMIT: a ConfigMap can hold 1 MiB. These fit about 400 violations, 150 lost leaders and the holder changes of 300 namespaces. The other
+ * fields take less than 200 KiB.
  */
 const bytesMax = { violations: 480 * 1024, incidents: 192 * 1024, changes: 128 * 1024 };
-/**
- * LIMIT: the summary ConfigMap keeps this many losses of leadership for each lock, which is enough to show a pattern. Orderly handovers are
- * counted separately, so that rollouts do not displace a crash.
- */
+/** LIMIT: enough to show a pattern. Orderly handovers are counted separately, so that rollouts do not displace a crash. */
 const incidentsPerLock = 10;
 /**
- * LIMIT: two reports that the same holder lost a lock are duplicates if their times differ by at most this much. Replicas date the last
- * renewal by its managedFields timestamp, which has whole seconds.
+ * LIMIT: two reports of the same holder's loss may differ by this much, because replicas date the last renewal by its stamp, which has
+ * whole seconds.
  */
 const sameIncidentMs = 1_000;
-/**
- * LIMIT: the summary ConfigMap notes for which namespaces and periods it has dropped records for lack of space. It keeps at most this many
- * such notes, 30 KiB. Beyond that, they are merged into notes that apply to all namespaces.
- */
+/** LIMIT: this many notes about dropped rows take 30 KiB. More are merged into notes that apply to all namespaces. */
 const droppedMax = 200;
-/** LIMIT: the summary ConfigMap keeps this many periods in which writes bypassed the webhook, in 4 KiB. Older ones are merged into one. */
+/** LIMIT: they take 4 KiB. Older ones are merged into one. */
 const bypassPeriodsMax = 50;
 
-/**
- * Merges several sets of rows (violations, holder changes and lost leaders) for the summary ConfigMap. Rows that ended before `horizonMs`
- * are forgotten. If a newer row does not fit the size limits, its namespace and period are noted in `dropped`.
- */
+/** Forgets rows that ended before `horizonMs`. If a newer row does not fit, its namespace and period are noted in `dropped`. */
 export function mergeActivitySummaryRows(
   parts: readonly ActivitySummaryRows[],
   horizonMs = 0,
@@ -59,7 +50,7 @@ export function mergeActivitySummaryRows(
       lastMs: periodOfWriteCounts(tally).toMs,
     }),
   );
-  // If counts of holder changes do not fit, the summary ConfigMap need not say so, because readers report them as lower bounds anyway.
+  // Dropped counts of changes need no note, because readers report them as lower bounds anyway.
   const changes = trimRowsFairlyToByteLimit(
     addUp(all('changes'), ({ namespace }) => namespace, horizonMs),
     bytesMax.changes,
@@ -107,10 +98,7 @@ function lastIncidents(incidents: readonly Incident[]): Record<'kept' | 'dropped
   return { kept, dropped: [...dropped, ...ofLocks.flatMap((each) => each.slice(0, -incidentsPerLock))] };
 }
 
-/**
- * Merges duplicate reports of the same loss of leadership, and returns the losses oldest first. Every replica reports each loss, and
- * reports it again, without the evidence, when the lock has a new leader.
- */
+/** Oldest first. Every replica reports each loss, and reports it again, without the evidence, when the lock has a new leader. */
 function withoutRepeats(incidents: readonly Incident[]): readonly Incident[] {
   const distinct: Incident[] = [];
   for (const incident of incidents.toSorted((a, b) => a.atMs - b.atMs)) {
@@ -127,10 +115,7 @@ function withoutRepeats(incidents: readonly Incident[]): readonly Incident[] {
   return distinct;
 }
 
-/**
- * Builds the note that a namespace's rows for a period did not fit into the summary ConfigMap. The period lasts at least a millisecond, so
- * that even a single dropped write marks the records as incomplete.
- */
+/** The period lasts at least a millisecond, so that even a single dropped write marks the records as incomplete. */
 function lossOf(of: 'violations' | 'incidents', namespace: string, { fromMs, toMs }: TimePeriod): Dropped {
   return { of, namespace, fromMs, toMs: toMs + 1 };
 }
@@ -146,10 +131,7 @@ function joinDropped(dropped: readonly Dropped[]): Dropped[] {
   );
 }
 
-/**
- * Merges the periods in which writes bypassed the webhook, but only those that overlap or are old. The others stay separate, because
- * lockwarden did see the writes in the time between them.
- */
+/** Merges only the periods that overlap or are old, because lockwarden did see the writes between the others. */
 function joinBypasses(bypasses: readonly TimePeriod[]): Dropped[] {
   const periods = mergeOverlappingPeriods(bypasses);
   const older = smallestPeriodContainingAll(periods.slice(0, -bypassPeriodsMax));

@@ -1,10 +1,10 @@
 /**
- * The format of the ConfigMap `lockwarden-summary`, which keeps the violations and leader changes that replicas have seen beyond the life
- * of their pods and logs. All replicas add to it, and CLI commands read it for periods that the logs do not cover. Times are Unix
- * milliseconds on the API server's clock.
+ * The format of the summary: the ConfigMap `lockwarden-summary`, which keeps the violations and leader changes that replicas have seen
+ * beyond the life of their pods and logs. All replicas add to it, and commands read it for periods that the logs do not cover. Times are
+ * Unix milliseconds on the API server's clock.
  *
- * The field names are stored in clusters, so they must not be renamed. Unknown fields are kept, because different lockwarden releases run
- * side by side.
+ * The field names are stored in clusters, so they must not be renamed. Unknown fields are kept, because different releases run side by
+ * side.
  */
 import { z } from 'zod';
 import type { ConfigMap } from '../../kube-client/objects.ts';
@@ -20,55 +20,37 @@ export function summaryConfigMapRef(namespace: string): ObjectApiLocation<Config
   return { ...configMaps, namespace, name: summaryConfigMapName };
 }
 
-/**
- * LIMIT: a replica updates the summary ConfigMap this often even if it has nothing new. Each update extends the period for which lockwarden
- * is known to have checked writes.
- */
+/** LIMIT: a replica saves this often even if it has nothing new, which extends the period that is known to have been watched. */
 export const idleSummarySaveIntervalMs = 300_000;
 
-/** LIMIT: times in the summary ConfigMap are valid only up to the year 9999, so that each can be printed as a date. */
+/** LIMIT: up to the year 9999, so that each time can be printed as a date. */
 const ms = z.number().min(0).max(253_402_300_799_000);
 const period = { fromMs: ms, toMs: ms };
 
-/** A count of writes over time: a list of `[first time, last time, number of writes]` buckets, oldest first. */
+/** Buckets of `[first time, last time, number of writes]`, oldest first. */
 const tally = z.array(z.tuple([ms, ms, z.int().min(1)])).min(1);
 
-/** One process of a webhook replica, from its start to its exit, and the period for which the summary ConfigMap has its data. */
+/** One process of a replica, from its start to its exit. */
 const run = z.looseObject({
-  /**
-   * The id of the replica process. Empty if only other replicas have recorded the process, because it runs an older lockwarden release or
-   * could not write the ConfigMap `lockwarden-summary`.
-   */
+  /** Empty if only other replicas have noted the run, because it is of an older release or could not write the summary. */
   id: z.string(),
   replica: z.string(),
-  /**
-   * The ConfigMap `lockwarden-summary` has the results of all admission requests that this replica process handled between `fromMs` and
-   * `savedMs`.
-   */
+  /** The summary has the results of all requests that the run handled between `fromMs` and `savedMs`. */
   fromMs: ms,
   savedMs: ms,
-  /**
-   * The sequence number of the last batch of records that this replica process added to the ConfigMap `lockwarden-summary`, so that a
-   * retried write does not add the batch twice.
-   */
+  /** The number of its last batch, so that a retried write does not add that twice. */
   batch: z.int(),
-  /** The last time at which this replica process is known to have been running. */
+  /** When it was last known to be running. */
   aliveMs: ms,
-  /** Whether this replica process has shut down cleanly, and saved all its records to the summary ConfigMap. */
+  /** It has shut down cleanly, and saved all its records. */
   hasEnded: z.boolean(),
-  /**
-   * Whether this replica process was checking writes when it last updated the ConfigMap `lockwarden-summary`: it was ready, the API server
-   * called it, and lockwarden was not suspended.
-   */
+  /** At its last save it was ready, the API server called it, and lockwarden was not suspended. */
   isWatching: z.boolean(),
-  /**
-   * Whether this replica process logs all violations, so that its log covers the time since it last updated the ConfigMap
-   * `lockwarden-summary`.
-   */
+  /** It logs all violations, so its log covers the time since its last save. */
   isLogging: z.boolean(),
 });
 
-/** Violations that agree in all of these fields are counted in one row of the summary ConfigMap. */
+/** Violations that agree in all of these fields share a row. */
 const violationIdentity = z.looseObject({
   lockKind: z.string(),
   namespace: z.string(),
@@ -81,16 +63,16 @@ const violationIdentity = z.looseObject({
 });
 
 const summarySchema = z.looseObject({
-  /** The periods in which lockwarden was checking writes: at least one replica was ready, and the API server called it. */
+  /** When at least one replica was ready, and the API server called it. */
   watched: z.array(z.object(period)),
-  /** The periods in which a replica saw that lockwarden was suspended. They only serve to explain why no writes were checked then. */
+  /** These only explain why no writes were checked then. */
   suspended: z.array(z.object(period)).optional(),
   runs: z.array(run),
-  /** The rule violations, grouped into rows with a count over time. `record` describes the first violating write of each row. */
+  /** `record` describes the first write of each row. */
   violations: z.array(z.looseObject({ record: violationIdentity, tally })),
-  /** The number of changes of holder that the webhook checked and allowed, per namespace and over time. */
+  /** The changes of holder that the webhook checked and allowed. */
   changes: z.array(z.looseObject({ namespace: z.string(), tally })),
-  /** The occasions on which a lock lost or changed its leader. `observed` is the evidence for the cause, as in the log line. */
+  /** When a lock lost or changed its leader. `observed` is the evidence for the cause, as in the log line. */
   incidents: z.array(
     z.looseObject({
       lock: z.string(),
@@ -102,8 +84,8 @@ const summarySchema = z.looseObject({
     }),
   ),
   /**
-   * The periods for which the summary ConfigMap is incomplete, because rows were dropped for lack of room, or writes bypassed the webhook.
-   * An empty namespace stands for any namespace.
+   * When the summary is incomplete, because rows were dropped for lack of room, or writes bypassed the webhook. An empty namespace stands
+   * for any.
    */
   dropped: z.array(z.looseObject({ of: z.string(), namespace: z.string(), ...period })),
 });
@@ -121,18 +103,12 @@ export function emptyReplicaActivitySummary(): ReplicaActivitySummary {
   return { watched: [], runs: [], violations: [], changes: [], incidents: [], dropped: [] };
 }
 
-/**
- * Parses the ConfigMap `lockwarden-summary`. Null if any part is damaged, because a summary that has lost its violations must not suggest
- * that there were none.
- */
+/** Null if any part is damaged, because a summary that has lost its violations must not suggest that there were none. */
 export function parseReplicaActivitySummary(configMap: ConfigMap): ReplicaActivitySummary | null {
   return summarySchema.safeParse(parseJson(configMap.data?.[summaryConfigMapDataKey] ?? '')).data ?? null;
 }
 
-/**
- * The key of a violation's row in the ConfigMap `lockwarden-summary`. Violations share a row if the same writer broke the same rules on the
- * same lock, with the same outcome.
- */
+/** Equal if the same writer broke the same rules on the same lock, with the same outcome. */
 export function violationRowKeyOf(record: JsonObject): string {
   const keys = [...Object.keys(violationIdentity.shape), 'neverRefusedFor'];
   return JSON.stringify(keys.map((key) => record[key] ?? null));

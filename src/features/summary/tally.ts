@@ -1,15 +1,9 @@
-/**
- * Pure functions for event counts over time, stored in a bounded number of time buckets. The total stays exact, and the buckets for older
- * events become wider.
- */
+/** A tally counts events over time, in a bounded number of buckets. The total stays exact, and older buckets become wider. Pure. */
 import { periodOfWriteCounts, type WriteCountsOverTime, type WriteCountInPeriod } from './summary.ts';
 
-/**
- * LIMIT: a count of writes is split into at most this many time buckets. They take 400 bytes, and are enough to tell the last hour from the
- * last day and the last week.
- */
+/** LIMIT: these buckets take 400 bytes, and are enough to tell the last hour from the last day and the last week. */
 const partsMax = 12;
-/** LIMIT: old time buckets are merged sooner than new ones, but all buckets younger than this count as about equally new. */
+/** LIMIT: old buckets are merged sooner than new ones, but all younger than this count as about equally new. */
 const recentMs = 3_600_000;
 
 export function mergeTimeBucketedCounts(a: WriteCountsOverTime, b: WriteCountsOverTime): WriteCountsOverTime {
@@ -23,7 +17,7 @@ export function mergeTimeBucketedCounts(a: WriteCountsOverTime, b: WriteCountsOv
   return parts;
 }
 
-/** Merges the two adjacent time buckets that span the least time relative to their age, so that recent times stay precise. */
+/** Merges the two neighbours that span the least time relative to their age, so that recent times stay precise. */
 function joinClosest(parts: WriteCountInPeriod[]): void {
   const newestMs = periodOfWriteCounts(parts).toMs;
   const pairs = parts.slice(1).map((next, index) => {

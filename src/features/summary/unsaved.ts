@@ -1,7 +1,4 @@
-/**
- * Buffers, in bounded memory, the violations, holder changes and lost leaders that a replica has seen since it last wrote the summary
- * ConfigMap. Callers pass in all times: this module reads no clock.
- */
+/** Buffers, in bounded memory, what a replica has seen since it last wrote the summary. Callers pass in all times. */
 import { unverifiedPeriodBeforeBypass, mergeOverlappingPeriods, type TimePeriod } from './coverage.ts';
 import type { RejectionRecord } from '../../webhook/log/record-schema.ts';
 import { emptyReplicaActivitySummary, violationRowKeyOf } from './summary.ts';
@@ -11,7 +8,7 @@ import { mergeTimeBucketedCounts } from './tally.ts';
 
 /** LIMIT: the buffer is compacted after this many new rows. Sorting them takes a few milliseconds, and they take 3 MiB at most. */
 const freshMax = 500;
-/** LIMIT: the buffer of unsaved records tracks no more time periods and other replicas than the summary ConfigMap can store. */
+/** LIMIT: no more than the summary can store. */
 const [periodsMax, peersMax] = [500, 200];
 
 type Incident = ActivitySummaryRows['incidents'][number];
@@ -23,9 +20,9 @@ export interface ObservedLoss {
 }
 
 export class UnsavedActivitySummaryBuffer {
-  /** Whether the buffer holds a violation, a lost leader or a write that bypassed the webhook, which should be saved soon. */
+  /** Whether there is a violation, a lost leader or a bypass, which should be saved soon. */
   hasNews = false;
-  /** The start and the end of the period that the buffered, unsaved records cover, in Unix milliseconds. */
+  /** The period that the records cover, in Unix milliseconds. */
   #fromMs: number;
   #toMs: number;
   #rows: ActivitySummaryRows = emptyReplicaActivitySummary();
@@ -40,7 +37,7 @@ export class UnsavedActivitySummaryBuffer {
     this.#fromMs = this.#toMs = nowMs;
   }
 
-  /** Buffers one write that violated a rule. `record` must describe a single write, and not a group of repeated rejections. */
+  /** `record` must describe a single write, and not a group of repeated rejections. */
   addViolation(record: RejectionRecord): void {
     const atMs = Date.parse(record.firstSeen);
     this.#fromMs = Math.min(this.#fromMs, atMs);
@@ -91,8 +88,8 @@ export class UnsavedActivitySummaryBuffer {
   }
 
   /**
-   * Returns the buffered records as a batch that ends at `nowMs`. INVARIANT: each lock write in the batch lies within the returned
-   * `period`, so that readers of the summary ConfigMap can tell which log lines it already includes.
+   * Returns a batch that ends at `nowMs`. INVARIANT: each write in it lies within `period`, so that readers can tell which log lines the
+   * summary already includes.
    */
   close(nowMs: number): Omit<UnsavedActivitySummaryBatch, 'run'> & { readonly period: TimePeriod } {
     this.#compact();

@@ -1,7 +1,6 @@
 /**
- * Saves the violations and lost leaders that this replica has seen in the summary ConfigMap, which outlives the logs. It saves soon after
- * something notable, otherwise every few minutes, and at shutdown. Each write is conditional on the resourceVersion, so replicas need no
- * leader for this, and never overwrite each other's rows.
+ * Saves what this replica has seen in the summary: soon after something notable, otherwise every few minutes, and at shutdown. Each write
+ * is conditional on the resourceVersion, so replicas need no leader for this, and never overwrite each other's rows.
  */
 import { isKubeErrorOfKind } from '../../kube-client/errors.ts';
 import type { ConfigMap } from '../../kube-client/objects.ts';
@@ -34,21 +33,15 @@ interface Options extends PickDependencies<
   readonly roster: { living(): readonly Pick<ReplicaReport, 'name' | 'saidAtMs'>[] };
 }
 
-/**
- * LIMIT: the writer of the summary ConfigMap checks this often whether the webhook is being called, and whether there are urgent records to
- * save. So this is both the precision of the recorded uptime, and the longest delay before a first violation or lost leader is saved.
- */
+/** LIMIT: both the precision of the watched periods, and the longest delay before a first violation or lost leader is saved. */
 const tickMs = 1_000;
-/** LIMIT: a timer this late means that the process was stalled and has missed webhook calls, so the interval is not recorded as uptime. */
+/** LIMIT: a timer this late means that the process was stalled and has missed calls, so the interval does not count as watched. */
 const stalledMs = 10_000;
-/** LIMIT: a single theft is saved to the summary ConfigMap at once, and a flood of thefts causes one write a minute. */
+/** LIMIT: a single theft is saved at once, and a flood causes one write a minute. */
 const earlySaves: RateLimit = { burst: 5, perSecond: 1 / 60 };
-/** LIMIT: a failed write of the summary ConfigMap is retried after this time, to spare a struggling API server another large write. */
+/** LIMIT: spares a struggling API server another large write. */
 const retryMs = 15_000;
-/**
- * LIMIT: the timeout for writing the summary ConfigMap at shutdown. That takes two requests, and the pod has ten seconds left after
- * draining its connections.
- */
+/** LIMIT: the save at shutdown takes two requests, and the pod has ten seconds left after draining its connections. */
 const lastSaveMs = 3_000;
 
 const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'summary' };
@@ -58,16 +51,13 @@ export class ActivitySummaryConfigMapWriter {
   readonly #loop: Loop;
   readonly #earlySaves = new TokenBucket(earlySaves);
   readonly #stopping = new AbortController();
-  /** The id of this process in the summary ConfigMap: the replica's name and start time. Empty until `start` is called. */
+  /** The id of this run. Empty until `start` is called. */
   #id = '';
   #unsaved: UnsavedActivitySummaryBuffer;
-  /**
-   * The batch of records whose write to the summary ConfigMap is not confirmed, and may or may not be stored. It is sent again unchanged,
-   * so that a duplicate can be recognized by its batch number.
-   */
+  /** The batch whose write is not confirmed. It is sent again unchanged, so that a duplicate can be recognized by its number. */
   #sent: UnsavedActivitySummaryBatch | null = null;
   #batches = 0;
-  /** The time of the last periodic check, if API servers were calling the webhook and this replica was ready then. Otherwise null. */
+  /** The last tick, if this replica was ready and called then. Otherwise null. */
   #watching: { readonly at: MonotonicMs; readonly serverMs: number } | null = null;
   #wasWatchingAtSave = false;
 
@@ -82,7 +72,7 @@ export class ActivitySummaryConfigMapWriter {
     });
   }
 
-  /** Starts writing the summary ConfigMap. Call this once the API server's time is known, and before any admission request is answered. */
+  /** Call this once the API server's time is known, and before any admission request is answered. */
   start(): void {
     this.#unsaved = new UnsavedActivitySummaryBuffer(this.#nowMs);
     this.#id = `${this.#options.config.replicaName}@${this.#nowMs}`;
@@ -90,7 +80,7 @@ export class ActivitySummaryConfigMapWriter {
     void repeatUntilAborted(() => this.#tick(), tickMs, this.#options.sleep, this.#stopping.signal);
   }
 
-  /** Writes the summary ConfigMap for the last time. Call this after the last admission request has been answered. Never throws. */
+  /** Saves for the last time. Call this after the last admission request has been answered. Never throws. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#loop.stop();
@@ -100,7 +90,7 @@ export class ActivitySummaryConfigMapWriter {
   }
 
   violated(record: RejectionRecord): void {
-    // Violations in dry-run requests are not saved, because a dry run must leave nothing behind in the cluster.
+    // A dry run must leave nothing behind in the cluster.
     if (!record.dryRun) this.#unsaved.addViolation(record);
   }
 
@@ -130,23 +120,22 @@ export class ActivitySummaryConfigMapWriter {
   #observe(): void {
     const { clock, config, controls, readiness, canary, roster } = this.#options;
     const [before, now] = [this.#watching, { at: clock.monotonicMs(), serverMs: this.#nowMs }];
-    // The time while lockwarden is suspended is not recorded as uptime. API servers then skip the webhooks that fail closed, so some writes
-    // are never seen.
+    // During a suspension, API servers skip the webhooks that fail closed, so some writes are never seen.
     const isWatching = canary.isProven === true && readiness.ready && controls.suspension === null;
     this.#watching = isWatching ? now : null;
     if (isWatching && before !== null && now.at - before.at < stalledMs) {
-      // If the API server's clock has jumped, the skipped interval does not count as time in which lockwarden observed writes.
+      // If the API server's clock has jumped, the skipped interval does not count as watched.
       const isSteady = Math.abs(now.serverMs - before.serverMs) < 2 * stalledMs;
       if (isSteady) this.#unsaved.addWatched({ fromMs: before.serverMs, toMs: now.serverMs });
     }
-    // Each tick during a suspension of lockwarden records the last two tick intervals as suspended, so that a late timer leaves no gap.
+    // Two intervals, so that a late timer leaves no gap.
     if (controls.suspension !== null)
       this.#unsaved.addSuspended({ fromMs: now.serverMs - 2 * tickMs, toMs: now.serverMs });
     for (const { name, saidAtMs } of roster.living())
       if (name !== config.replicaName) this.#unsaved.addPeer(name, Math.floor(saidAtMs));
   }
 
-  /** Writes the new records to the summary ConfigMap, after repeating the previous write if that is unconfirmed. @throws KubeError */
+  /** First repeats the previous write, if that is unconfirmed. @throws KubeError */
   async #save(hasEnded: boolean, signal: AbortSignal): Promise<void> {
     const store = (batch: UnsavedActivitySummaryBatch): Promise<void> =>
       retryOnConflict(() => this.#store(batch, signal), isRaced);
