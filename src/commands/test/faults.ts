@@ -15,7 +15,7 @@ const typeNames: Readonly<Record<string, string>> = {
   number: 'a number',
 };
 
-/** Converts zod's validation issues to readable errors. Unknown fields are skipped: input/unknown-fields.ts reports them. */
+/** Unknown fields are skipped: text/input/unknown-fields.ts reports them. */
 export function describeSchemaIssues(
   issues: readonly Issue[],
   document: unknown,
@@ -24,8 +24,7 @@ export function describeSchemaIssues(
   return issues.flatMap((issue) => {
     if (issue.code === 'unrecognized_keys') return [];
     const path = [...parent, ...issue.path];
-    // If a value fits no alternative of a union, report the errors of the alternative that the author most likely meant: the first one that
-    // fails only in nested fields.
+    // In a union, the author most likely meant the first alternative that fails only in nested fields.
     const alternatives = issue.code === 'invalid_union' ? issue.errors : [];
     const closest = alternatives.find((errors) => errors.every((each) => each.path.length > 0));
     if (closest !== undefined) return describeSchemaIssues(closest, document, path);

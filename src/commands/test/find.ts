@@ -9,8 +9,7 @@ import { readManifests } from '../../text/input/manifests.ts';
 type Warn = (message: string) => void;
 
 /**
- * Finds the policy test suites at a path. A file, or `-` for standard input, is taken as a suite. A folder is searched recursively, except
- * for hidden folders and node_modules.
+ * A file, or `-` for standard input, is taken as a suite. A folder is searched recursively, except for hidden folders and node_modules.
  *
  * @param warn called for each file that contains a LockTest but is not named `*.locktest.yaml`
  * @throws LockwardenError `UsageInvalid` if the path does not exist, or is a folder without suites
@@ -38,8 +37,8 @@ export function hasSuiteFileName(path: string): boolean {
 }
 
 /**
- * Whether to run a file that is not named `*.locktest.yaml`: only if it contains a LockTest and has the extension of a manifest. A file
- * such as `a.locktest.yaml.orig` is probably a backup, so it only causes a warning.
+ * True if the file contains a LockTest and has the extension of a manifest. One such as `a.locktest.yaml.orig` is probably a backup, so it
+ * only causes a warning.
  */
 function runsDespiteName(path: string, warn: Warn): boolean {
   const isManifest = hasYamlOrJsonExtension(path);

@@ -1,6 +1,6 @@
 /**
- * The schema of policy test files (`*.locktest.yaml`), from which their TypeScript types, their validation and the JSON Schema for editors
- * are all derived. Most fields have defaults, so that a simple test takes a few lines. Durations are parsed to milliseconds.
+ * The schema of `*.locktest.yaml`, from which the types, the validation and the JSON Schema for editors are derived. Most fields have
+ * defaults, so that a simple test takes a few lines. Durations are parsed to milliseconds.
  */
 import { z } from 'zod';
 import { lockKinds } from '../../core/lock.ts';
@@ -21,7 +21,7 @@ const anyObject = z.record(z.string(), z.unknown());
 const namespaceName = z.string().regex(label, 'it is not a valid namespace name');
 const objectName = z.string().regex(dnsSubdomainPattern, 'it is not a valid object name');
 
-/** Parses a duration with an optional sign, such as `-1m30s`, to milliseconds. Returns 0 for invalid text. */
+/** Takes text such as `-1m30s`. Returns 0 if it is invalid. */
 export function parseSignedDurationMs(given: string): number {
   const ms = parseDurationToMs(given.replace(/^[+-]/, '')) ?? 0;
   return given.startsWith('-') ? -ms : ms;
@@ -35,7 +35,7 @@ const durationText = z
   );
 const duration = durationText.transform(parseSignedDurationMs);
 
-/** A lease duration must be a whole number of seconds, at least one, because locks store it in seconds. */
+/** Whole seconds, because locks store seconds. */
 const leaseDuration = durationText
   .refine((given) => {
     const ms = parseDurationToMs(given) ?? 0;
@@ -172,7 +172,7 @@ const namespace = z.strictObject({
   labels: z.record(z.string(), z.string()).optional().describe('Its labels.'),
 });
 
-/** A policy written inline may be any object here. suite.ts validates it as the API server would, with better messages. */
+/** Any object passes here. suite.ts validates it as the API server would, with better messages. */
 const inlinePolicy = anyObject.meta({
   anyOf: [lockPolicyKindDefinition, clusterLockPolicyKindDefinition].map((kind) => ({
     ...editorSchemaOf(kind),
@@ -204,7 +204,7 @@ export type SuiteFileTest = z.infer<typeof test>;
 export type SuiteFileActor = z.infer<typeof actor>;
 export type SuiteFileStep = z.infer<typeof step>;
 
-/** The JSON Schema of a policy test file, for validation and completion in editors. It forbids unknown fields. */
+/** For validation and completion in editors. It forbids unknown fields. */
 export const suiteJsonSchema: JsonSchema = {
   ...(z.toJSONSchema(suiteSchema, { io: 'input', target: 'draft-7', reused: 'inline' }) as JsonSchema),
   title: 'LockTest',

@@ -9,7 +9,7 @@ import { readHealthOnlySnapshot } from '../../inspect/cluster/read-cluster.ts';
 import type { InstallationUnderTest } from './live/cause.ts';
 import { defaultLockwardenNamespace } from '../cli/command.ts';
 
-/** @throws KubeError if an API request fails */
+/** @throws KubeError */
 export async function readInstallationUnderTest(client: KubeClient): Promise<InstallationUnderTest> {
   const namespace = (await findOwnNamespace(client)) ?? defaultLockwardenNamespace;
   const scope = { client, clock: systemClock(), namespace, ownNamespace: namespace };

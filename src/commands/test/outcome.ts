@@ -1,35 +1,28 @@
-/**
- * Derives the outcome of a test step (allowed, audited, warned or denied) from the API server's response alone, so that the same code works
- * offline and on a real cluster.
- */
+/** Derives a step's outcome from the API server's response alone, so that the same code works offline and on a real cluster. */
 import { violationReasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
 import { printable } from '../../text/print/text.ts';
 
-/** All reason codes that a test step can expect: those of lockwarden's webhook, and a fence's `NotTheHolder`. */
+/** Those of the webhook, and a fence's `NotTheHolder`. */
 export const possibleViolationReasons = [
   ...(Object.keys(violationReasonDescriptions) as ViolationReason[]),
   'NotTheHolder',
 ] as const;
 
-/** The expected or actual result of a test step's write. */
 export interface StepVerdict {
-  /**
-   * `failed` means that the test step's action was impossible, or was rejected without a reason code of lockwarden or a fence. No test step
-   * can expect that.
-   */
+  /** `failed`: the action was impossible, or was rejected without a reason of lockwarden or a fence. No step can expect that. */
   readonly kind: 'allow' | 'audit' | 'warn' | 'deny' | 'failed';
   readonly reasons: readonly (typeof possibleViolationReasons)[number][];
 }
 
 export interface ExpectedStepVerdict extends StepVerdict {
-  /** Text that lockwarden's rejection or warning must contain for the test step to pass. */
+  /** Text that the rejection or warning must contain. */
   readonly says?: string;
 }
 
 export interface StepOutcome extends StepVerdict {
-  /** All of lockwarden's warnings in the response, if the write was allowed with warnings. */
+  /** All of lockwarden's warnings, if the write was allowed with some. */
   readonly warnings?: readonly string[];
-  /** lockwarden's rejection message or first warning, or the error message if the test step could not be carried out. */
+  /** The rejection or first warning, or why the step could not be carried out. */
   readonly message?: string;
   readonly skippedWebhook?: boolean;
 }
@@ -38,9 +31,9 @@ export interface WriteResponse {
   readonly status: number;
   readonly message?: string;
   readonly warnings?: readonly string[];
-  /** The violation reasons in the request's audit annotations. Only offline tests have them: a real client cannot see them. */
+  /** The reasons in the audit annotations. Only offline tests have them: a real client cannot see them. */
   readonly audited?: readonly string[];
-  /** True if no webhook matched the write, so that lockwarden was not called. Only offline tests can know this. */
+  /** No webhook matched the write. Only offline tests can know this. */
   readonly skippedWebhook?: boolean;
 }
 
@@ -50,9 +43,9 @@ export function failedOutcome(message: string): StepOutcome {
   return { kind: 'failed', reasons: [], message };
 }
 
-/** Matches the bracketed suffix of a message by lockwarden or a fence, and captures its reason, such as `PrematureTakeover`. */
+/** The bracketed end of a message by lockwarden or a fence. Captures its reason, such as `PrematureTakeover`. */
 const reasonSuffix = /\[(?:lockwarden \w+ )?(\w+)(?:, [^\]]*)?\]$/;
-/** Matches the text that the API server and the client put before a webhook's rejection message. */
+/** What the API server and the client put before a webhook's message. */
 const prefix = /^.*denied the request: /s;
 
 export function stepOutcomeOfResponse(answer: WriteResponse): StepOutcome {
@@ -74,11 +67,7 @@ function reasonsIn(message: string): StepVerdict['reasons'] {
   return possibleViolationReasons.filter((reason) => reason === name);
 }
 
-/**
- * Whether the actual outcome of a test step meets the step's expectation.
- *
- * @param seesAudit whether the test can see audit annotations. If it cannot, an allowed write meets the expectation `audit`.
- */
+/** @param seesAudit if false, an allowed write meets the expectation `audit` */
 export function meetsExpectation(
   actual: StepOutcome,
   expected: ExpectedStepVerdict,
@@ -93,7 +82,7 @@ export function meetsExpectation(
   return says === undefined || messages.some((each) => each.includes(says));
 }
 
-/** Formats the result of a test step for a report, such as `allow`, `deny PrematureTakeover` or `deny with "ask us"`. */
+/** Such as `allow`, `deny PrematureTakeover` or `deny with "ask us"`. */
 export function describeVerdict({ kind, reasons: given, says }: ExpectedStepVerdict): string {
   const verdict = `${kind} ${given.join(', ')}`.trimEnd();
   return says === undefined ? verdict : `${verdict} with "${printable(says)}"`;

@@ -25,22 +25,19 @@ import {
 } from './outcome.ts';
 import type { Actor, TestStep, Test } from './test-case.ts';
 
-/** The cluster on which a policy test writes its one lock: a simulation with a virtual clock, or a real cluster. */
+/** Holds a test's one lock: a simulation with a virtual clock, or a real cluster. */
 export interface TestCluster {
-  /** Whether responses to writes include lockwarden's audit annotations, which only the simulated cluster shows. */
+  /** Whether responses include the audit annotations, which only the simulation shows. */
   readonly seesAudit: boolean;
   /** The API server's time, in Unix milliseconds. */
   nowMs(): number;
-  /** Waits until the API server's clock reaches the Unix time `ms`. Resolves at once if that time has passed. */
+  /** Waits until `nowMs` reaches `ms`. Resolves at once if that time has passed. */
   until(ms: number): Promise<void>;
   read(): Promise<JsonObject | null>;
   write(actor: Actor, request: SimulatedLockRequest): Promise<WriteResponse>;
-  /**
-   * Writes, as `actor`, to an object that a fence of the test's lock protects. Null if the lock has no fence. Only the simulated cluster
-   * has this method.
-   */
+  /** Writes to an object that a fence of the lock protects. Null if it has no fence. Only the simulation has this method. */
   writeProtected?(actor: Actor): WriteResponse | null;
-  /** Simulates a crash of the actor's container, and reports the exit in the pod's status as a kubelet would. */
+  /** Reports the container's exit in the pod's status, as a kubelet would. */
   crash(actor: Actor): Promise<void> | void;
 }
 
@@ -50,9 +47,9 @@ export interface StepResult extends TestStep {
 }
 
 export interface ExecutedTestSteps {
-  /** The results of the steps that were run. A test stops at its first failing step, so only the last can be a failure. */
+  /** A test stops at its first failing step, so only the last can be a failure. */
   readonly steps: readonly StepResult[];
-  /** Why the test failed apart from any single step, for example because its starting state was rejected; otherwise null. */
+  /** Why the test failed apart from any step, such as a rejected starting state; otherwise null. */
   readonly why: string | null;
 }
 
@@ -71,7 +68,7 @@ export class TestStepRunner {
   #wasDeleted = false;
 
   /**
-   * @param scale multiplies the test's step times, clock offsets and lease durations; below 1 it speeds the test up
+   * @param scale multiplies step times, clock offsets and lease durations; below 1 it speeds the test up
    * @param restore puts the suite's names back into a message
    */
   constructor(test: Test, cluster: TestCluster, scale: number, restore = (text: string): string => text) {
@@ -81,7 +78,7 @@ export class TestStepRunner {
     this.#scale = scale;
   }
 
-  /** Runs the test's steps until one fails. The promise rejects only for errors outside the test, such as a lost connection. */
+  /** Rejects only for errors outside the test, such as a lost connection. */
   async play(): Promise<ExecutedTestSteps> {
     const startedMs = this.#cluster.nowMs();
     await this.#cluster.until(startedMs);
@@ -102,10 +99,7 @@ export class TestStepRunner {
     return { steps, why: null };
   }
 
-  /**
-   * Creates the lock in the test's starting state. The holder itself sends an ordinary create, so that lockwarden learns the holder's pod
-   * and renewal time as it would in real use.
-   */
+  /** The holder itself sends an ordinary create, so that lockwarden learns its pod and renewal time as in real use. */
   async #createStart(): Promise<StepOutcome> {
     const { lock, start } = this.#test;
     if (start === null) return allowedVerdict;
@@ -128,7 +122,7 @@ export class TestStepRunner {
   async #act(step: TestStep): Promise<StepOutcome> {
     const { action, actor } = step;
     if (action === 'crash') await this.#cluster.crash(actor);
-    // The test action `freeze` needs no request: a frozen process just stops writing, and no kubelet reports that.
+    // A frozen process just stops writing, and no kubelet reports that.
     if (action === 'crash' || action === 'freeze') return allowedVerdict;
     if (action === 'write') {
       const answer = this.#cluster.writeProtected?.(actor);
@@ -161,7 +155,7 @@ export class TestStepRunner {
   }
 
   /**
-   * Builds the write request for a test step, with the lock record that client-go would send.
+   * The record is what client-go would send.
    * SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/leaderelection.go (tryAcquireOrRenew)
    */
   #requestFor(step: TestStep, object: JsonObject | null): SimulatedLockRequest {
@@ -189,13 +183,13 @@ export class TestStepRunner {
     return this.#cluster.nowMs() + clockMs * this.#scale;
   }
 
-  /** LIMIT: a scaled lease duration is rounded to whole seconds, at least one, because a Lease stores seconds. */
+  /** LIMIT: whole seconds, at least one, because a Lease stores seconds. */
   #scaledLease(ms: number): number {
     return Math.max(1, Math.round((ms * this.#scale) / 1_000)) * 1_000;
   }
 }
 
-/** Replaces `$(now)`, `$(now-1h)` and the like with timestamps, in all strings of a test step's merge patch. */
+/** Replaces `$(now)`, `$(now-1h)` and the like in all strings. */
 function withTimes(patch: TestStep['patch'], nowMs: number): JsonObject {
   const time = (_: string, offset: string): string => formatMicroTime(nowMs + parseSignedDurationMs(offset));
   return mapJsonScalars(patch, (value) =>

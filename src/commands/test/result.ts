@@ -7,7 +7,7 @@ import { defaultTestNamespace, type Test } from './test-case.ts';
 
 interface TestRun extends ExecutedTestSteps {
   readonly test: Test;
-  /** The factor by which the test's times were multiplied in this run: 1 is real time, and 0.5 is twice as fast. */
+  /** The factor for the test's times: 1 is real time, and 0.5 is twice as fast. */
   readonly scale: number;
   readonly tookMs: number;
   /** How the cluster's state made the test fail, as a phrase for the report. Absent if it passed, or its suite is at fault. */
@@ -16,7 +16,7 @@ interface TestRun extends ExecutedTestSteps {
 
 export interface TestResult extends TestRun {
   readonly passed: boolean;
-  /** The names of the suite's policies that cover the test's lock; null if the lock is excluded from lockwarden's checks. */
+  /** The suite's policies that cover the lock; null if the lock is excluded. */
   readonly coveredBy: readonly string[] | null;
 }
 
@@ -24,19 +24,13 @@ export interface SuiteResult extends Pick<Suite, 'name' | 'path'> {
   readonly tests: readonly TestResult[];
 }
 
-/**
- * Builds the final result of a test run. A test whose steps passed still fails if the expected policies do not cover its lock, because it
- * then proves nothing about them.
- */
+/** A test whose steps passed still fails if the expected policies do not cover its lock, because it then proves nothing about them. */
 export function testResultOf(run: TestRun, suite: Suite): TestResult {
   const checked = { ...run, why: whyLockLacksExpectedPolicies(run.test, suite) ?? run.why };
   return { ...checked, passed: hasTestPassed(checked), coveredBy: coverageOf(run.test, suite) };
 }
 
-/**
- * The result for a suite file that cannot be parsed: one failed test, so that the report does not show success although the suite never
- * ran.
- */
+/** One failed test, so that the report does not show success although the suite never ran. */
 export function invalidSuiteResult(path: string, why: string): SuiteResult {
   const lock = { kind: 'Lease', namespace: defaultTestNamespace, name: 'lock' } as const;
   const test = { name: 'the suite is valid', line: 1, lock, start: null, steps: [] };

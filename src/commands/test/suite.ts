@@ -39,29 +39,24 @@ export interface Suite {
   readonly fences: readonly LockFence[];
   readonly namespaces: ReadonlyMap<string, Labels>;
   readonly tests: readonly Test[];
-  /** The suite's policies and namespace labels, held as a real replica holds them to look up which settings apply to a lock. */
   readonly store: PolicyStore;
-  /** The admission webhooks that lockwarden would register for the suite's policies and namespaces. */
   readonly webhooks: readonly Webhook[];
 }
 
 type FileFault = YamlErrorAtPosition & { readonly file: string };
 
 interface SuiteParseResult {
-  /** The runnable test suite; null if the suite's file or one of its policy files has errors. */
+  /** Null if the suite's file or one of its policy files has errors. */
   readonly suite: Suite | null;
   readonly faults: readonly FileFault[];
-  /** The paths of the suite's file and of the policy files that it refers to, for `--watch` to follow. */
+  /** The suite's file and its policy files, for `--watch` to follow. */
   readonly files: readonly string[];
 }
 
 export const offlineOwnNamespace = 'lockwarden-system';
 const firstLine = { line: 1, column: 1 };
 
-/**
- * Parses the text of a test suite, and reads its policy files relative to `path`. Never throws: any text gives either a suite or at least
- * one error with its position.
- */
+/** Reads policy files relative to `path`. Never throws: any text gives either a suite or at least one error with its position. */
 export function readSuite(path: string, text: string): SuiteParseResult {
   const invalid = (faults: readonly YamlErrorAtPosition[]): SuiteParseResult =>
     failure(inFile(path, faults), [path]);
@@ -83,8 +78,8 @@ export function readSuite(path: string, text: string): SuiteParseResult {
     ...unknownFieldErrors(value, suiteJsonSchema),
     ...describeSchemaIssues(parsed.error?.issues ?? [], value),
   ];
-  // A test step's `expect` can fail schema validation although each of its fields is valid, for example with both `deny` and `warn`.
-  // Neither the check for unknown fields nor `describeSchemaIssues` gives a message for that case, so add one.
+  // An `expect` can be invalid although each field is valid, for example with both `deny` and `warn`. Neither check above has a message for
+  // that.
   if (!parsed.success && faults.length === 0)
     for (const { path } of parsed.error.issues)
       faults.push({ path, message: 'these fields cannot be used together' });
@@ -92,7 +87,7 @@ export function readSuite(path: string, text: string): SuiteParseResult {
   return invalid(faults.map((fault) => ({ ...placeOf(fault.path), message: fault.message })));
 }
 
-/** Builds a runnable suite from a file that matches the schema, and collects the errors that the schema cannot detect. */
+/** Takes a file that matches the schema, and collects the errors that the schema cannot detect. */
 class SuiteReader {
   readonly #path: string;
   readonly #document: YamlDocument;
@@ -159,8 +154,7 @@ class SuiteReader {
   }
 
   #addFolder(folder: string, path: YamlFieldPath): void {
-    // `--watch` watches the parent folder of each file that the suite lists as an input. List a made-up file name, so that this policy
-    // folder is watched even if it is empty.
+    // `--watch` watches the folder of each listed file. A made-up name makes it watch this one even if it is empty.
     this.#files.push(join(folder, '*'));
     const count = (): number => this.#policies.length + this.#fences.length + this.#faults.length;
     const before = count();
@@ -175,10 +169,7 @@ class SuiteReader {
       this.#report(path, `there is no policy in the folder \`${this.#relative(folder)}\``);
   }
 
-  /**
-   * Runs `read` for a policy file or folder. If that throws, reports an error at the entry of the suite's `policies` list that refers to
-   * the file or folder.
-   */
+  /** Reports an error of `read` at the entry of `policies` that names the file or folder. */
   #reading(name: string, path: YamlFieldPath, read: () => void): void {
     this.#files.push(name);
     try {
@@ -219,7 +210,7 @@ class SuiteReader {
     this.#policies.push({ ref, spec });
   }
 
-  /** Records an error at a field of the suite's own file, unless that line already has the same message. */
+  /** Skips a message that the line already has. */
   #report(path: YamlFieldPath, message: string): void {
     const place = this.#document.placeOf(path);
     if (!this.#faults.some((known) => known.line === place.line && known.message === message))
@@ -227,20 +218,14 @@ class SuiteReader {
   }
 }
 
-/**
- * Whether a file in a policy folder seems to contain lockwarden policies or fences. The folder may also hold unrelated files, whose syntax
- * errors must not fail the suite.
- */
+/** A policy folder may also hold unrelated files, whose syntax errors must not fail the suite. */
 function mayHavePolicies(file: SourceFile): boolean {
   const read = readManifests(file);
   if ('faults' in read) return /lockwarden\.dev\/v|Lock(?:Policy|Fence)\b/.test(file.text);
   return read.manifests.some((manifest) => isPolicy(manifest) || manifest.value['kind'] === 'LockFence');
 }
 
-/**
- * The name of a test suite without `metadata.name`: its file name, or its folder's name if the file is `suite.locktest.yaml`. For example,
- * `x/orders.locktest.yaml` is called `orders`.
- */
+/** `x/orders.locktest.yaml` and `orders/suite.locktest.yaml` are both called `orders`. */
 function defaultName(path: string): string {
   const name = basename(path).replace(/\.locktest\.ya?ml$/, '');
   return name === 'suite' ? basename(dirname(resolve(path))) : name;

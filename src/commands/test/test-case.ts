@@ -11,12 +11,11 @@ import {
 } from './format.ts';
 import { allowedVerdict, type ExpectedStepVerdict } from './outcome.ts';
 
-/** The namespace of tests that name none. */
 export const defaultTestNamespace = 'locktest';
-/** LIMIT: a test that sets no lease duration uses client-go's default. */
+/** LIMIT: client-go's default. */
 const defaultLeaseMs = 15_000;
 
-/** The identity with which a test actor authenticates. `pod` is the pod that its token is bound to; null if it is unbound. */
+/** `pod` is the pod that the token is bound to; null if it is unbound. */
 export type UserOrServiceAccount =
   | { kind: 'account'; namespace: string; name: string; pod: string | null }
   | { kind: 'user'; name: string; groups: readonly string[] };
@@ -39,7 +38,7 @@ export interface TestStep extends Omit<SuiteFileStep, 'actor'> {
 
 /** The state in which a test creates its lock before the first step. */
 interface Start {
-  /** The test actor that creates the lock. If the lock starts out held, this actor is the holder. */
+  /** Creates the lock, and is its holder if it starts out held. */
   readonly actor: Actor;
   readonly isHeld: boolean;
   readonly leaseDurationMs: number;
@@ -50,18 +49,18 @@ interface Start {
 export interface Test extends Pick<SuiteFileTest, 'name' | 'coveredBy'> {
   readonly line: number;
   readonly lock: LockRef;
-  /** The state in which the test creates its lock before the first step; null if the test starts without a lock. */
+  /** Null if the test starts without a lock. */
   readonly start: Start | null;
   readonly steps: readonly TestStep[];
 }
 
-/** Finds the line of a test's field in the suite file, and reports errors there. Field paths are relative to the test. */
+/** Field paths are relative to the test. */
 interface Source {
   readonly lineOf: (path: YamlFieldPath) => number;
   readonly report: (path: YamlFieldPath, message: string) => void;
 }
 
-/** Builds a runnable test. The test's own fields override the suite's fields, which override the defaults. */
+/** The test's own fields override the suite's, which override the defaults. */
 export function resolveTestDefaults(suite: SuiteFile, test: SuiteFileTest, { lineOf, report }: Source): Test {
   const lock = { ...suite.lock, ...test.lock };
   const {
@@ -73,7 +72,7 @@ export function resolveTestDefaults(suite: SuiteFile, test: SuiteFileTest, { lin
   const declared = { ...suite.actors, ...test.actors };
   const checked = new Set<string>();
 
-  /** Looks up a test actor by name. Errors in its definition are reported once, where the test first uses the actor. */
+  /** Errors in an actor's definition are reported once, where the test first uses it. */
   function actorAt(path: YamlFieldPath, actor: string): Actor {
     if (!checked.has(actor)) for (const message of actorFaults(actor, declared)) report(path, message);
     checked.add(actor);
@@ -81,8 +80,7 @@ export function resolveTestDefaults(suite: SuiteFile, test: SuiteFileTest, { lin
   }
 
   function resolveStart(start: NonNullable<typeof lock.start>): Start {
-    // If the lock's starting state is inherited from the suite, the test has no `lock.start` field, so errors in that state are reported at
-    // the test itself.
+    // Errors in a state that is inherited from the suite are reported at the test itself.
     const path = test.lock?.start === undefined ? [] : ['lock', 'start', 'holder'];
     const bystander = actorOf('bystander', { pod: null }, namespace, leaseDuration);
     return {

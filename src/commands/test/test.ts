@@ -24,7 +24,7 @@ const reports = { tree: treeReportOf, json: jsonReportOf, junit: junitReportOf }
 
 export interface TestCommandOptions extends KubeconfigFlags {
   readonly paths: readonly string[];
-  /** `--run`: a regular expression that selects the policy tests to run by `SUITE/NAME`. */
+  /** A regular expression for `SUITE/NAME`. */
   readonly run?: string;
   readonly output: keyof typeof reports;
   readonly watch: boolean;
@@ -38,14 +38,14 @@ export interface TestCommandIo {
   readonly stderr: TextOutputStream;
   readonly env: NodeJS.ProcessEnv;
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  /** Aborts at Ctrl-C, so that `lockwarden test --watch` or a test run on a cluster ends gracefully. */
+  /** Aborts at Ctrl-C, so that `--watch` or a run on a cluster ends gracefully. */
   readonly signal: AbortSignal;
 }
 
 type Settings = Omit<TestCommandOptions, 'scale'> & { readonly scale: number; readonly pattern: RegExp };
 
 /**
- * Runs the policy tests. Resolves to the exit code: 0 if all tests passed, 1 if some failed, 2 if a test suite is invalid.
+ * Resolves to the exit code: 0 if all tests passed, 1 if some failed, 2 if a suite is invalid.
  * @throws LockwardenError for invalid flags, or a file that cannot be read
  */
 export async function runTestCommand(
@@ -98,7 +98,7 @@ async function runOnChanges(settings: Settings, io: TestCommandIo): Promise<numb
   for (const path of settings.paths)
     if (statSync(path, { throwIfNoEntry: false })?.isDirectory() === true) watch.followFolder(path);
   for (let isFirst = true; ; isFirst = false) {
-    // With `--watch`, an error in a test run is only printed, because the user's next edit may fix it.
+    // An error is only printed, because the user's next edit may fix it.
     const code = await runOnce(settings, io, watch).catch((error: unknown) => {
       if (!(error instanceof LockwardenError)) throw error;
       io.stderr.write(`lockwarden: ${printable(error.message)}\n`);

@@ -4,13 +4,10 @@ import { watch } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/**
- * LIMIT: file changes are reported only after this much time without a further change. Editors write a file in several steps, and `git
- * checkout` writes many files.
- */
+/** LIMIT: the quiet time after a change. Editors write a file in several steps, and `git checkout` writes many files. */
 const settleMs = 100;
 
-/** Watches files and folders until its signal aborts. Changes while the caller is busy are remembered, so none is missed. */
+/** Runs until its signal aborts. Changes while the caller is busy are remembered, so none is missed. */
 export class FileWatch {
   readonly #signal: AbortSignal;
   readonly #followed = new Set<string>();
@@ -28,7 +25,7 @@ export class FileWatch {
     void this.#follow(folder, true);
   }
 
-  /** Watches files through their folders. If a file's folder does not exist yet, its nearest existing ancestor is watched. */
+  /** If a file's folder does not exist yet, its nearest existing ancestor is watched. */
   followFiles(files: readonly string[]): void {
     for (const file of files) {
       let folder = dirname(file);
@@ -37,7 +34,7 @@ export class FileWatch {
     }
   }
 
-  /** Waits for a change of a watched file since the last call, and then for a quiet period. Resolves to false after an abort. */
+  /** Waits for a change since the last call, and then for a quiet period. False after an abort. */
   async changed(): Promise<boolean> {
     while (!this.#signal.aborted && this.#changes === this.#seen) {
       await new Promise<void>((resolve) => {

@@ -1,6 +1,5 @@
 /**
- * Creates the identities that write to the lock when a policy test runs on a real cluster: ServiceAccounts, pods that never run, tokens
- * bound to those pods, and impersonated users.
+ * Creates a test's identities on a real cluster: ServiceAccounts, pods that never run, tokens bound to those pods, and impersonated users.
  */
 import { createKubeClient, type KubeClient } from '../../../kube-client/client.ts';
 import {
@@ -19,14 +18,14 @@ import type { Actor, UserOrServiceAccount, Test } from '../test-case.ts';
 import { CreatedObjectTracker } from './created.ts';
 import type { TestClusterConnection } from './session.ts';
 
-/** LIMIT: the ServiceAccount tokens that a test requests are valid for longer than any test runs. */
+/** LIMIT: longer than any test runs. */
 const tokenSeconds = 3_600;
 const verbs = ['get', 'create', 'update', 'patch', 'delete'];
 
 export class LiveActors {
   readonly #session: TestClusterConnection;
   readonly #created: CreatedObjectTracker;
-  /** The API clients, keyed by the JSON of their user or ServiceAccount, which several actors of a test may share. */
+  /** By the JSON of the user or ServiceAccount, which several actors may share. */
   readonly #clients = new Map<string, KubeClient>();
 
   constructor(session: TestClusterConnection) {
@@ -34,10 +33,7 @@ export class LiveActors {
     this.#created = new CreatedObjectTracker(session.admin);
   }
 
-  /**
-   * Creates the ServiceAccounts, pods, Role and RoleBinding that a test's clients need, and waits until the API server authenticates and
-   * authorizes each client.
-   */
+  /** Also waits until the API server authenticates and authorizes each client. */
   async create(test: Test, roleName: string): Promise<void> {
     const { admin, signal } = this.#session;
     const { namespace, kind, name } = test.lock;
@@ -70,7 +66,7 @@ export class LiveActors {
     return client;
   }
 
-  /** Deletes the ServiceAccounts, pods and RBAC objects of the test. Returns the API paths that could not be deleted. */
+  /** Returns the API paths that could not be deleted. */
   remove(): Promise<readonly string[]> {
     for (const client of this.#clients.values()) client.close();
     return this.#created.removeAll();

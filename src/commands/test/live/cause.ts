@@ -1,16 +1,15 @@
 /**
- * Works out whether a policy test failed because of the cluster's state, such as lockwarden being down, so that users do not change a
- * policy that is correct. These functions do no I/O.
+ * Works out whether a test failed because of the cluster's state, such as lockwarden being down, so that users do not change a policy that
+ * is correct. No I/O.
  */
 
-/** The state of the lockwarden installation in the cluster on which policy tests run, at one moment. */
 export interface InstallationUnderTest {
   readonly namespace: string;
-  /** Why lockwarden checks no writes in this cluster and how to fix that, as a phrase for an error. Null if no cause is known. */
+  /** Why lockwarden checks no writes and how to fix that, as a phrase for an error. Null if no cause is known. */
   readonly obstacle: string | null;
-  /** Whether lockwarden may still be starting up, in which case it may begin to check writes within seconds. */
+  /** It may then begin to check writes within seconds. */
   readonly isStarting: boolean;
-  /** Whether the cluster's default enforcement is Audit or Warn, so that thefts are reported but not rejected. */
+  /** The cluster's default enforcement is Audit or Warn. */
   readonly isAuditOnly: boolean;
 }
 
@@ -21,10 +20,7 @@ interface TestFailureContext {
   readonly isMarked: boolean;
 }
 
-/**
- * Explains how the cluster's state made a policy test fail, as a phrase for the report. Null if the test also fails offline and lockwarden
- * is working, so that the test or its policies are wrong.
- */
+/** A phrase for the report. Null if the test also fails offline and lockwarden is working, so that the test or its policies are wrong. */
 export function clusterCauseOfTestFailure({
   installation,
   passesOffline,

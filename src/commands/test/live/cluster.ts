@@ -25,7 +25,7 @@ const mergePatchType = 'application/merge-patch+json';
 
 export class LiveCluster implements TestCluster {
   readonly seesAudit = false;
-  /** The longest delay from a write's scheduled time to its response. The API server processed the write somewhere in between. */
+  /** The longest delay from a write's scheduled time to its response. The API server processed it somewhere in between. */
   delayMs = 0;
   readonly #lock: LockRef;
   readonly #session: TestClusterConnection;
@@ -33,10 +33,10 @@ export class LiveCluster implements TestCluster {
   readonly #container: string;
   readonly #place: ObjectApiLocation<LockObject>;
   #dueMs = Infinity;
-  /** The actor that last took the lock, and the record that it wrote. Null if none has, or if that actor has released it. */
+  /** The actor that last took the lock. Null if none has, or if that actor has released it. */
   #holder: { readonly actor: Actor; readonly record: ClientElectionRecord } | null = null;
 
-  /** @param container the name of the pod's container that is reported as terminated when a test step simulates a crash */
+  /** @param container is reported as terminated when a step simulates a crash */
   constructor(
     lock: LockRef,
     session: TestClusterConnection,
@@ -70,7 +70,7 @@ export class LiveCluster implements TestCluster {
     return answer;
   }
 
-  /** Simulates an actor's crash. Test pods never run, so this writes the container status that a kubelet would report. */
+  /** Test pods never run, so this writes the container status that a kubelet would report. */
   async crash({ as }: Actor): Promise<void> {
     if (as.kind === 'user' || as.pod === null) return;
     const { admin, signal } = this.#session;
@@ -83,8 +83,8 @@ export class LiveCluster implements TestCluster {
   }
 
   /**
-   * Releases the test's lock and then deletes it. lockwarden remembers the lease of a lock that is deleted while held, and would still show
-   * it after the test. Also works after the run was aborted.
+   * Releases the lock first: lockwarden remembers the lease of a lock that is deleted while held, and would still show it after the test.
+   * Also works after an abort.
    */
   async removeLock(): Promise<void> {
     const { admin } = this.#session;
@@ -101,10 +101,7 @@ export class LiveCluster implements TestCluster {
     await send(admin, { method: 'DELETE', path });
   }
 
-  /**
-   * Releases the test's lock with its holder's identity, because lockwarden lets only the holder end a lease early. If another actor has
-   * deleted or released the lock, the holder first takes the lock back.
-   */
+  /** Only the holder may end a lease early. If another actor has deleted or released the lock, the holder first takes it back. */
   async #releaseAsHolder(): Promise<void> {
     if (this.#holder === null) return;
     const { actor, record } = this.#holder;
@@ -121,7 +118,7 @@ export class LiveCluster implements TestCluster {
     if (isObject(object)) await this.#send(actor, { method: 'PUT', body: releasedLock(kind, object, nowMs) });
   }
 
-  /** Writes the lock as `actor`, and tracks its holder. An abort does not cancel the write: the cleanup needs its result. */
+  /** Also tracks the holder. An abort does not cancel the write: the cleanup needs its result. */
   async #send(actor: Actor, request: SimulatedLockRequest): Promise<Reply> {
     const reply = await send(this.#actors.clientOf(actor), {
       ...request,
@@ -138,10 +135,10 @@ export class LiveCluster implements TestCluster {
   }
 }
 
-/** The API server's response to a test's write, with the response body if the write succeeded. */
+/** Has a body if the write succeeded. */
 type Reply = WriteResponse & { readonly body?: unknown };
 
-/** Sends an API request, and returns an HTTP error status as a result. The promise rejects only if no response arrives. */
+/** Returns an HTTP error as a result. Rejects only if no response arrives. */
 async function send(client: KubeClient, request: KubeRequest): Promise<Reply> {
   try {
     return await client.request(request);

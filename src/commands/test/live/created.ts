@@ -10,14 +10,14 @@ export class CreatedObjectTracker {
     this.#admin = admin;
   }
 
-  /** Registers API paths to delete at cleanup. The objects need not ever exist, but their names must be unique to this run. */
+  /** The objects need not ever exist, but their names must be unique to this run. */
   track(...paths: readonly string[]): void {
     this.#paths.push(...paths);
   }
 
-  /** Creates an object and registers it for deletion at cleanup, unless the API server rejects the creation. */
+  /** Tracks the object, unless the API server rejects its creation. */
   async create<T>(path: string, send: () => Promise<T>): Promise<T> {
-    // Register the object before sending the request, because it may be created even if the response is lost.
+    // Before the request, because the object may be created even if the response is lost.
     this.#paths.push(path);
     try {
       return await send();
@@ -28,7 +28,7 @@ export class CreatedObjectTracker {
     }
   }
 
-  /** Creates an object and registers it for cleanup, unless it exists already. Returns whether it was created. */
+  /** Returns whether it was created. An existing object is not tracked. */
   async createIfAbsent(path: string, send: () => Promise<unknown>): Promise<boolean> {
     try {
       await this.create(path, send);
@@ -39,7 +39,7 @@ export class CreatedObjectTracker {
     }
   }
 
-  /** Deletes all registered objects, the newest first. Returns the API paths of those that could not be deleted. */
+  /** Newest first. Returns the API paths that could not be deleted. */
   async removeAll(): Promise<readonly string[]> {
     const body = { apiVersion: 'v1', kind: 'DeleteOptions', gracePeriodSeconds: 0 };
     const leftovers: string[] = [];

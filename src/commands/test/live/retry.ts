@@ -4,25 +4,19 @@ import { LockwardenError } from '../../../runtime/errors.ts';
 import { toleratedRequestDelayMs } from '../offline/run.ts';
 import type { TestResult } from '../result.ts';
 
-/** A policy test to run, with the smallest factor by which its times may be multiplied to shorten the run. */
+/** `scale` is the smallest factor by which the test's times may be multiplied. */
 export type TestAttempt = Pick<TestResult, 'test' | 'scale'>;
 
 export interface LiveTestResult extends TestResult {
-  /** The longest delay from a write's scheduled time to its response. A long delay shows that the cluster was slow. */
+  /** The longest delay from a write's scheduled time to its response. */
   readonly delayMs: number;
 }
 
-/**
- * LIMIT: a test that fails on a slow cluster runs at most this many times in total. A brief slowdown of the cluster does not last for that
- * many runs.
- */
+/** LIMIT: a brief slowdown of the cluster does not last for this many runs. */
 const runsMax = 3;
 const slowdown = 1.5;
 
-/**
- * Runs policy tests, and retries those that failed while the API server responded slowly. A test that ran faster than real time is slowed
- * down for the retry. If a retry cannot run, the previous result stands.
- */
+/** A test that ran faster than real time is slowed down for the retry. If a retry cannot run, the previous result stands. */
 export async function runWithRetries(
   attempts: readonly TestAttempt[],
   run: (attempts: readonly TestAttempt[]) => Promise<readonly LiveTestResult[]>,

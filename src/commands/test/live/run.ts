@@ -34,21 +34,21 @@ interface Job extends TestAttempt {
 }
 
 /**
- * LIMIT: tests start only this long after their policies were created. lockwarden applies a change within two seconds, and
- * API servers load the resulting webhook configuration within about another second.
+ * LIMIT: lockwarden applies a new policy within two seconds, and API servers load the resulting webhook configuration within about another
+ * second.
  */
 const settleMs = 3_000;
-/** LIMIT: replicas see the labels that mark locks as under test within milliseconds, or within a second on a busy cluster. */
+/** LIMIT: replicas see the marks within milliseconds, or within a second on a busy cluster. */
 const markSettleMs = 1_000;
 const roleName = 'locktest';
 
 export class LiveSuiteRunner {
-  /** Remarks about the whole test run to show to the user, for example that the cluster is audit-only. */
+  /** Remarks for the user about the whole run, such as that the cluster is audit-only. */
   readonly notes = new Set<string>();
   readonly #session: TestClusterConnection;
   readonly #output: Output;
   readonly #readInstallation: () => Promise<InstallationUnderTest>;
-  /** Descriptions of the test objects that the cleanup did not delete, to report to the user. */
+  /** What the cleanup could not delete. */
   readonly #leftovers: string[] = [];
 
   constructor(
@@ -62,11 +62,10 @@ export class LiveSuiteRunner {
   }
 
   /**
-   * Runs the test suites one after another.
+   * Runs the suites one after another.
    *
-   * @param scale the smallest factor by which a test's times may be multiplied to shorten it. A larger factor is used if this one would
-   * change the test's result.
-   * @throws LockwardenError or KubeError if the cluster cannot be used, or the abort reason if the run is aborted
+   * @param scale the smallest factor for a test's times. A larger one is used if this one would change the result.
+   * @throws LockwardenError or KubeError if the cluster cannot be used, or the abort reason
    */
   async run(suites: readonly Suite[], scale: number): Promise<readonly SuiteResult[]> {
     const { admin, config } = this.#session;
@@ -83,7 +82,7 @@ export class LiveSuiteRunner {
     }
   }
 
-  /** Runs one test suite, with retries. A setup error or API error fails all its tests, but does not stop later suites. */
+  /** A setup error or API error fails all of the suite's tests, but does not stop later suites. */
   async #runSuite(suite: Suite, scale: number): Promise<readonly TestResult[]> {
     const { signal } = this.#session;
     this.#output.progress(`lockwarden: playing ${suite.name}`);
@@ -196,10 +195,7 @@ export class LiveSuiteRunner {
     return results;
   }
 
-  /**
-   * Runs one test on the cluster, and cleans up after it. An API rejection or a LockwardenError fails only this test. Other errors, such as
-   * a lost connection or an abort, are rethrown.
-   */
+  /** An API rejection or a LockwardenError fails only this test. Other errors, such as a lost connection or an abort, are rethrown. */
   async #runJob(suite: Suite, { test, stage, scale }: Job): Promise<LiveTestResult> {
     const { clock, signal } = this.#session;
     const startedMs = clock.monotonicMs();
@@ -224,8 +220,7 @@ export class LiveSuiteRunner {
       }
     }
     const result = testResultOf({ ...played, test, scale, tookMs: clock.monotonicMs() - startedMs }, suite);
-    // A test whose lock is not covered by the expected policies fails however fast the cluster is. Report a request delay of 0 for it,
-    // because a long delay would cause a retry.
+    // A test whose lock lacks the expected policies fails however fast the cluster is. A delay of 0 prevents a retry.
     return { ...result, delayMs: whyLockLacksExpectedPolicies(test, suite) === null ? cluster.delayMs : 0 };
   }
 }

@@ -1,4 +1,4 @@
-/** The connection to the real cluster on which policy tests run: an API client, and an estimate of the API server's clock. */
+/** The connection to the real cluster: an API client, and an estimate of the API server's clock. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../../kube-client/client.ts';
@@ -11,19 +11,16 @@ import { withDateHeaderSample, serverTimeAt, unknownApiServerClock } from '../..
 import { serverMs } from '../../../core/time.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
 
-/**
- * LIMIT: the API server's clock is estimated from the `Date` headers of this many responses. The header has whole seconds, so eight samples
- * spread over a second reduce the error to an eighth of a second.
- */
+/** LIMIT: the `Date` header has whole seconds, so eight samples spread over a second reduce the error to an eighth of a second. */
 const samples = 8;
 const sampleIntervalMs = 130;
 
 export class TestClusterConnection {
   readonly config: KubeConfig;
-  /** An API client with the credentials of the user who runs the tests. The caller must close it. */
+  /** With the credentials of the user who runs the tests. The caller must close it. */
   readonly admin: KubeClient;
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  /** Aborts the test run. The objects that the tests have created are still deleted. */
+  /** Aborts the run. The objects that the tests have created are still deleted. */
   readonly signal: AbortSignal;
   #serverClock = unknownApiServerClock;
 
@@ -34,7 +31,7 @@ export class TestClusterConnection {
     this.signal = signal;
   }
 
-  /** Estimates the API server's clock from the `Date` headers of several requests. Takes about a second. */
+  /** Takes about a second. */
   async measureTime(): Promise<void> {
     for (let count = 0; count < samples; count += 1) {
       const sample = await sampleServerTime(this.admin, this.clock, { signal: this.signal });
@@ -58,7 +55,7 @@ export class TestClusterConnection {
     if (ms > 0) await sleep(ms, undefined, { signal: this.signal });
   }
 
-  /** Reads an object from the cluster. Resolves to null if it does not exist. */
+  /** Null if the object does not exist. */
   get<T>(place: ObjectApiLocation<T>, signal = this.signal): Promise<T | null> {
     return get(this.admin, place, { signal });
   }
@@ -69,7 +66,7 @@ export class TestClusterConnection {
   }
 }
 
-/** The error for a cluster whose state keeps policy tests from running. */
+/** For a cluster whose state keeps tests from running. */
 export function testSetupError(message: string): LockwardenError {
   return new LockwardenError('ScenarioFailed', message);
 }

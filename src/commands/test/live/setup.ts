@@ -9,7 +9,7 @@ import type { CreatedObjectTracker } from './created.ts';
 import { testSetupError, type TestClusterConnection } from './session.ts';
 import type { Stage } from './stage.ts';
 
-/** LIMIT: the longest wait for a policy's Ready condition. A policy takes effect within two seconds, and its status follows. */
+/** LIMIT: a policy takes effect within two seconds, and its status follows. */
 const readyMs = 20_000;
 
 /** The lock's namespace owns the policies, so that deleting it after a killed run also deletes the ClusterLockPolicies. */
@@ -36,7 +36,7 @@ export async function createStage(
   }
 }
 
-/** Waits until a policy's Ready condition is True for its current generation. Throws if lockwarden reports it as not ready. */
+/** For its current generation. Throws if lockwarden reports it as not ready. */
 export async function waitUntilPolicyReady(
   ref: PolicyRef,
   { admin, signal }: TestClusterConnection,

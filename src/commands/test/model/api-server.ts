@@ -17,7 +17,7 @@ import { mergePatch } from '../../../core/locks/merge-patch.ts';
 import { ApiRejection, decodeLikeApiServer } from './typed.ts';
 import type { SimulatedAdmissionRequest } from '../../../inspect/admission/webhooks.ts';
 
-/** A write request of a policy test to its lock. The body of a PATCH is a JSON merge patch. */
+/** The body of a PATCH is a JSON merge patch. */
 export type SimulatedLockRequest =
   { readonly method: 'POST' | 'PUT' | 'PATCH'; readonly body: JsonObject } | { readonly method: 'DELETE' };
 
@@ -30,13 +30,13 @@ export type WebhookResponses = readonly AdmissionReviewResponse['response'][];
 
 interface Environment {
   readonly nowMs: () => number;
-  /** Sends an admission request to the webhooks that match it, and returns their responses. */
+  /** Calls the webhooks that match the request. */
   readonly admit: (review: SimulatedAdmissionRequest) => Promise<WebhookResponses>;
-  /** Receives the watch events of the simulated lock. For a deletion, `object` is the lock's last state. */
+  /** For a deletion, `object` is the lock's last state. */
   readonly onEvent: (type: 'ADDED' | 'MODIFIED' | 'DELETED', object: JsonObject) => void;
 }
 
-/** The metadata fields that only the API server sets. A client's values for them are not stored. */
+/** A client's values for these metadata fields are not stored. */
 const serverFields = [
   'uid',
   'creationTimestamp',
@@ -81,7 +81,7 @@ export class ApiServerModel {
     }
   }
 
-  /** Builds the object that a write would store: the decoded body, with server-set metadata. Null for a deletion. */
+  /** The object that the write would store. Null for a deletion. */
   #prepare(
     request: SimulatedLockRequest,
     old: JsonObject | null,
@@ -101,9 +101,9 @@ export class ApiServerModel {
     );
     const writer = { manager: fieldManager, apiVersion: apiVersionOf(kind), nowMs };
     const stamps = managedFieldsAfterWrite(old, object, writer);
-    // Like the API server, omit `managedFields` if field tracking is turned off, instead of storing an empty list.
+    // Like the API server, omit the list if field tracking is turned off.
     const stamped = withMetadataChanges(object, { managedFields: stamps.length === 0 ? undefined : stamps });
-    // A write that would change only the timestamps in `managedFields` is a no-op, so the stored object stays as it is.
+    // A write that would change only the times in `managedFields` is a no-op.
     return old !== null && isDeepStrictEqual(withoutTimes(old), withoutTimes(stamped)) ? old : stamped;
   }
 
@@ -143,8 +143,7 @@ export class ApiServerModel {
   }
 
   #commit(object: JsonObject | null, old: JsonObject | null): void {
-    // Reject a create with AlreadyExists only after admission, because a real API server also calls webhooks before it checks whether the
-    // name is taken.
+    // A real API server also calls webhooks before it checks whether the name is taken.
     if (old === null && this.#stored !== null) throw new ApiRejection(409, `${this.#name} already exists`);
     const next = object ?? this.#existing();
     const isTerminating = readLock(this.#lock.kind, next).terminating;

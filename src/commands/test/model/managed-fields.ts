@@ -1,7 +1,7 @@
 /**
- * Simulates how the API server updates `metadata.managedFields` on create, update and patch. The writer's managedFields entry takes
- * ownership of every changed or added field, and gets the current time in whole seconds. Removed fields lose their owner. A writer can send
- * its own list; an empty list turns field tracking off permanently.
+ * Simulates how the API server updates `metadata.managedFields`. The writer's entry takes ownership of every changed or added field, and
+ * gets the current time in whole seconds. Removed fields lose their owner. A writer can send its own list; an empty one turns field
+ * tracking off permanently.
  *
  * The simulation treats each list as one field, whereas a real API server tracks the items of keyed lists such as ownerReferences.
  * SOURCE: https://github.com/kubernetes/apimachinery/tree/v0.36.3/pkg/util/managedfields/internal
@@ -10,14 +10,13 @@ import { isDeepStrictEqual } from 'node:util';
 import { jsonValueAt, isObject, listAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
 import { parseTimestampMs, formatMetaV1Time } from '../../../core/locks/recorded-time.ts';
 
-/** The field manager, request `apiVersion` and time of a write, from which its managedFields entry is built. */
 interface Writer {
   readonly manager: string;
   readonly apiVersion: string;
   readonly nowMs: number;
 }
 
-/** The separator with which the keys of a field path are joined into one string. No key of a stored object contains this character. */
+/** Joins the keys of a field path. No key of a stored object contains it. */
 const separator = '\0';
 
 interface ManagedFieldsEntry {
@@ -25,30 +24,27 @@ interface ManagedFieldsEntry {
   readonly operation: string;
   readonly apiVersion: string;
   readonly subresource: string;
-  /** The time of this managedFields entry's last change, in whole seconds; empty if it has none. */
+  /** In whole seconds; empty if the entry has none. */
   readonly time: string;
   readonly fields: readonly string[];
 }
 
-/** LIMIT: the API server keeps at most this many Update entries in `managedFields`, and merges the oldest beyond that. */
+/** LIMIT: beyond this many Update entries, the API server merges the oldest. */
 const updateManagersMax = 10;
 
-/** Matches the field paths that no field manager owns. A Lease always has a `spec`, so only the fields inside it are owned. */
+/** A Lease always has a `spec`, so only the fields inside it are owned. */
 const unowned = new RegExp(
   `^(apiVersion|kind|spec|metadata|metadata${separator}(name|namespace|creationTimestamp|selfLink|uid|clusterName|generation|resourceVersion))$`,
 );
 
-/**
- * Computes the `managedFields` to store when `object` replaces `old`, which is null for a create. A `managedFields` list that the client
- * sent in `object` takes precedence over the stored list.
- */
+/** `old` is null for a create. A list that the client sent in `object` takes precedence over the stored one. */
 export function managedFieldsAfterWrite(
   old: JsonObject | null,
   object: JsonObject,
   writer: Writer,
 ): JsonObject[] {
   const entries = entriesFor(old, object);
-  // Once an existing object has no managedFields, the API server does not resume field tracking on an update.
+  // An update does not resume field tracking.
   if (entries.length === 0 && old !== null) return [];
   const updated = afterWrite(entries, old ?? {}, object, writer);
   return capped(updated).toSorted(inStoredOrder).map(encoded);
@@ -56,7 +52,7 @@ export function managedFieldsAfterWrite(
 
 function entriesFor(old: JsonObject | null, object: JsonObject): readonly ManagedFieldsEntry[] {
   const given = jsonValueAt(object, 'metadata', 'managedFields');
-  // A client turns field tracking off by sending `[]` or `[{}]` as `managedFields`.
+  // Both forms turn field tracking off.
   if (isDeepStrictEqual(given, []) || isDeepStrictEqual(given, [{}])) return [];
   const own = decoded(listAt(object, 'metadata', 'managedFields'));
   return own.length > 0 ? own : decoded(listAt(old, 'metadata', 'managedFields'));
@@ -84,10 +80,7 @@ function afterWrite(
   return [...kept.filter((entry) => entry !== previous), { ...own, fields }];
 }
 
-/**
- * Flattens an object to a map from field paths to values. A nested object maps to `{}`, because a change of its fields does not count as a
- * change of the nested object itself.
- */
+/** A nested object maps to `{}`, because a change of its fields does not count as a change of the object itself. */
 function valuesByPath(object: JsonObject, prefix = '', values = new Map<string, unknown>()): typeof values {
   for (const [key, value] of Object.entries(object)) {
     const path = prefix + key;
@@ -101,8 +94,7 @@ function valuesByPath(object: JsonObject, prefix = '', values = new Map<string, 
 function capped(entries: readonly ManagedFieldsEntry[]): readonly ManagedFieldsEntry[] {
   const updaters = entries.filter(({ operation }) => operation !== 'Apply').sort(inStoredOrder);
   const surplus = updaters.length - updateManagersMax;
-  // The oldest managedFields entries are merged into one. That entry also counts towards the API server's limit on entries, so merge one
-  // more than the number by which the limit is exceeded.
+  // The merged entry also counts towards the limit, so merge one more than the surplus.
   const merged = updaters.slice(0, surplus + 1);
   const newest = merged.at(-1);
   if (surplus <= 0 || newest === undefined) return entries;
@@ -111,10 +103,7 @@ function capped(entries: readonly ManagedFieldsEntry[]): readonly ManagedFieldsE
   return [...entries.filter((entry) => !merged.includes(entry)), bucket];
 }
 
-/**
- * Decodes a `managedFields` list. Of several entries with the same manager, operation, API version and subresource, the last wins. An
- * invalid list counts as empty.
- */
+/** Of several entries with the same identity, the last wins. An invalid list counts as empty. */
 function decoded(list: readonly unknown[]): readonly ManagedFieldsEntry[] {
   const entries = list.map((item): ManagedFieldsEntry => {
     const instant = parseTimestampMs(textAt(item, 'time'));
@@ -154,7 +143,6 @@ function identityOf({
 }
 
 /**
- * Sorts managedFields entries in the order in which the API server stores them.
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/util/managedfields/internal/managedfields.go
  * (sortEncodedManagedFields)
  */
@@ -164,7 +152,7 @@ function inStoredOrder(a: ManagedFieldsEntry, b: ManagedFieldsEntry): number {
   return key(a) < key(b) ? -1 : 1;
 }
 
-/** Converts a `fieldsV1` tree such as `{"f:spec":{"f:renewTime":{}}}` to field paths. Keys of list items stay unchanged. */
+/** Takes a `fieldsV1` tree such as `{"f:spec":{"f:renewTime":{}}}`. Keys of list items stay unchanged. */
 function pathsIn(fields: unknown, path: readonly string[]): readonly string[] {
   if (!isObject(fields)) return [];
   return Object.entries(fields).flatMap(([key, inner]) => {
@@ -184,7 +172,7 @@ function fieldsV1(fields: readonly string[]): JsonObject {
   for (const path of paths) {
     let branch = root;
     for (const key of path.split(separator)) branch = branch[/^[kvi]:/.test(key) ? key : `f:${key}`] ??= {};
-    // In `fieldsV1`, the key `.` says that the manager owns an object itself, in addition to some of its fields.
+    // The key `.` says that the manager also owns the object itself.
     if (paths.some((other) => other.startsWith(path + separator))) branch['.'] = {};
   }
   return root;

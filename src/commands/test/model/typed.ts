@@ -8,7 +8,7 @@ import type { LockKind } from '../../../core/lock.ts';
 import { isObject, textAt, type JsonObject } from '../../../core/locks/json.ts';
 import { filterFields } from '../../../inspect/admission/json.ts';
 
-/** The error for a request that the simulated API server or a webhook rejects, with the HTTP status. */
+/** By the simulated API server or a webhook. */
 export class ApiRejection extends Error {
   override readonly name = 'ApiRejection';
   readonly status: number;
@@ -44,11 +44,7 @@ const leaseSpec = z.object({
 
 const contents = { ConfigMap: ['data', 'binaryData', 'immutable'], Endpoints: ['subsets'] };
 
-/**
- * Decodes a lock object as the API server would store it, without unknown fields and empty values.
- *
- * @throws ApiRejection if the object is invalid
- */
+/** @throws ApiRejection if the object is invalid */
 export function decodeLikeApiServer(kind: LockKind, object: JsonObject): JsonObject {
   const { apiVersion, kind: ownKind, metadata, spec = {} } = object;
   if (ownKind !== kind)
@@ -82,7 +78,7 @@ function typedSpec(spec: unknown): JsonObject {
   throw new ApiRejection(status, `spec.${issue?.path.join('.') ?? ''}: ${issue?.message ?? ''}`);
 }
 
-/** Converts a MicroTime to UTC. Go's zero time becomes null, which the API server stores until the next write drops it. */
+/** Go's zero time becomes null, which the API server stores until the next write drops it. */
 function inUtc(given: string): string | null {
   if (given.startsWith('0001-01-01T00:00:00')) return null;
   if (given.endsWith('Z')) return given;

@@ -30,17 +30,15 @@ import type { Suite } from '../suite.ts';
 import type { Actor, UserOrServiceAccount } from '../test-case.ts';
 import { podStatusAfterCrash, earlyReleaseAfterCrash, type ScheduledEarlyRelease } from './early-release.ts';
 
-/**
- * The timing and number of replicas for one offline run of a test. A test that is not flaky has the same result with every such variation.
- */
+/** A test that is not flaky has the same result with every variation. */
 export interface TimingVariation {
-  /** How long after a whole second the test starts. This matters because managedFields timestamps are rounded down to seconds. */
+  /** How long after a whole second the test starts. This matters because stamps are rounded down to seconds. */
   readonly phaseMs: number;
-  /** The simulated latencies of the test's successive requests. After the last value, the list starts again. */
+  /** The latencies of successive requests. After the last value, the list starts again. */
   readonly delaysMs: readonly number[];
   /**
-   * Whether to simulate two replicas, and send each write to the replica that did not allow the previous write. That replica knows the time
-   * of the last renewal only from `managedFields`, which has whole seconds. Default: one replica.
+   * Two replicas instead of one. Each write goes to the one that did not allow the previous write, and so knows the last renewal only by
+   * its stamp.
    */
   readonly isSplit?: boolean;
 }
@@ -50,9 +48,9 @@ interface Replica {
   readonly review: ReturnType<typeof createAdmissionRequestHandler>;
 }
 
-/** LIMIT: the virtual clock starts at an arbitrary whole second, fixed so that times in messages are reproducible. */
+/** LIMIT: an arbitrary whole second, fixed so that times in messages are reproducible. */
 const epochMs = Date.parse('2026-01-01T00:00:00Z');
-/** LIMIT: simulated replicas are told the API server's time as often as a real replica asks for it. */
+/** LIMIT: as often as a real replica asks for the API server's time. */
 const sampleIntervalMs = 10_000;
 const releaser = { username: 'system:serviceaccount:lockwarden-system:lockwarden', groups: [], extra: {} };
 
@@ -67,14 +65,10 @@ export class OfflineCluster implements TestCluster {
   #nowMs: number;
   #nextSampleMs: number;
   #requests = 0;
-  /**
-   * Whether the object counted as a lock in the last simulated watch event. If so, replicas also get the next event, even if the object is
-   * then no longer a lock.
-   */
+  /** Whether the object was a lock in the last watch event. If so, replicas also get the next one, even if it is then no longer a lock. */
   #isWatched = false;
-  /** lockwarden's scheduled early release of a crashed leader's lock; null if there is none. */
   #release: ScheduledEarlyRelease | null = null;
-  /** The simulated status of each pod that crashed while it held the lock, by pod uid. */
+  /** The pods that crashed while they held the lock, by uid. */
   readonly #crashed = new Map<string, PodProcessStatus>();
   #rhythm: RecentRenewalIntervals | null = null;
 
@@ -111,8 +105,7 @@ export class OfflineCluster implements TestCluster {
       const { atMs, patch } = this.#release;
       this.#release = null;
       this.#advanceTo(atMs);
-      // lockwarden's patch that releases a crashed holder's lock is conditional on the resourceVersion, so it fails if the lock was written
-      // since the crash.
+      // The patch is conditional on the resourceVersion, so it fails if the lock was written since the crash.
       const caller = { userInfo: releaser, fieldManager: 'lockwarden' };
       await this.#apiServer.handle({ method: 'PATCH', body: patch }, caller);
     }
@@ -147,10 +140,7 @@ export class OfflineCluster implements TestCluster {
     return this.#apiServer.handle(request, { userInfo: userInfoOf(as), fieldManager });
   }
 
-  /**
-   * Simulates an actor's write to an object that a fence protects, by evaluating the fence's admission policy against the current lock.
-   * Null if the suite has no fence for the lock.
-   */
+  /** Evaluates the fence's admission policy against the current lock. Null if the suite has no fence for the lock. */
   writeProtected(actor: Actor): WriteResponse | null {
     const { namespace, name } = this.#lock;
     const fence = this.#suite.fences.find((each) => each.lock === name && each.namespace === namespace);
@@ -170,9 +160,7 @@ export class OfflineCluster implements TestCluster {
     return { status: 403, message: rejection };
   }
 
-  /**
-   * Advances the virtual clock, and gives the simulated replicas the samples of the API server's time that they would have taken meanwhile.
-   */
+  /** Also gives the replicas the samples of time that they would have taken meanwhile. */
   #advanceTo(ms: number): void {
     this.#nowMs = ms;
     for (; this.#nextSampleMs <= ms; this.#nextSampleMs += sampleIntervalMs) {
@@ -194,7 +182,7 @@ export class OfflineCluster implements TestCluster {
       memories,
       monotonicNow: () => this.#monotonicMs(),
       settingsFor: (lock) => store.effectiveFor(lock)?.settings ?? null,
-      // In an offline test, a holder's pod is never deleted: it counts as running unless a test step has crashed it.
+      // Offline, a pod is never deleted: it runs unless a step has crashed it.
       processOf: ({ pod, tenancy }) => {
         const report = this.#crashed.get(pod.uid);
         return resolvedHolderProcessLookup(
@@ -243,15 +231,11 @@ function podUidOf(as: UserOrServiceAccount): string {
   return as.kind === 'account' && as.pod !== null ? `${as.namespace}/${as.pod}` : '';
 }
 
-/**
- * The `userInfo` that the API server would put into an admission request of a test's user or ServiceAccount.
- * SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/service-accounts-admin/#bound-service-account-tokens
- */
+/** SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/service-accounts-admin/#bound-service-account-tokens */
 function userInfoOf(as: UserOrServiceAccount): JsonObject {
   const username = as.kind === 'user' ? as.name : `system:serviceaccount:${as.namespace}:${as.name}`;
   const groups = new Set(as.kind === 'user' ? as.groups : []);
-  // Give a user named `system:serviceaccount:...` the groups of that ServiceAccount, as the API server does when a client impersonates a
-  // ServiceAccount without naming groups.
+  // The API server adds these groups when a client impersonates a ServiceAccount without naming groups.
   const namespace = /^system:serviceaccount:([^:]+):[^:]+$/.exec(username)?.[1];
   if (namespace !== undefined && groups.size === 0)
     groups.add('system:serviceaccounts').add(`system:serviceaccounts:${namespace}`);

@@ -18,25 +18,21 @@ export interface ScheduledEarlyRelease {
   readonly patch: JsonObject;
 }
 
-/** A simulated crash of the process that holds the lock. */
 interface Crash {
   readonly kind: LockKind;
   readonly pod: PodRef;
   readonly deadHolder: DeadHolderSettings;
-  /** The timing of the holder's renewals before the crash, by the API server's clock. */
+  /** By the API server's clock. */
   readonly rhythm: RecentRenewalIntervals;
   /** The time of the crash by the API server's clock, and how far the clock of the holder's node is ahead of that. */
   readonly nowMs: number;
   readonly clockMs: number;
 }
 
-/** LIMIT: the simulated kubelet reports a container's exit after this delay, which was the median of 69 measured crashes. */
+/** LIMIT: the kubelet reports a container's exit after this delay, the median of 69 measured crashes. */
 const kubeletMs = 1_000;
 
-/**
- * The time and patch with which lockwarden would release a crashed holder's lock; null if lockwarden would let the lease expire instead.
- * Assumes that the kubelet restarts the crashed container.
- */
+/** Null if lockwarden would let the lease expire instead. Assumes that the kubelet restarts the container. */
 export function earlyReleaseAfterCrash(state: LockState, crash: Crash): ScheduledEarlyRelease | null {
   const { kind, pod, deadHolder, rhythm, nowMs, clockMs } = crash;
   const tenancy = holderAcquireAndRenewTimesOf(state);
@@ -59,7 +55,6 @@ export function earlyReleaseAfterCrash(state: LockState, crash: Crash): Schedule
   }
 }
 
-/** The pod status that lockwarden would see after the pod's container has crashed at the time `endedAt`. */
 export function podStatusAfterCrash(
   { name, uid }: PodRef,
   container: string,

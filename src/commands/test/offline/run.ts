@@ -10,7 +10,7 @@ import type { Suite } from '../suite.ts';
 import type { Test } from '../test-case.ts';
 import { OfflineCluster, type TimingVariation } from './cluster.ts';
 
-/** LIMIT: the longest request latency that offline tests simulate. It is that of a busy cluster, including retries. */
+/** LIMIT: the latency of a busy cluster, including retries. */
 const latencyMs = 250;
 /**
  * LIMIT: a test may run faster than real time only if it still passes when requests are delayed by this much. A real cluster with longer
@@ -19,21 +19,18 @@ const latencyMs = 250;
 export const toleratedRequestDelayMs = 500;
 const scaleStep = 1.25;
 
-/** The timing variation without request latency, in which each step happens exactly when the test file says. */
+/** Each step happens exactly when the test file says. */
 export const punctual: TimingVariation = { phaseMs: 500, delaysMs: [0] };
 
 /**
- * Offline tests run with two extreme timings. Both start just before a whole second, and delay every other request into the next second.
- * managedFields timestamps have whole seconds, so a renewal then looks as old, or as young, as it possibly can. lockwarden's decisions are
- * monotonic in that age, so a result that holds at both extremes also holds between them.
+ * The two extreme timings. Both start just before a whole second, and delay every other request into the next one. Stamps have whole
+ * seconds, so a renewal then looks as old, or as young, as it possibly can. Decisions are monotonic in that age, so a result that holds at
+ * both extremes also holds between them.
  */
 const oddDelayed: TimingVariation = { phaseMs: 990, delaysMs: [0, latencyMs] };
 const evenDelayed: TimingVariation = { phaseMs: 990, delaysMs: [latencyMs, 0] };
 
-/**
- * The steps of a test that runs faster than real time do not fall on whole seconds. Such a test is therefore simulated with each of these
- * start times within a second, and with several patterns of request latency.
- */
+/** The steps of a test that runs faster than real time do not fall on whole seconds, so it is tried with all these phases and delays. */
 const scaledPhasesMs = [0, 200, 400, 600, 800, 990];
 const scaledDelaysMs = [
   [toleratedRequestDelayMs, 0],
@@ -53,8 +50,8 @@ export async function runSuiteOffline(suite: Suite, clock: Pick<Clock, 'monotoni
 }
 
 /**
- * Runs a test offline with the two timings that make renewals look oldest and youngest. If either run fails, runs the test again without
- * request latency and reports that run, which is easier to understand. A test that passes only without latency fails as flaky.
+ * If either extreme fails, reports a run without latency, which is easier to understand. A test that passes only without latency fails as
+ * flaky.
  */
 async function playExtremes(test: Test, suite: Suite): Promise<ExecutedTestSteps> {
   const first = await playOnce(test, suite, oddDelayed);
@@ -72,8 +69,8 @@ async function playExtremes(test: Test, suite: Suite): Promise<ExecutedTestSteps
 }
 
 /**
- * The smallest factor, from `minimum` up to 1, by which a test's times can be multiplied so that it still passes offline despite request
- * delays. A test cannot be sped up at will, because the timing of lockwarden and the API server does not scale.
+ * The smallest factor, from `minimum` up to 1, at which the test still passes offline despite delays. The timing of lockwarden and the API
+ * server does not scale, so a test cannot be sped up at will.
  */
 export async function smallestPassingTimeScale(test: Test, suite: Suite, minimum: number): Promise<number> {
   for (let scale = minimum; scale < 1; scale *= scaleStep)

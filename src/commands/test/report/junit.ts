@@ -25,8 +25,8 @@ function* suiteLines(suite: SuiteResult): Generator<string> {
     yield `    <testcase${attributes(values)}${passed ? '/' : ''}>`;
     if (passed) continue;
     const [message = '', ...details] = failureOf(result, file);
-    // In a JUnit failure text, only the last detail, the position in the test file, gets an unescaped line break before it. The other
-    // details may begin with text from the test file, which a CI system could execute as a log command at the start of a line.
+    // Only the last detail, the position, gets an unescaped line break before it. The others may begin with text from the test file, which
+    // a CI system could execute as a log command at the start of a line.
     const lines = [details.slice(0, -1).join('\n'), ...details.slice(-1)].filter((line) => line !== '');
     yield `      <failure${attributes({ message })}>${lines.map(escaped).join('\n')}</failure>`;
     yield '    </testcase>';
@@ -35,7 +35,7 @@ function* suiteLines(suite: SuiteResult): Generator<string> {
 }
 
 function* failureOf({ why, cause, steps, test }: TestResult, file: string): Generator<string> {
-  // If no step of the test ran, omit how the cluster made it fail (`cause`), because the test's error message (`why`) has the same text.
+  // If no step ran, `why` has the same text as `cause`.
   if (cause !== undefined && steps.length > 0) yield cause;
   const step = steps.find(({ passed }) => !passed);
   if (step !== undefined) {
@@ -61,9 +61,8 @@ function attributes(values: Readonly<Record<string, string | number>>): string {
 const entities: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' };
 
 /**
- * Escapes text for XML. Control characters that XML forbids are replaced. Line breaks and other control characters become character
- * references, because CI systems execute log commands found at the start of a line. `##` is escaped too, because some CI systems obey `##[`
- * anywhere in a line.
+ * Control characters that XML forbids are replaced. Line breaks and the others become character references, because CI systems execute log
+ * commands at the start of a line. `##` is escaped too, because some obey `##[` anywhere.
  */
 function escaped(text: string): string {
   return text

@@ -6,7 +6,7 @@ import type { StepResult } from '../play.ts';
 import { countPassedAndFailedTests, type SuiteResult, type TestResult } from '../result.ts';
 
 const indent = ' '.repeat(11);
-/** LIMIT: the test report cuts texts at this length, which leaves lockwarden's messages of at most 1,024 characters whole. */
+/** LIMIT: leaves lockwarden's messages of at most 1,024 characters whole. */
 const textMax = 1_100;
 
 export function treeReportOf(suites: readonly SuiteResult[], tookMs: number, paint: TextStyler): string {
@@ -17,7 +17,7 @@ export function treeReportOf(suites: readonly SuiteResult[], tookMs: number, pai
       ? paint('green', `${passed} passed`)
       : `${paint('red', `${failed} failed`)}, ${passed} passed`;
   const took = tookMs < 1_000 ? `${Math.round(tookMs)} ms` : `${(tookMs / 1_000).toFixed(1)} s`;
-  // The last line of the report repeats the overall result, because a long report scrolls the first line off the screen.
+  // The last line repeats the result, because a long report scrolls the first off the screen.
   const tests = suites.flatMap((suite) => suite.tests);
   const causes = [...new Set(tests.flatMap(({ cause }) => cause ?? []))].map((cause) =>
     escapeCiWorkflowCommands(`The cluster decided the result: ${printable(cause, textMax)}.`),
@@ -84,7 +84,7 @@ function labelOf({ at, actor, action }: StepResult): string {
   return `${formatStepTime(at).padStart(6)}  ${printable(`${actor.name} ${action}`, textMax)}`;
 }
 
-/** Formats a duration: `5s`, `1m30s`, `250ms`. */
+/** Such as `5s`, `1m30s` or `250ms`. */
 export function formatStepTime(ms: number): string {
   if (ms > 0 && ms < 1_000) return `${ms}ms`;
   const minutes = Math.floor(ms / 60_000);
