@@ -42,11 +42,11 @@ interface ServerOptions<Features> {
   readonly clock: Clock;
   readonly addFeatures: (replica: Replica) => Features;
   readonly metrics?: Metrics;
-  /** The source of API clients, listeners and timers. The default uses this machine, and the cluster in the kubeconfig. */
+  /** The default uses this machine, and the cluster in the kubeconfig. */
   readonly platform?: Platform;
 }
 
-/** LIMIT: housekeeping need not refresh the gauges more often, because Prometheus scrapes them every fifteen seconds or so. */
+/** LIMIT: Prometheus scrapes the gauges only every fifteen seconds or so. */
 const tickMs = 5_000;
 
 function addState(context: ReplicaDependencies, { add }: ComponentLifecycleManager) {
@@ -183,7 +183,7 @@ function addTasks(
   add('background', periodicTask(tickMs, context.sleep, refreshStatuses));
   policies.on('update', refreshStatuses);
 
-  // An administrator can disable lockwarden in two ways: by suspending it, or by deleting its webhook configuration.
+  // Called when lockwarden is suspended or turned off, and when that ends.
   const onChange = (): void => {
     leadership.wakeTasks();
     refreshStatuses();
@@ -243,10 +243,9 @@ export class Server<Features = unknown> {
   }
 
   /**
-   * Starts the replica, and resolves once the webhook is registered or the replica is stopped. Failed requests to the API server are
-   * retried without limit.
+   * Resolves once the webhook is registered or the replica is stopped. Failed requests are retried without limit.
    *
-   * @throws LockwardenError when a port cannot be listened on, or another lockwarden installation already runs in the cluster
+   * @throws LockwardenError when a port cannot be listened on, or another installation already runs in the cluster
    */
   start(): Promise<void> {
     return this.#components.start(this.#stopping.signal);
@@ -257,10 +256,7 @@ export class Server<Features = unknown> {
     return memories.shown(lock, clock.monotonicMs());
   }
 
-  /**
-   * Shuts the replica down: gives up the leadership, unregisters the webhook if the process runs alone, and drains the connections. A
-   * second call cuts the shutdown short.
-   */
+  /** A second call cuts the shutdown short. */
   stop(): Promise<void> {
     if (this.#stopped !== null) this.#hurrying.abort();
     this.#stopping.abort();

@@ -1,6 +1,6 @@
 /**
- * Watches the RoleBinding whose existence suspends lockwarden's enforcement. Every replica reports when the suspension begins or ends, and
- * deletes the RoleBinding when the suspension's end time has passed.
+ * Watches the RoleBinding that suspends lockwarden. Every replica reports when a suspension begins or ends, and deletes the RoleBinding
+ * when its time has passed.
  */
 import { isKubeErrorOfKind, nullOnErrorKind } from '../kube-client/errors.ts';
 import type { RoleBinding } from '../kube-client/objects.ts';
@@ -19,21 +19,18 @@ import { probeRoundIntervalMs } from './canary/probe-state.ts';
 import type { CommonDependencyKeys, KubernetesEventSink, PickDependencies } from './replica/context.ts';
 
 /**
- * LIMIT: the RoleBinding that suspends lockwarden is also polled this often, unless a webhook probe has just shown that there is no
- * suspension. `suspend` and `resume` must take effect within three seconds, but a hanging watch is noticed only after minutes. Readiness
- * does not depend on the poll, or an API server outage would make all replicas unready.
+ * LIMIT: `suspend` and `resume` must take effect within three seconds, but a hanging watch is noticed only after minutes. So the
+ * RoleBinding is also polled, unless a probe has just shown that there is no suspension. Readiness does not depend on the poll, or an API
+ * server outage would make all replicas unready.
  */
 const pollMs = 2_000;
 const probeValidMs = probeRoundIntervalMs + 120;
 /**
- * LIMIT: the RoleBinding that suspends lockwarden is read at least once a minute, even if webhook probes show no suspension. A probe sees a
- * suspension only through the cluster's authorizer, which may ignore RoleBindings.
+ * LIMIT: the RoleBinding is read this often whatever probes show, because they rely on the cluster's authorizer, which may ignore
+ * RoleBindings.
  */
 const readGapMaxMs = 60_000;
-/**
- * LIMIT: after a Forbidden response, the RoleBinding that suspends lockwarden is polled only once a minute. A replica that has the RBAC
- * rules of an earlier release should not fill the audit log with denials.
- */
+/** LIMIT: a replica with the RBAC rules of an earlier release should not fill the audit log with denials. */
 const forbiddenMs = 60_000;
 
 interface Options extends PickDependencies<
@@ -57,8 +54,7 @@ export class SuspensionWatch {
       ...options,
       what: `rolebinding/${suspensionRoleBindingName}`,
       onChange: () => this.#changed(),
-      // Readiness does not wait for a RoleBinding that cannot be watched. A replica that has the RBAC rules of an earlier release cannot be
-      // suspended, but must go on protecting locks.
+      // A replica with the RBAC rules of an earlier release cannot be suspended, but must go on protecting locks.
       onLost: (_reason, _retryInMs, kind) => {
         if (kind === 'forbidden' || kind === 'not-found') sync.listed('Suspension');
       },
@@ -97,8 +93,7 @@ export class SuspensionWatch {
 
   #report(suspension: Suspension | null): void {
     const { config, metrics, logger, readiness } = this.#options;
-    // `/readyz` shows whether this particular replica believes that lockwarden is suspended. A replica that cannot reach the API server
-    // learns late that a suspension has ended.
+    // `/readyz` shows what this replica believes. One that cannot reach the API server learns late that a suspension has ended.
     const isOver = suspension === null;
     readiness.setDetail('suspension', isOver, isOver ? 'ended' : 'nothing is rejected');
     this.#options.events.record(suspensionEvent(config.namespace, suspension));
@@ -121,7 +116,7 @@ export class SuspensionWatch {
     try {
       await this.#observed.poll({ timeoutMs: pollMs, signal });
     } catch (error) {
-      // A failed poll is not logged, because the watch and the webhook probes already log why the API server does not respond.
+      // The watch and the probes already log why the API server does not respond.
       return isKubeErrorOfKind(error, 'forbidden') ? forbiddenMs : Math.max(pollMs, retryAfterOf(error));
     }
     return this.#endIfDue(signal);
@@ -132,7 +127,7 @@ export class SuspensionWatch {
     const until = controls.suspension?.until ?? null;
     const leftMs = until === null ? Infinity : Date.parse(until) - nowMs();
     if (leftMs > 0) return Math.min(leftMs, pollMs);
-    // Deleting the RoleBinding ends lockwarden's suspension. The preconditions prevent that if somebody has just extended the suspension.
+    // The preconditions keep a suspension that somebody has just extended.
     const { uid = '', resourceVersion = '' } = this.#observed.object?.metadata ?? {};
     const body = { preconditions: { uid, resourceVersion } };
     await remove(client, suspensionRoleBindingPlace(config.namespace), { body, signal })

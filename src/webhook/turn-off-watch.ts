@@ -1,6 +1,6 @@
 /**
- * Notices that an administrator has turned lockwarden off by deleting its webhook configuration. Otherwise the failing webhook probes would
- * look like an outage, and would activate the stand-in.
+ * Notices that an administrator has turned lockwarden off by deleting its webhook configuration. Otherwise the failing probes would look
+ * like an outage, and wake the stand-in.
  */
 import { Loop } from '../runtime/loop.ts';
 import { messageOf } from '../runtime/errors.ts';
@@ -14,10 +14,7 @@ interface Options extends PickDependencies<'clock' | 'controls' | 'logger' | 'se
   readonly onChange: () => void;
 }
 
-/**
- * LIMIT: the interval between checks for a deleted webhook configuration. The stand-in stays inactive for at least seven seconds after the
- * deletion, and two checks must fit into that time.
- */
+/** LIMIT: the stand-in sleeps for at least seven seconds after the deletion, and two checks must fit into that time. */
 const intervalMs = 1_500;
 
 export class WebhookConfigDeletionDetector extends Loop {
@@ -39,8 +36,7 @@ export class WebhookConfigDeletionDetector extends Loop {
     const { controls, clock, serverTime, logger, webhookWriter, heartbeat, onChange } = this.#options;
     const [sentAt, serverAt] = [clock.monotonicMs(), serverTime.atLeastMs];
     const isDeleted = await webhookWriter.isDeleted(signal);
-    // lockwarden counts as turned off only if the webhook configuration is missing in two checks in a row. A process that has the
-    // permission to create the configuration restores it at once.
+    // Two checks must agree, because a process that may create the configuration restores it at once.
     const isOff = isDeleted && this.#wasDeleted;
     this.#wasDeleted = isDeleted;
     if (isOff && serverAt !== null) heartbeat?.proven({ sentAt, serverAt });

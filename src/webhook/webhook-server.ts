@@ -1,4 +1,4 @@
-/** Creates the webhook's HTTPS listener, and connects it to the logic that decides whether to allow a write to a lock. */
+/** Connects the webhook's HTTPS listener to the judge. */
 import { lockExists } from '../kube-client/lock-exists.ts';
 import { LockUpdateWaiter } from './judge/update-waiter.ts';
 import {
@@ -25,7 +25,7 @@ type Options = PickDependencies<
   'namespace'
 >;
 
-/** Creates the webhook's HTTPS listener, which has no serving certificate until its `reload` method is first called. */
+/** The listener has no certificate until its first `reload`. */
 export function createWebhookServer(
   options: Options,
   store: PolicyStore,
@@ -36,8 +36,8 @@ export function createWebhookServer(
 ): WebhookListener {
   const { config, controls, client, identity, memories, metrics, readiness, clock, logger: log } = options;
   const settingsFor = (lock: LockRef) => {
-    // A lock that `lockwarden test` is using is checked as if the cluster's default enforcement were `Deny`, so that the test shows what
-    // the policies will do once they are enforced.
+    // Locks of `lockwarden test` are checked as if the default enforcement were `Deny`, to show what the policies will do once they are
+    // enforced.
     const effective = tested?.has(lock) === true ? store.resolveEnforcing(lock) : store.effectiveFor(lock);
     const settings = effective?.settings ?? null;
     return settings !== null && controls.suspension !== null ? suspendedSettings(settings) : settings;
@@ -56,8 +56,7 @@ export function createWebhookServer(
     }),
     ownNamespace: config.namespace,
     testedUntilMs: (lock) => tested?.untilMs(lock) ?? null,
-    // lockwarden's own user may release another holder's lock only if the lock's policy asks for the early release of dead holders. The
-    // user name alone is not enough: a person who runs lockwarden outside the cluster may share it.
+    // The user name alone is not enough: a person who runs lockwarden outside the cluster may share it.
     isReleaser: ({ lock, requester }) =>
       requester.username === identity.username &&
       store.effectiveFor(lock)?.deadHolder.action.startsWith('Release') === true,
@@ -80,8 +79,8 @@ export function createWebhookServer(
 }
 
 /**
- * Defers the report of an admission decision until the next tick, when the response has been written. A longer delay would keep the request
- * in memory, and under load many requests would survive the garbage collector's young generation.
+ * Reports on the next tick, when the response has been written. After a longer delay, many requests under load would survive the garbage
+ * collector's young generation.
  */
 function reportAfterAnswer(reporter: Pick<AdmissionDecisionReporter, 'report'>, log: Log): DecisionListener {
   return (write, decision, reviewUid) =>

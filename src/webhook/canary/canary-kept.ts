@@ -1,7 +1,4 @@
-/**
- * Tests that API servers call the webhook, by trying to steal lockwarden's canary Lease in a dry run. The Lease is cached between attempts.
- * The cache is dropped when the API server answers an outdated resourceVersion with a conflict.
- */
+/** Tries to steal the canary in dry runs, and caches the Lease between attempts until it causes a conflict. */
 import { KubeError } from '../../kube-client/errors.ts';
 import type { MonotonicClock } from '../../runtime/ports.ts';
 import { retryOnConflict } from '../../kube-client/retry-on-conflict.ts';
@@ -15,27 +12,17 @@ interface Options {
 }
 
 interface AttemptOptions {
-  /**
-   * Whether the dry-run theft of the canary Lease should use a holder identity for which API servers skip the webhook while lockwarden is
-   * suspended. A response from the webhook then also shows that lockwarden is not suspended.
-   */
+  /** Use an identity for which API servers skip the webhook during a suspension. A proof then also shows that there is none. */
   readonly asksSuspension: boolean;
-  /** Whether to renew the canary Lease (lockwarden's test lock) and try again, if the webhook decides wrongly on a dry-run theft of it. */
+  /** If the webhook decides wrongly, renew the canary and try again. */
   readonly mayRenew: boolean;
 }
 
-/** LIMIT: the cached canary Lease cannot expire within this time, because it had at least half an hour left when it was read. */
+/** LIMIT: the cached canary cannot expire within this time, because it had at least half an hour left when it was read. */
 const rereadMs = 300_000;
-/**
- * LIMIT: few retries are needed after a conflict. A dry-run theft of the canary Lease (lockwarden's test lock) conflicts only if another
- * replica has renewed that Lease, which happens once in half an hour.
- */
+/** LIMIT: an attempt conflicts only if another replica has renewed the canary, which happens once in half an hour. */
 const conflictsMax = 2;
-/**
- * LIMIT: the minimum time between two renewals of the canary Lease (lockwarden's test lock) after the webhook has decided wrongly on a
- * dry-run theft of it. The time prevents a renewal on every probe, but allows a second try before lockwarden's heartbeat Lease expires and
- * activates the stand-in.
- */
+/** LIMIT: after wrong decisions, the canary is not renewed on every probe, but twice before the heartbeat expires. */
 const renewalGapMs = 5_000;
 
 export class CachedCanaryLease {
@@ -73,9 +60,8 @@ export class CachedCanaryLease {
     if (outcome === 'proven') return { ...attempted, isUnsuspended: asksSuspension };
     if (outcome.cause === 'allowed') {
       const failure = config.canaryFailsOpen ? await lease.withCause(outcome, signal) : outcome;
-      // The dry-run theft of the canary Lease was allowed, without the warning that shows that the webhook was called. lockwarden may just
-      // have been suspended, or a proxy may drop warnings. So repeat the theft with a holder identity that the webhook rejects outright,
-      // which works in both cases.
+      // The theft passed without the webhook's warning. lockwarden may just have been suspended, or a proxy may drop warnings. An identity
+      // that the webhook rejects outright works in both cases.
       return failure === outcome
         ? lease.trySteal(reading, canaryTakeoverIdentities.refused, signal)
         : { ...attempted, outcome: failure };
@@ -86,8 +72,8 @@ export class CachedCanaryLease {
       clock.monotonicMs() - this.#renewedAt < renewalGapMs
     )
       return attempted;
-    // After a jump of the API server's clock, the canary Lease's managedFields timestamps contradict what replicas have observed, so the
-    // webhook cannot tell whether the Lease has expired. A renewal removes the contradiction.
+    // After a jump of the API server's clock, the canary's managedFields contradict what replicas have observed, so the webhook cannot tell
+    // whether it has expired. A renewal removes the contradiction.
     const renewed = await lease.renew(await lease.ensureLive(signal), signal);
     this.#renewedAt = clock.monotonicMs();
     return lease.trySteal(this.#remember(renewed), canaryTakeoverIdentities.routine, signal);

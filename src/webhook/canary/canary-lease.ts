@@ -1,7 +1,6 @@
 /**
- * Maintains the canary, a Lease that lockwarden tries to steal in dry runs to test that the API server calls the webhook. The Lease is kept
- * live according to its managedFields timestamps, so even a replica that has just started must reject the takeover. Any replica renews the
- * Lease when needed, by compare-and-swap; no leader is involved.
+ * The canary: a Lease that lockwarden tries to steal in dry runs, to prove that the API server calls the webhook. Its managedFields show it
+ * live, so even a replica that has just started must reject the theft. Any replica renews it, by compare-and-swap.
  */
 import { canaryLeaseName, canaryLeasePolicySettings, canaryTakeoverIdentities } from '../../core/canary.ts';
 import { expiryOf, isLeaseWithDurationAndTime } from '../../core/expiry.ts';
@@ -37,7 +36,7 @@ import {
   type CanaryCheckFailure,
 } from './canary-outcome.ts';
 
-/** The canary Lease, with the time from the `Date` header of the API server's response, which is rounded down to whole seconds. */
+/** `serverMs` is the response's `Date` header, which is rounded down to whole seconds. */
 export interface CanaryLeaseWithServerTime {
   readonly lease: Lease;
   readonly serverMs: number;
@@ -45,27 +44,21 @@ export interface CanaryLeaseWithServerTime {
 
 export interface CanaryTakeoverResult {
   readonly outcome: 'proven' | CanaryCheckFailure;
-  /** The time from the `Date` header of the response to the dry-run takeover. Null if the takeover was rejected. */
+  /** The response's `Date` header. Null if the takeover was rejected. */
   readonly dateMs: number | null;
   readonly warnings: readonly string[];
-  /**
-   * Whether the dry-run takeover also proved that lockwarden is not suspended, by using a holder identity for which the API server skips
-   * the webhook during a suspension.
-   */
+  /** The attempt also proved that lockwarden is not suspended: API servers skip the webhook for its identity during a suspension. */
   readonly isUnsuspended?: boolean;
 }
 
-/** LIMIT: the canary Lease's duration outlasts most outages, and one renewal every half hour costs nothing. */
+/** LIMIT: this outlasts most outages, and one renewal every half hour costs nothing. */
 const leaseDurationMs = 3_600_000;
-/** LIMIT: requests for the canary Lease must outlast the API server's own two-second wait for the webhook, and its report of that. */
+/** LIMIT: a request must outlast the API server's own two-second wait for the webhook, and its report of that. */
 const timeoutMsDefault = 3_000;
 
 const fieldManager = 'lockwarden';
 
-/**
- * Keeps lockwarden's canary Lease live, and tries to steal it in dry runs to test that the webhook is called. Methods throw a KubeError;
- * concurrent writers cause `conflict`, `already-exists` or `not-found`.
- */
+/** Methods throw a KubeError; concurrent writers cause `conflict`, `already-exists` or `not-found`. */
 export class CanaryLeaseClient {
   readonly #client: KubeClient;
   readonly #place: ObjectApiLocation<Lease>;
@@ -77,7 +70,7 @@ export class CanaryLeaseClient {
     this.#place = { ...leases, namespace, name: canaryLeaseName };
   }
 
-  /** Returns the live canary Lease. Writes it first if it is missing, has another holder, or is past half of its duration. */
+  /** Writes the canary if it is missing, has another holder, or is past half of its duration. */
   async ensureLive(signal: AbortSignal): Promise<CanaryLeaseWithServerTime> {
     const found = await this.#send({ method: 'GET', signal }).then(readingOf, nullOnErrorKind('not-found'));
     if (found === null) return this.#create(signal);
@@ -88,12 +81,12 @@ export class CanaryLeaseClient {
     const body = { ...found.lease, spec: specOf(canaryLeaseName, found.serverMs) };
     const renewed = readingOf(await this.#send({ method: 'PUT', body, signal }));
     if (isStamped(renewed)) return renewed;
-    // An update does not repair managedFields that somebody has emptied or flooded, so the canary Lease is deleted and created again.
+    // An update does not repair managedFields that somebody has emptied or flooded.
     await this.#delete(renewed, signal);
     return this.#create(signal);
   }
 
-  /** Reads the canary Lease without renewing it. Null if the Lease is not live, or cannot be read. */
+  /** Null if the canary is not live, or cannot be read. */
   async readLive(signal?: AbortSignal): Promise<CanaryLeaseWithServerTime | null> {
     const found = await this.#send({ method: 'GET', signal })
       .then(readingOf)
@@ -101,12 +94,7 @@ export class CanaryLeaseClient {
     return found !== null && isProvablyLive(found) ? found : null;
   }
 
-  /**
-   * Tests once, for CLI commands, whether the API server calls the webhook, by a dry-run takeover of the canary Lease. The Lease is not
-   * renewed first, and the result is null if it is not live. Never throws a KubeError.
-   *
-   * @param onWarnings gets the warnings in the API server's response
-   */
+  /** One attempt for commands, without a renewal. Null if the canary is not live. Never throws a KubeError. */
   async probe(
     onWarnings?: (warnings: readonly string[]) => void,
   ): Promise<'proven' | CanaryCheckFailure | null> {
@@ -123,7 +111,7 @@ export class CanaryLeaseClient {
     }
   }
 
-  /** Tries to take over the canary Lease in a dry run. Throws if the response does not show whether the webhook was called. */
+  /** A dry run. Throws if the response does not show whether the webhook was called. */
   async trySteal(
     { lease, serverMs }: CanaryLeaseWithServerTime,
     thief: string,
@@ -140,8 +128,8 @@ export class CanaryLeaseClient {
       };
     } catch (error) {
       if (!(error instanceof KubeError)) throw error;
-      // Two kinds of error also prove that the webhook was called. Earlier lockwarden releases reject every takeover of the canary Lease
-      // instead of warning, and another webhook may reject a takeover that lockwarden allowed with its warning.
+      // Two errors are proofs too: earlier releases reject the theft instead of warning, and another webhook may reject what lockwarden
+      // allowed with its warning.
       const outcome =
         isExpectedCanaryRejection(error) || hasWouldRejectWarning(error.warnings)
           ? 'proven'
@@ -152,9 +140,8 @@ export class CanaryLeaseClient {
   }
 
   /**
-   * Finds out which renew time the stand-in sees, in this API server's cache, on the Lease that replicas renew to keep the stand-in
-   * inactive (the heartbeat Lease). The stand-in rejects a special dry run with a message that quotes that time. Null if the API server
-   * skipped the stand-in, and undefined if the response shows neither.
+   * The heartbeat's renew time as the stand-in sees it in this API server's cache, quoted in its rejection of a special dry run. Null if
+   * the API server skipped the stand-in, and undefined if the response shows neither.
    */
   async seenHeartbeat(
     reading: CanaryLeaseWithServerTime,
@@ -162,8 +149,8 @@ export class CanaryLeaseClient {
   ): Promise<CachedHeartbeatRenewTime | undefined> {
     const question = { ...reading, lease: withCachedHeartbeatQuery(reading.lease) };
     try {
-      // The API server evaluates admission policies before webhooks, and the stand-in always rejects a dry run that asks for its view of
-      // the heartbeat Lease. So an answer from the webhook shows that the API server has skipped the stand-in.
+      // Admission policies run before webhooks, and the stand-in always rejects this question. So if the webhook answers, the stand-in was
+      // skipped.
       const { outcome } = await this.trySteal(question, canaryTakeoverIdentities.routine, signal);
       return outcome === 'proven' ? null : undefined;
     } catch (error) {
@@ -173,9 +160,8 @@ export class CanaryLeaseClient {
   }
 
   /**
-   * Finds out why the API server allowed a dry-run takeover of the canary Lease. A webhook with `failurePolicy: Ignore` hides the error of
-   * a failed call. So this makes a second dry run, which matches lockwarden's diagnostic webhook with `failurePolicy: Fail`, if that is
-   * registered.
+   * Finds out why a theft was allowed. `failurePolicy: Ignore` hides the error of a failed call, so a second dry run goes to the diagnostic
+   * webhook with `failurePolicy: Fail`, if that is registered.
    */
   async withCause(failure: CanaryCheckFailure, signal: AbortSignal): Promise<CanaryCheckFailure> {
     if (failure.cause !== 'allowed') return failure;
@@ -189,7 +175,7 @@ export class CanaryLeaseClient {
   }
 
   async #create(signal: AbortSignal): Promise<CanaryLeaseWithServerTime> {
-    // The canary Lease's renew time must come from the API server's clock, so it is taken from a response's `Date` header.
+    // The renew time must come from the API server's clock.
     const now = dateOf(
       await this.#client.request({ method: 'GET', path: '/version', timeoutMs: this.#timeoutMs, signal }),
     );
@@ -214,7 +200,7 @@ export class CanaryLeaseClient {
   }
 }
 
-/** Whether the canary Lease's managedFields timestamps prove to any replica that at least half of its lease is left. */
+/** Whether managedFields prove to any replica that at least half of the lease is left. */
 function isProvablyLive({ lease, serverMs }: CanaryLeaseWithServerTime): boolean {
   const state = readLock('Lease', lease);
   const now = oneSecondIntervalFrom(serverMs);
@@ -230,7 +216,6 @@ function isProvablyLive({ lease, serverMs }: CanaryLeaseWithServerTime): boolean
   );
 }
 
-/** Whether the canary Lease's managedFields is intact: it has a timestamp for the renew time, and not too many entries. */
 function isStamped({ lease }: Pick<CanaryLeaseWithServerTime, 'lease'>): boolean {
   const { stamps } = readLock('Lease', lease);
   return renewTimeManagedFieldsTime(stamps) !== null && stamps.count <= managedFieldsEntriesMax;

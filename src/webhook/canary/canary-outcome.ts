@@ -1,6 +1,5 @@
 /**
- * Classifies the API server's response to a dry-run takeover of the canary Lease, by which lockwarden tests that its webhook is called, and
- * suggests a remedy for each failure. The code does no I/O.
+ * Classifies the API server's response to a dry-run theft of the canary, and suggests a remedy for each failure. Pure.
  *
  * SOURCE: test/integration/canary.test.ts gets most of these messages from an API server. Those that need a cluster network come from
  * https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/util/proxy/proxy.go (ResolveEndpoint) and from Go's package net.
@@ -12,7 +11,6 @@ import {
 } from '../registration/webhook-configuration.ts';
 import { canaryWouldRejectWarning } from '../../core/canary.ts';
 
-/** The reasons why a dry run can fail to prove that the API server calls the webhook, each with its advice for the log. */
 export const canaryFailureAdviceByCause = {
   allowed:
     'the API server let the attempt pass without asking lockwarden; look at the ValidatingWebhookConfiguration `lockwarden`, and repeat the command that installed lockwarden where it is missing',
@@ -34,7 +32,7 @@ export const canaryFailureAdviceByCause = {
     'lockwarden cannot make the attempt; its namespace must exist, and it needs get, create, update and delete on the Lease `lockwarden-canary` there',
 } as const;
 
-/** The advice for a stored cause of a failed webhook test. An unknown cause, from a newer release, gets a generic text. */
+/** An unknown cause, which a newer release has stored, gets a generic text. */
 export function canaryFailureAdviceFor(cause: string): string {
   return (
     Object.entries(canaryFailureAdviceByCause).find(([known]) => known === cause)?.[1] ??
@@ -42,19 +40,18 @@ export function canaryFailureAdviceFor(cause: string): string {
   );
 }
 
-/** Why a dry-run takeover of the canary Lease did not prove that the webhook is called. `detail` is the API server's message. */
+/** Why an attempt did not prove that the webhook is called. `detail` is the API server's message. */
 export interface CanaryCheckFailure {
   readonly cause: keyof typeof canaryFailureAdviceByCause;
   readonly detail: string;
-  /** Set if the dry run failed because the API server itself is in trouble: its `Retry-After`, and whether it did not answer at all. */
+  /** Set if the API server itself is in trouble: its `Retry-After`, and whether it did not answer at all. */
   readonly retryAfterMs?: number;
   readonly isStalled?: boolean;
 }
 
 /**
- * The names of the two webhooks that get dry-run takeovers of the canary Lease, escaped for the patterns that recognise a rejection or a
- * failed call in the API server's error message. Only the first quoted name in a message is matched, because later ones may be part of
- * arbitrary text from another webhook or policy.
+ * The canary's two webhooks. The patterns match only the first quoted name in a message, because later ones may be part of arbitrary text
+ * from another webhook or policy.
  */
 const [entry, causeEntry] = [canaryLeaseWebhookName, callFailureCauseWebhookName].map((name) =>
   name.replaceAll('.', String.raw`\.`),
@@ -63,7 +60,7 @@ const rejectedByCanary = new RegExp(`^[^"]*admission webhook "${entry}" denied t
 const canaryNotCalled = new RegExp(`^[^"]*failed calling webhook "(?:${entry}|${causeEntry})": `, 'u');
 const expectedRule = '[lockwarden U15 PrematureTakeover, ';
 
-/** Maps patterns in the API server's "failed calling webhook" message to the cause of the failure. The first match wins. */
+/** Patterns in the message "failed calling webhook". The first match wins. */
 const callFailures: readonly (readonly [RegExp, CanaryCheckFailure['cause']])[] = [
   // TLS errors come first, because they quote names from a certificate, which could match any other pattern.
   [/remote error: tls: certificate required/u, 'noClientCertificate'],
@@ -74,35 +71,26 @@ const callFailures: readonly (readonly [RegExp, CanaryCheckFailure['cause']])[] 
   [/context deadline exceeded|i\/o timeout|Client\.Timeout|TLS handshake timeout/u, 'timeout'],
 ];
 
-/** The errors that mean that the API server itself is in trouble. They say nothing about lockwarden's permissions or namespace. */
+/** The API server itself is in trouble. These say nothing about lockwarden's permissions or namespace. */
 const unreachableKinds = ['unreachable', 'timeout', 'throttled', 'server-error', 'too-large', 'malformed'];
 
-/** Whether an error is lockwarden's own rejection of a takeover of the canary Lease, which proves that the webhook was called. */
 export function isExpectedCanaryRejection(error: unknown): boolean {
   return (
     error instanceof KubeError && rejectedByCanary.test(error.message) && error.message.includes(expectedRule)
   );
 }
 
-/** Whether lockwarden warns that it would have rejected the takeover of the canary Lease, which proves that it was called. */
 export function hasWouldRejectWarning(warnings: readonly string[]): boolean {
   return warnings.includes(canaryWouldRejectWarning);
 }
 
-/**
- * Explains why a dry-run takeover of the canary Lease was allowed without the expected warning: either lockwarden answered wrongly, or the
- * API server did not call it.
- */
 export function canaryFailureOfAllowedTakeover(warnings: readonly string[]): CanaryCheckFailure {
   const detail = warnings.find((each) => each.startsWith('lockwarden'));
   if (detail !== undefined) return { cause: 'judgedWrongly', detail };
   return { cause: 'allowed', detail: 'the attempt passed without a word' };
 }
 
-/**
- * Finds the cause of an unexpected API error from a dry-run takeover of the canary Lease, such as an untrusted certificate or a timeout.
- * Rethrows anything that is not a KubeError.
- */
+/** Rethrows anything that is not a KubeError. */
 export function canaryFailureOfApiError(error: unknown): CanaryCheckFailure {
   if (!(error instanceof KubeError)) throw error;
   const { kind, message: detail } = error;
@@ -112,16 +100,13 @@ export function canaryFailureOfApiError(error: unknown): CanaryCheckFailure {
   return { cause: unreachableKinds.includes(kind) ? 'unreachable' : 'notPossible', detail };
 }
 
-/** Finds the cause in an API error which says that calling lockwarden's webhook failed. Null for any other API error. */
+/** Null unless the error says that calling lockwarden's webhook failed. */
 export function webhookCallFailureOf(error: unknown): CanaryCheckFailure | null {
   if (!(error instanceof KubeError)) throw error;
   return canaryNotCalled.test(error.message) ? canaryFailureOfApiError(error) : null;
 }
 
-/**
- * Whether a failed dry-run takeover of the canary Lease proves that the webhook does not work. If the dry run could not even be made, the
- * webhook may still work.
- */
+/** If the attempt could not even be made, the webhook may still work. */
 export function provesWebhookIsNotWorking({ cause }: CanaryCheckFailure): boolean {
   return cause !== 'unreachable' && cause !== 'notPossible';
 }

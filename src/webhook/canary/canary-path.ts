@@ -1,6 +1,6 @@
 /**
- * Tests whether one particular API server calls the webhook, by a dry-run theft of lockwarden's canary Lease over a dedicated connection.
- * Also compares the clocks of several API servers. Both replicas and CLI commands use this module.
+ * Probes one API server, for replicas and commands. A probe is a dry-run theft of the canary over a dedicated connection. It shows whether
+ * that server calls the webhook, and what its clock says.
  */
 import type { KubeClient } from '../../kube-client/client.ts';
 import { KubeError } from '../../kube-client/errors.ts';
@@ -23,47 +23,39 @@ import { canaryFailureOfApiError, provesWebhookIsNotWorking } from './canary-out
 import { replicaFailuresInWarnings } from '../replica/stored-failures.ts';
 
 /**
- * LIMIT: an API server is reported as unable to call the webhook only after this many failed probes in a row. A single lost call, for
- * example to a replica that has just died, must not activate the stand-in.
+ * LIMIT: failures in a row before an API server is blamed. One lost call, say to a replica that has just died, must not wake the stand-in.
  */
 export const failedProbesToBlameApiServer = 2;
 /**
- * LIMIT: failed webhook calls are blamed on one API server only after this many calls in a row have succeeded through another API server.
- * That rules out a hanging replica, which fails calls from every API server. By chance, so many calls miss the hanging replica once in
- * 65,000 times with two replicas, and once in 650 with three.
+ * LIMIT: one API server is blamed only after this many calls in a row have worked through another, because a hanging replica fails calls
+ * from all. By chance, so many calls miss it once in 65,000 times with two replicas, and once in 650 with three.
  */
 export const passedProbesToRuleOutHangingReplica = 16;
 
 /**
- * LIMIT: the timeout of a probe exceeds the API server's own waits: two seconds for the webhook and, since Kubernetes 1.38, three seconds
- * for its watch cache. Timing out first would lose both the response and the connection to that server.
+ * LIMIT: this exceeds the API server's own waits: two seconds for the webhook and, since Kubernetes 1.38, three for its watch cache. Timing
+ * out first would lose both the response and the connection.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.38.0/pkg/storage/cacher/delegator.go
  */
 const timeoutMs = 5_000;
-/** LIMIT: an API server's name is read again after this time, because a proxy can switch servers behind an open connection. */
+/** LIMIT: the name is read again, because a proxy can switch servers behind an open connection. */
 const nameValidMs = 120_000;
 
-/** One dry-run attempt to steal the canary Lease, which tests that the API server calls the webhook. @throws KubeError */
+/** @throws KubeError */
 export type CanaryLeaseTheftAttempt = (
   lease: CanaryLeaseClient,
   signal: AbortSignal,
 ) => Promise<CanaryTakeoverResult>;
 
 export interface CanaryProbeResult extends Pick<CanaryTakeoverResult, 'isUnsuspended'> {
-  /**
-   * The result of testing the webhook with a dry-run theft. `met` means that no test was made: the API server was only asked for its name
-   * and time.
-   */
+  /** `met`: the API server was only asked for its name and time. */
   readonly outcome: CanaryTakeoverResult['outcome'] | 'met';
   readonly address: string | null;
   readonly name: string | null;
-  /**
-   * The `Date` header of the probed API server, and the offset of that server's clock from the local monotonic clock. Both are null if the
-   * server did not respond.
-   */
+  /** The `Date` header, and the offset of the server's clock from the local monotonic clock. Null without a response. */
   readonly date: ServerTimeSample | null;
   readonly offsetMs: Interval | null;
-  /** The background tasks that are failing on the replica that answered the probe, as listed in its admission warnings. */
+  /** The failing tasks of the replica that answered, from its admission warnings. */
   readonly failures?: readonly ReplicaTaskFailure[];
   readonly sentAt: MonotonicMs;
   readonly at: MonotonicMs;
@@ -72,12 +64,12 @@ export interface CanaryProbeResult extends Pick<CanaryTakeoverResult, 'isUnsuspe
 interface Options {
   readonly clock: MonotonicClock;
   readonly namespace: string;
-  /** The address of the particular API server to connect to. Null lets the load balancer choose the server. */
+  /** Null lets the load balancer choose the server. */
   readonly address: string | null;
   readonly signal: AbortSignal;
 }
 
-/** A dedicated connection for probing one API server, with one request at a time. No method throws a KubeError. */
+/** Takes one request at a time. No method throws a KubeError. */
 export class ApiServerProbeConnection {
   readonly #client: KubeClient;
   readonly #options: Options;
@@ -94,10 +86,9 @@ export class ApiServerProbeConnection {
   }
 
   /**
-   * Tests the webhook with a dry-run theft through this connection. Then asks the API server for its name and time, if either is still
-   * unknown.
+   * Makes the attempt, then asks for the server's name and time if either is unknown.
    *
-   * @param likelyName the server name to assume on a new connection if the test succeeds, which saves the second request
+   * @param likelyName assumed on a new connection if the attempt succeeds, which saves the second request
    */
   async probe(
     attempt: CanaryLeaseTheftAttempt,
@@ -125,7 +116,7 @@ export class ApiServerProbeConnection {
     };
   }
 
-  /** Reads the resourceVersion of one of lockwarden's own Leases: 0 if it does not exist, and null if the request fails. */
+  /** The resourceVersion of one of lockwarden's own Leases: 0 if it does not exist, and null if the request fails. */
   versionOf(lease: string): Promise<ResourceVersion | null> {
     const { namespace, signal } = this.#options;
     const place = { ...leases, namespace, name: lease };
@@ -135,10 +126,7 @@ export class ApiServerProbeConnection {
     );
   }
 
-  /**
-   * Asks this API server which renewTime of lockwarden's heartbeat Lease its admission policies see, which reveals a stale informer cache.
-   * Resolves to undefined if the server does not answer.
-   */
+  /** The heartbeat's renew time as this server's admission policies see it. Undefined if the server does not answer. */
   seenHeartbeat(canary: CanaryLeaseWithServerTime): Promise<CachedHeartbeatRenewTime | undefined> {
     const { namespace, signal } = this.#options;
     return new CanaryLeaseClient(this.#client, namespace, timeoutMs).seenHeartbeat(canary, signal);
@@ -183,10 +171,7 @@ export class ApiServerProbeConnection {
   }
 }
 
-/**
- * Asks each API server, on a new connection, which renewTime of lockwarden's heartbeat Lease its admission policies see. An old time
- * reveals a stale informer cache. Servers that do not answer are left out of the result.
- */
+/** An old time reveals a stale informer cache. Servers that do not answer are left out. */
 export async function fetchHeartbeatsSeenByApiServers(
   client: KubeClient,
   addresses: readonly Options['address'][],
@@ -218,20 +203,14 @@ function failedAttempt(error: unknown): CanaryTakeoverResult {
   return { outcome: { ...failure, ...trouble }, dateMs: null, warnings: [] };
 }
 
-/**
- * Whether a probe shows that the API server failed to call the webhook. A wrong admission decision is no such failure, because it shows
- * that a replica was called.
- */
+/** A wrong decision is no failed call, because it shows that a replica was called. */
 export function isFailedWebhookCall(outcome: CanaryProbeResult['outcome']): boolean {
   return (
     typeof outcome === 'object' && provesWebhookIsNotWorking(outcome) && outcome.cause !== 'judgedWrongly'
   );
 }
 
-/**
- * Computes a lower and an upper bound on the skew between API servers, from the offsets of their clocks. Returns null unless the skew
- * certainly exceeds the default tolerance for early takeovers.
- */
+/** Bounds on the skew between API servers. Null unless it certainly exceeds the default tolerance. */
 export function clockSkewOf(offsetsMs: readonly Interval[]): Interval | null {
   const [mins, maxes] = [offsetsMs.map(({ min }) => min), offsetsMs.map(({ max }) => max)];
   const min = Math.floor(Math.max(...mins) - Math.min(...maxes));

@@ -1,6 +1,5 @@
 /**
- * Pure functions that draw conclusions from a replica's probes of the API servers: which servers call the webhook, whether their clocks
- * differ, and whether the replica's Lease watch lags.
+ * What a replica's probes show: which API servers call the webhook, whether their clocks differ, and whether its Lease watch lags. Pure.
  */
 import type { ApiServerHealthReport } from '../heartbeat/server-report.ts';
 import { clockSkewOf } from './canary-path.ts';
@@ -13,17 +12,11 @@ import {
   type ApiServerProbeState,
 } from './probe-state.ts';
 
-/**
- * LIMIT: a successful probe counts for this long as proof that an API server calls the webhook. Four probe rounds are enough to survive one
- * late and one lost probe, as lockwarden's heartbeat Lease does.
- */
+/** LIMIT: a proof that lasts four rounds survives one late and one lost probe, as the heartbeat does. */
 export const successfulProbeValidityMs = 4 * probeRoundIntervalMs;
-/**
- * LIMIT: a direct read may show a write shortly before its watch event arrives. So the Lease watch counts as behind only if it still lacks
- * the write two iterations of the probe loop after the read.
- */
+/** LIMIT: a direct read may show a write shortly before the watch does, so the watch gets two ticks of the probe loop. */
 const graceMs = 1.9 * probeLoopIntervalMs;
-/** LIMIT: a lagging Lease watch is reported only after this time, which is enough to reconnect it to another API server. */
+/** LIMIT: time enough to reconnect a lagging watch to another API server before it is reported. */
 const staleMs = 6_000;
 
 export const apiServerAddressOrName = ({
@@ -33,7 +26,7 @@ export const apiServerAddressOrName = ({
 
 export function summarizeApiServerProbes(view: ApiServerProbeState): ApiServerHealthReport {
   const { servers, listed, spread, at } = view;
-  // API servers that report the same name count as one server, unless they were reached at different addresses.
+  // Servers of the same name count as one, unless they were reached at different addresses.
   const groups = [...Map.groupBy(servers, ({ name }) => name).values()].flatMap((group) => {
     const direct = group.filter(({ address }) => address !== null);
     return direct.length > 1 ? direct.map((each) => [each]) : [group];
@@ -52,24 +45,24 @@ export function summarizeApiServerProbes(view: ApiServerProbeState): ApiServerHe
   };
 }
 
-/** Whether a direct read has shown a Lease version that the watch has still not delivered after `forMs`. */
+/** Whether a direct read has shown a version that the watch has still not delivered after `forMs`. */
 export function isLeaseWatchBehindEtcd({ awaited, at }: ApiServerProbeState, forMs = graceMs): boolean {
   return awaited !== null && at - awaited.since >= forMs;
 }
 
-/** Whether the `Date` headers of API servers disagree, and further probes must show if all clocks have jumped, or only one. */
+/** The `Date` headers disagree, and further probes must show whether all clocks have jumped, or only one. */
 export function hasUnconfirmedClockSkew({ servers, spread, at }: ApiServerProbeState): boolean {
   const recent = servers.filter(({ answeredAt }) => at - answeredAt < 2 * probeRoundIntervalMs);
   return spread === null && clockSkewOf(recent.map(({ offsetMs }) => offsetMs)) !== null;
 }
 
-/** Whether webhook calls fail through one API server and work through another, and further probes must confirm the cause. */
+/** Calls fail through one API server and work through another, and further probes must confirm the cause. */
 export const hasUnconfirmedApiServerFailure = (view: ApiServerProbeState): boolean =>
   view.servers.some(isApiServerSuspectedOfFailing) && apiServersReachingWebhook(view).length > 0;
 
 /**
- * Returns the name that all known API servers share, in which case the name does not tell which server a new connection has reached. Null
- * if their names differ, or if any server was reached at its own address.
+ * A name that all share does not tell which server a connection has reached. Null if the names differ, or if any server was reached at its
+ * own address.
  */
 export function nameSharedByAllApiServers({ servers }: ApiServerProbeState): string | null {
   const name = servers[0]?.name ?? null;

@@ -5,7 +5,7 @@ import { SingleObjectWatch } from '../../kube-client/single-object-watch.ts';
 import { endpoints } from '../../kube-client/resources.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../replica/context.ts';
 
-/** LIMIT: the maximum number of API servers that a replica probes. The largest control planes have five or seven. */
+/** LIMIT: the largest control planes have five or seven API servers. */
 export const trackedApiServersMax = 16;
 
 export function watchApiServerEndpoints(
@@ -19,7 +19,7 @@ export function watchApiServerEndpoints(
   });
 }
 
-/** Returns the API server addresses as `IP:PORT`. A single address is omitted, because it leads where the Service does. */
+/** As `IP:PORT`. A single address is omitted, because it leads where the Service does. */
 export function apiServerAddressesInEndpoints(listed: Endpoints | null): readonly string[] {
   const addresses = (listed?.subsets ?? []).flatMap((subset) => {
     const port = subset.ports?.[0]?.port;

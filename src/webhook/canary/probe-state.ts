@@ -1,8 +1,8 @@
 /**
- * The state that a replica builds from probing the API servers, and the one pure function that updates it.
+ * What a replica has learned from its probes, and the pure function that updates it. Times are on the monotonic clock.
  *
- * Servers are tracked by connection and not by name, because some providers give all their API servers the same name. Two connections count
- * as one server unless their server names, clocks or probe results differ.
+ * Servers are tracked by connection, because some providers give all their API servers the same name. Two connections count as one server
+ * unless their names, clocks or results differ.
  */
 import type { ResourceVersion } from '../../core/resource-version.ts';
 import { enclosingInterval, intersect, type Interval } from '../../core/time.ts';
@@ -16,7 +16,7 @@ import {
 } from './canary-path.ts';
 import { trackedApiServersMax } from './listed-servers.ts';
 
-/** An API server's response to a webhook probe, or to a request for its name and time. Times are on the monotonic clock. */
+/** The response to a probe, or to a request for the server's name and time. */
 export interface ApiServerProbeResponse extends Pick<
   CanaryProbeResult,
   'address' | 'name' | 'offsetMs' | 'outcome'
@@ -27,10 +27,7 @@ export interface ApiServerProbeResponse extends Pick<
   readonly at: number;
 }
 
-/**
- * An event that updates the probe state: a probe response, a tick of the loop, or a direct read of a Lease that lockwarden renews. `shown`
- * is that Lease's resourceVersion in the watch, and `stored` is its resourceVersion in etcd.
- */
+/** `shown` and `stored` are the resourceVersion of a Lease that lockwarden renews: in the watch, and in etcd. */
 export type ProbeStateEvent =
   | ApiServerProbeResponse
   | {
@@ -42,22 +39,22 @@ export type ProbeStateEvent =
   | { readonly kind: 'read'; readonly at: number; readonly stored: ResourceVersion };
 
 export interface ProbedApiServer extends Pick<ApiServerProbeResponse, 'address' | 'name' | 'outcome'> {
-  /** The id of the probe connection to this API server. Null if that connection now leads to a different server. */
+  /** Null if the connection now leads to a different server. */
   readonly connection: number | null;
   readonly offsetMs: Interval;
-  /** The API server's clock offset has stayed within `offsetMs` from `offsetSince` until its last response, at `answeredAt`. */
+  /** The offset has stayed within `offsetMs` from `offsetSince` until `answeredAt`. */
   readonly offsetSince: number;
   readonly answeredAt: number;
   readonly provenAt: number;
   /**
-   * `proofs` counts the consecutive successful probes through this API server since any server began to fail. `workingSince` is the time of
-   * this server's first successful probe after its own last failure.
+   * `proofs` counts this server's successes in a row since any server began to fail. `workingSince` is its first success after its own last
+   * failure.
    */
   readonly proofs: number;
   readonly workingSince: number;
-  /** How many times this API server has failed to call the webhook since its last successful call. */
+  /** Failed calls of the webhook since the last successful one. */
   readonly failures: number;
-  /** Why this API server fails to call the webhook. Null until probes have confirmed that the fault lies with this server. */
+  /** Null until probes have confirmed that the fault lies with this server. */
   readonly blamed: CanaryCheckFailure['cause'] | null;
 }
 
@@ -65,35 +62,28 @@ export interface ApiServerProbeState {
   readonly at: number;
   readonly listed: readonly string[];
   readonly servers: readonly ProbedApiServer[];
-  /** The latest probe response that shows whether the webhook works at all. Failures that affect only one API server are skipped. */
+  /** The latest response that shows whether the webhook works at all. Failures of only one API server are skipped. */
   readonly latest: ApiServerProbeResponse | null;
   readonly provenAt: number;
-  /**
-   * The clock skew between API servers: the range that covers all their clock offsets, and bounds on the largest difference. Null while the
-   * skew is within the tolerance for early takeovers.
-   */
+  /** The range of all clock offsets, and bounds on the largest difference. Null while that is within the tolerance. */
   readonly spread: { readonly offsetMs: Interval; readonly skewMs: Interval } | null;
   readonly shown: { readonly version: ResourceVersion; readonly since: number };
-  /**
-   * A resourceVersion of lockwarden's own Lease that a direct read has returned but the watch has not delivered yet, and since when. Null
-   * if the watch is current.
-   */
+  /** A version that a direct read has returned but the watch has not delivered. Null if the watch is current. */
   readonly awaited: ApiServerProbeState['shown'] | null;
 }
 
 /**
- * LIMIT: the probe loop ticks at this interval, and three ticks make one probe round. A round is shorter than the three seconds in which a
- * suspension of lockwarden must take effect. The odd value puts probes at changing fractions of a second, which narrows the clock estimate
- * from `Date` headers that have only whole seconds.
+ * LIMIT: a round is shorter than the three seconds in which a suspension must take effect. The odd value puts probes at changing fractions
+ * of a second, which narrows the clock estimate from `Date` headers that have only whole seconds.
  */
 export const probeLoopIntervalMs = 937;
 export const probeRoundIntervalMs = 3 * probeLoopIntervalMs;
 /**
- * LIMIT: an API server that has not answered for twelve probe rounds is forgotten. By then 48 new connections have looked for it. With a
- * random load balancer and five servers, all 48 miss it only once in 45,000 times.
+ * LIMIT: by then 48 new connections have looked for a silent server. With a random load balancer and five servers, all miss it only once in
+ * 45,000 times.
  */
 const forgetMs = 12 * probeRoundIntervalMs;
-/** LIMIT: the assumed drift between an API server's clock and the local one. NTP slews a clock by 500 ppm at most. */
+/** LIMIT: NTP slews a clock by 500 ppm at most. */
 const driftMax = 0.0005;
 
 export const initialApiServerProbeState: ApiServerProbeState = {
@@ -116,8 +106,7 @@ export function nextApiServerProbeState(
   if (sample.kind === 'answer') return withSpread(afterAnswer(view, sample));
   const { shown, awaited } = view;
   if (sample.kind === 'read') {
-    // Stop waiting for the watch to deliver a resourceVersion if a later read returns an older one. The Lease was deleted or etcd was
-    // restored, so the awaited version will never arrive.
+    // If a later read returns an older version, the Lease was deleted or etcd was restored, and the awaited version will never arrive.
     const kept =
       awaited !== null && sample.stored >= awaited.version ? awaited : { version: sample.stored, since: at };
     return { ...view, awaited: sample.stored > shown.version ? kept : null };
@@ -180,7 +169,7 @@ function afterClock(
   if (offsetMs === null || name === null) return known;
   const untried = { provenAt: -Infinity, proofs: 0, workingSince: Infinity, failures: 0, blamed: null };
   const server = known ?? { connection, address, name, outcome, ...untried };
-  // If a `Date` header contradicts this API server's earlier ones, a clock has jumped, so the estimate of its clock offset starts afresh.
+  // If a `Date` header contradicts the earlier ones, a clock has jumped, so the estimate starts afresh.
   return (known && narrowed(known, offsetMs, at)) ?? { ...server, offsetMs, offsetSince: at, answeredAt: at };
 }
 
@@ -205,8 +194,7 @@ function afterOutcome(
   }
   if (!isFailedWebhookCall(outcome)) return { ...server, outcome };
   const failures = server.failures + 1;
-  // Another API server counts as working only if its successes began before this failed probe was sent. Later successes may only show that
-  // a general outage has ended.
+  // The other server's successes must have begun before this probe was sent. Later ones may only show that a general outage has ended.
   const othersWork = others.some(
     (each) => each.proofs >= passedProbesToRuleOutHangingReplica && each.workingSince < sentAt,
   );
@@ -216,8 +204,8 @@ function afterOutcome(
 }
 
 /**
- * Merges the connections that lead to the same API server. It keeps the connection to the server's own address, or else the oldest. A
- * failing connection is never replaced by a working one.
+ * Of several connections to one server, keeps that to its own address, or else the oldest. A failing connection is never replaced by a
+ * working one.
  */
 function merged(servers: readonly ProbedApiServer[]): readonly ProbedApiServer[] {
   const rank = ({ address, connection }: ProbedApiServer): number =>
@@ -240,16 +228,14 @@ function merged(servers: readonly ProbedApiServer[]): readonly ProbedApiServer[]
 
 function isTwin(kept: ProbedApiServer, other: ProbedApiServer): boolean {
   if (kept.name !== other.name) return false;
-  // An API server that fails to call the webhook stays in the probe state after its connection is lost, until a new connection to a server
-  // of that name has a probe result of its own.
+  // A blamed server stays after its connection is lost, until a new connection to that name has a result of its own.
   if (other.connection === null)
     return other.blamed === null || kept.blamed !== null || kept.outcome === 'proven';
   return clockSkewOf([kept.offsetMs, other.offsetMs]) === null && kept.failures > 0 === other.failures > 0;
 }
 
 function withSpread(view: ApiServerProbeState): ApiServerProbeState {
-  // Responses from before the latest clock jump can confirm a known skew, but cannot establish a new one. The clocks of all API servers may
-  // have jumped together since then.
+  // Responses from before the latest clock jump can confirm a skew, but not establish one: all clocks may have jumped together.
   const lastStepAt = Math.max(...view.servers.map(({ offsetSince }) => offsetSince));
   const validFrom = view.spread === null ? lastStepAt + probeLoopIntervalMs / 2 : -Infinity;
   const offsets = view.servers.filter((each) => each.answeredAt > validFrom).map((each) => each.offsetMs);

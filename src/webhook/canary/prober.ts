@@ -1,7 +1,6 @@
 /**
  * Probes each API server to learn whether it calls the webhook, what its clock says, and whether this replica's Lease watch is behind
- * (docs/decisions/0008-canary.md). Each response is processed as it arrives. So a slow server cannot delay the renewal of lockwarden's
- * heartbeat Lease, which keeps the stand-in inactive.
+ * (docs/decisions/0008-canary.md). Each response is processed as it arrives, so a slow server cannot delay the heartbeat.
  */
 import { KubeError } from '../../kube-client/errors.ts';
 import type { Endpoints } from '../../kube-client/objects.ts';
@@ -63,28 +62,25 @@ interface Options extends PickDependencies<
 }
 
 /**
- * LIMIT: to discover the API servers behind a load balancer, the prober opens this many new connections in each of its first rounds, and in
- * every round while a known server is missing.
+ * LIMIT: new connections that look for API servers behind a load balancer, in each of the first rounds and while a known server is missing.
  */
 const fullSearch = { connections: 4, firstRounds: 3 };
 /**
- * LIMIT: how often the prober looks for new API servers behind the load balancer. Each search opens two connections, because with one, a
- * round-robin load balancer could send each replica to the same server every time.
+ * LIMIT: a search opens two connections, because with one, a round-robin load balancer could send each replica to the same server every
+ * time.
  */
 const regularSearch = { connections: 2, everyRounds: 5, everyRoundsWithOneName: 10 };
 /**
- * LIMIT: if the watch shows no renewal of lockwarden's own Lease for this long, the Lease is read directly to see whether the watch is
- * behind. The Lease is renewed in each probe round, so a renewal is two seconds overdue by then.
+ * LIMIT: if the watch shows no renewal of lockwarden's own Lease for this long, one is two seconds overdue, and the Lease is read directly.
  */
 const quietMs = probeRoundIntervalMs + 2 * probeLoopIntervalMs;
 /**
- * LIMIT: the minimum time between two reconnections of all watches, which cost two requests for each watch. The time doubles if
- * reconnecting does not help, because all API servers may be in trouble.
+ * LIMIT: reconnecting costs two requests for each watch. The gap doubles if it does not help, because all API servers may be in trouble.
  */
 const moveGapMs = { first: 10_000, max: 80_000 };
 /**
- * LIMIT: while the Lease watch is behind, the first reconnections come in every probe round, without back-off. The load balancer may lead
- * straight back to the one API server that lags.
+ * LIMIT: while the Lease watch is behind, the first reconnections come in every round, because the load balancer may lead straight back to
+ * the server that lags.
  */
 const quickMoves = 6;
 
@@ -103,7 +99,7 @@ export class ApiServerProber {
   #isRegistered = false;
   #isSynced = false;
   #readAt = -Infinity;
-  /** The start of the current run of successful webhook probes, on the monotonic clock. Infinity after a failed probe. */
+  /** On the monotonic clock. Infinity after a failed probe. */
   #provenSince = Infinity;
   #lastMove = { at: -Infinity, gapMs: 0, count: 0 };
 
@@ -117,10 +113,7 @@ export class ApiServerProber {
     this.#loop = new Loop({ check, onError, sleep: options.sleep });
   }
 
-  /**
-   * The report on which API servers call the webhook and whether their clocks agree: this replica's own report or another replica's,
-   * whichever is worse.
-   */
+  /** This replica's own report or another replica's, whichever is worse. */
   get servers(): ApiServerHealthReport | null {
     return worseApiServerReportOf(this.#report, this.#options.heartbeat?.report ?? null);
   }
@@ -129,20 +122,17 @@ export class ApiServerProber {
     return this.#view.servers.flatMap(({ address }) => address ?? []);
   }
 
-  /**
-   * Whether API servers are known to call the webhook: true if a recent probe succeeded and no server is known to fail. Null if no
-   * conclusive probe could be made recently.
-   */
+  /** True if a recent probe succeeded and no server is known to fail. Null if no recent probe was conclusive. */
   get isProven(): boolean | null {
     const outcome = this.#view.latest?.outcome;
     if (this.servers?.uncalled.length || (typeof outcome === 'object' && provesWebhookIsNotWorking(outcome)))
       return false;
-    // A successful probe counts only if it is recent. If this process was paused, its last probe may be very old.
+    // If this process was paused, its last probe may be very old.
     const isRecent = this.#options.clock.monotonicMs() - this.#view.provenAt < successfulProbeValidityMs;
     return (outcome === 'proven' && isRecent) || null;
   }
 
-  /** Starts the probe loop. Until the webhook is registered, the loop only asks the API servers for their time. */
+  /** Until the webhook is registered, the loop only asks the API servers for their time. */
   start(): void {
     void this.#options.sync.done.then(() => (this.#isSynced = true));
     void this.#options.webhookWriter.registered.then(() => {
@@ -160,10 +150,7 @@ export class ApiServerProber {
     for (const connection of this.#connections.values()) connection.close();
   }
 
-  /**
-   * This replica's own report on the health of the API servers. Null while no server is proven to call the webhook; lockwarden's heartbeat
-   * Lease then expires by itself, which activates the stand-in.
-   */
+  /** Null while no server is proven to call the webhook; the heartbeat then expires by itself. */
   get #report(): ApiServerHealthReport | null {
     const { at, provenAt, servers } = this.#view;
     return at - provenAt < successfulProbeValidityMs && servers.length > 0
@@ -186,8 +173,7 @@ export class ApiServerProber {
     const failure = typeof outcome === 'object' ? outcome : null;
     if (at < answeredAt + (failure?.retryAfterMs ?? 0)) return probeLoopIntervalMs;
     const round = (this.#ticks++ * probeLoopIntervalMs) / probeRoundIntervalMs;
-    // Extra probes between the regular rounds are skipped after throttling, a server error or a timeout, so that a struggling API server
-    // gets no more probes than a healthy one.
+    // No extra probes follow throttling, a server error or a timeout, so that a struggling API server gets no more than a healthy one.
     const isInDoubt = failure === null ? heartbeat?.isInDoubt : failure.retryAfterMs === undefined;
     if (
       Number.isInteger(round) ||
@@ -203,10 +189,7 @@ export class ApiServerProber {
     return probeLoopIntervalMs;
   }
 
-  /**
-   * Probes each known API server on its own connection. A connection stays open after a failed probe, so that the next probe reaches the
-   * same server, and not whichever the load balancer picks.
-   */
+  /** A connection stays open after a failed probe, so that the next one reaches the same server. */
   #probeAll(): void {
     const { servers } = this.#view;
     const hasOneName = nameSharedByAllApiServers(this.#view) !== null;
@@ -222,7 +205,7 @@ export class ApiServerProber {
       round % (nameSharedByAllApiServers(view) === null ? everyRounds : everyRoundsWithOneName) === 0;
     for (const address of view.listed.filter((each) => isDue || !listedBefore.includes(each)))
       if (!view.servers.some((each) => each.address === address)) this.#meet(this.#open(address));
-    // The search for further API servers pauses while no known server passes its probe. More connections would only add to their load.
+    // While no known server passes its probe, more connections would only add to their load.
     if (!Number.isInteger(round) || (round > 0 && apiServersReachingWebhook(view).length === 0)) return;
     const { count = 0, clockSkewMs = null } = this.#options.heartbeat?.report ?? {};
     const isMissing =
@@ -235,8 +218,8 @@ export class ApiServerProber {
   }
 
   /**
-   * Checks that the Lease watch is current, by whether it delivers the renewals of lockwarden's own Lease. Bookmarks prove nothing, because
-   * an API server that has lost etcd still sends them.
+   * The watch must deliver the renewals of lockwarden's own Lease. Bookmarks prove nothing, because an API server that has lost etcd still
+   * sends them.
    */
   #checkWatch(name: string): void {
     const { at, shown } = this.#view;
@@ -264,10 +247,7 @@ export class ApiServerProber {
     else this.#meet(id);
   }
 
-  /**
-   * Probes the API server behind one connection. While another server is failing, the first working server is probed repeatedly without a
-   * pause, to show that the fault lies with the failing server and not with the webhook.
-   */
+  /** While another server is failing, the first working one is probed without a pause, to show that the webhook is not at fault. */
   async #probeOn(id: number, connection: ApiServerProbeConnection): Promise<void> {
     const { controls, webhookWriter } = this.#options;
     for (let probes = 0; probes < passedProbesToRuleOutHangingReplica; probes += 1) {
@@ -298,8 +278,7 @@ export class ApiServerProber {
     const isTimeKnown = !hasUnconfirmedClockSkew(this.#view);
     if (date !== null && isTimeKnown) serverTime.sampled(date);
     if (outcome === 'met') return;
-    // The policy watch is marked as failing when probes get no response from any API server. A watch on a hanging connection looks healthy
-    // for minutes, so the probes reveal the outage sooner.
+    // A watch on a hanging connection looks healthy for minutes, so probes reveal an outage sooner.
     if (date !== null) failures.worked('PolicyWatch');
     else if (at - this.#view.provenAt > successfulProbeValidityMs)
       failures.failed('PolicyWatch', 'no API server answers it');
@@ -315,8 +294,7 @@ export class ApiServerProber {
     if (isFailedWebhookCall(outcome)) heartbeat?.failed(sentAt);
     if (this.#view.latest === answer && ['allowed', 'untrusted'].includes(outcome.cause))
       webhookWriter.recheck();
-    // If one API server hangs while others work, all watches are reconnected. Each watch has its own connection, so any of them may be
-    // connected to the hanging server.
+    // Each watch has its own connection, so any of them may lead to the hanging server.
     const othersWork = this.#provenSince < sentAt && this.#view.provenAt > sentAt;
     if (outcome.isStalled === true && othersWork && !(typeof before === 'object' && before.isStalled))
       this.#moveWatches(`the API server ${apiServerAddressOrName(answer)} does not answer`);
@@ -338,8 +316,7 @@ export class ApiServerProber {
     this.#lastMove = { at, gapMs: isQuick ? probeRoundIntervalMs - 1 : gapMs, count };
     metrics.watch.moves.inc();
     logger.warn({ reason }, 'watches moved to new connections');
-    // The watches are interrupted with a timeout error only if the Lease watch is known to be behind. After a timeout, the replica stops
-    // trusting its watched state of locks until the watch is back.
+    // After a timeout, the replica distrusts its watched locks until the watch is back. So only a watch that is behind causes one.
     client.reconnect?.(
       new KubeError(isLeaseWatchBehindEtcd(this.#view) ? 'timeout' : 'unreachable', reason, {
         reason: deliberateReconnectErrorReason,
@@ -358,10 +335,7 @@ export class ApiServerProber {
     return this.#view.servers.some(({ connection }) => connection === id);
   }
 
-  /**
-   * Runs `work` on one of the probe connections. Does nothing if that connection is busy, because a concurrent request would open a second
-   * connection, perhaps to another API server.
-   */
+  /** Does nothing if the connection is busy, because a concurrent request would open a second one, perhaps to another API server. */
   #use(id: number, work: (connection: ApiServerProbeConnection) => Promise<void>): void {
     const connection = this.#connections.get(id);
     if (connection === undefined || this.#busy.has(connection)) return;

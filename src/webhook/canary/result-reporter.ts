@@ -1,7 +1,4 @@
-/**
- * Reports the results of probing the API servers (whether they call the webhook, and whether their clocks agree) in the log, the metrics
- * and `/readyz`.
- */
+/** Reports the results of probes in the log, the metrics and `/readyz`. */
 import { monotonicMs } from '../../core/time.ts';
 import {
   provesWebhookIsNotWorking,
@@ -25,11 +22,11 @@ import {
 } from './probe-state.ts';
 
 /**
- * LIMIT: failed probes are not logged for this long after the first probe, because an API server takes up to a second to load a new webhook
- * configuration. The delay is well below the ten seconds within which a failure must be reported.
+ * LIMIT: the first failures are not logged, because an API server takes up to a second to load a new webhook configuration. This is well
+ * below the ten seconds within which a failure must be reported.
  */
 const settleMs = 4_000;
-/** LIMIT: if webhook probes keep failing for changing reasons, a new reason is logged every half minute, and not for every probe. */
+/** LIMIT: if probes fail for changing reasons, not every probe logs a new one. */
 const otherCauseMs = 30_000;
 
 type Options = PickDependencies<'logger' | 'metrics' | 'readiness'>;
@@ -39,7 +36,7 @@ export class ProbeResultReporter {
   #view = initialApiServerProbeState;
   #report = summarizeApiServerProbes(initialApiServerProbeState);
   #firstProbeAt = Infinity;
-  /** The last failure of a webhook probe that was logged. Null again once a probe succeeds. */
+  /** The last logged failure. Null again once a probe succeeds. */
   #logged: { readonly cause: string; readonly at: number } | null = null;
 
   constructor(options: Options) {
@@ -55,7 +52,6 @@ export class ProbeResultReporter {
     watch.stale.follow(() => Number(isLeaseWatchBehindEtcd(this.#view)), { kind: 'Lease' });
   }
 
-  /** Updates the log, the metrics and `/readyz` from the probes' state. `answer` is the probe response that led to it, if any. */
   show(view: ApiServerProbeState, answer?: ApiServerProbeResponse): void {
     const { attempts } = this.#options.metrics.canary;
     if (answer !== undefined && answer.outcome !== 'met') {
@@ -90,13 +86,12 @@ export class ProbeResultReporter {
     metrics.canary.proven.set(0);
     const remedy = canaryFailureAdviceByCause[cause];
     readiness.setDetail('canary', false, `not proven: ${cause}: ${remedy} (${printable(detail, 600)})`);
-    // Probes fail harmlessly until the API servers have loaded the webhook configuration, so early failures are not logged. The exception
-    // is `notPossible` (the probe could not be made at all), which does not depend on that configuration.
+    // `notPossible` does not depend on whether the API servers have loaded the webhook configuration.
     const isEarly =
       this.#view.provenAt === -Infinity && cause !== 'notPossible' && at - this.#firstProbeAt < settleMs;
     if (isEarly || !this.#isNews(cause, at)) return;
     this.#logged = { cause, at };
-    // A probe that could not be made is logged as a warning and not as an error, because the webhook may still work.
+    // If the probe could not be made, the webhook may still work.
     const level = provesWebhookIsNotWorking({ cause, detail }) ? 'error' : 'warn';
     logger[level]({ cause, remedy, detail }, 'canary not proven');
   }
@@ -104,8 +99,7 @@ export class ProbeResultReporter {
   #isNews(cause: CanaryCheckFailure['cause'], at: number): boolean {
     const last = this.#logged;
     if (last === null) return true;
-    // If the last logged cause was the generic `callFailed`, a different cause is logged without delay. A fault often begins by cutting off
-    // a webhook call, and only the next call shows what is wrong.
+    // A fault often begins by cutting off a call (`callFailed`), and only the next call shows what is wrong.
     return last.cause !== cause && (last.cause === 'callFailed' || at - last.at >= otherCauseMs);
   }
 

@@ -1,7 +1,7 @@
 /**
- * Periodically tests two permissions that are needed to stop a thief who first releases or deletes a lock: reading pods, and writing the
- * ConfigMaps in which replicas share what they know about locks. A quiet cluster uses neither, so a missing permission or a full quota
- * would otherwise show only during a theft. The tests store nothing, and do not call the webhook.
+ * Tests two permissions that are needed to stop a thief who first releases or deletes a lock: reading pods, and writing shared facts. A
+ * quiet cluster uses neither, so a missing permission or a full quota would otherwise show only during a theft. The tests store nothing,
+ * and do not call the webhook.
  */
 import type { KubeClient } from '../../kube-client/client.ts';
 import {
@@ -20,24 +20,18 @@ import type { ReplicaTask } from '../replica/tasks.ts';
 import { factsConfigMapNames, buildFactsConfigMap, type LabelsAndAnnotations } from './fact-shard.ts';
 import type { PickDependencies } from '../replica/context.ts';
 
-/** LIMIT: the interval between permission checks. Including one retry and two timeouts, a failure is known within 30 s. */
+/** LIMIT: with one retry and two timeouts, a failure is known within 30 s. */
 const intervalMs = 20_000;
 export const accessCheckRetryMs = 5_000;
 const timeoutMs = 2_000;
-/** LIMIT: only every third permission check also opens a watch on pods, because only the lookup of a deleted pod needs a watch. */
+/** LIMIT: not every check opens a watch, because only the lookup of a deleted pod needs one. */
 const watchEvery = 3;
 
-/**
- * The name of the nonexistent pod and namespace that lockwarden reads to test its permission to read pods. Only a cluster-wide permission
- * covers them.
- */
+/** No pod or namespace has this name, so only a cluster-wide permission covers them. */
 const missingName = 'lockwarden-access-check';
 const missingPod = { ...pods, namespace: missingName, name: missingName };
 
-/**
- * The key under which `TaskFailureTracker` records the result of a periodic permission check. It is separate, so that a successful check
- * does not hide a failure of a background task's real requests.
- */
+/** Checks have their own key, so that a successful one does not hide a failure of the task's real requests. */
 export const accessCheckFailureKey = 'check';
 
 export function createAccessCheckLoop(
@@ -72,8 +66,7 @@ export function createPodAccessCheckLoop(
       if (!isObjectNotFoundError(error)) throw error;
     });
     if (successes % watchEvery === 0) {
-      // The test watch uses resourceVersion 0. Without a version, the API server may wait for seconds until its pod cache is known to be
-      // fresh.
+      // Without a resourceVersion, the API server may wait for seconds until its pod cache is known to be fresh.
       const query = { watch: 'true', resourceVersion: '0', fieldSelector: `metadata.name=${missingName}` };
       (
         await client.stream({ method: 'GET', path: collectionPath(missingPod), query, timeoutMs, signal })
@@ -94,10 +87,7 @@ export function createPodAccessCheckLoop(
   );
 }
 
-/**
- * Rethrows a Forbidden error without the made-up namespace of the permission check. Otherwise an administrator might grant the permission
- * only in that namespace, and real pod lookups would still fail.
- */
+/** Drops the made-up namespace from a Forbidden error, or an administrator might grant the permission only there. */
 function rethrowForCluster(error: unknown): never {
   if (!isKubeErrorOfKind(error, 'forbidden') || error.missing === null) throw error;
   throw new KubeError('forbidden', describeMissingPermission({ ...error.missing, namespace: null }), {
@@ -105,11 +95,7 @@ function rethrowForCluster(error: unknown): never {
   });
 }
 
-/**
- * Tests in dry runs that lockwarden may both create and update the ConfigMaps in which replicas share what they know about locks. A quota
- * or a role may allow only one of the two.
- * @throws KubeError
- */
+/** Tries both to create and to update, because a quota or a role may allow only one. @throws KubeError */
 export async function dryRunSharedLockFactsWrites(
   client: KubeClient,
   namespace: string,

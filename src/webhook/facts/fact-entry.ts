@@ -1,6 +1,6 @@
 /**
- * Encodes and parses the line of text in which replicas share which pods held a lock and who deleted it: `lease/team/election
- * [1,[...],null]`. The text comes from a ConfigMap, so it is validated as untrusted input, and every part has a size limit.
+ * The line of text that stores a lock's shared facts: `lease/team/election [1,[...],null]`. It comes from a ConfigMap, so it is validated
+ * as untrusted input, and every part has a size limit.
  */
 import { z } from 'zod';
 import { compareVersions, parseVersion, type ResourceVersion } from '../../core/resource-version.ts';
@@ -12,35 +12,29 @@ import type { HolderPodFact, LockDeletionFact, SharedLockFacts } from '../../cor
 import { serverMs } from '../../core/time.ts';
 import { readClientWrittenTime } from '../../core/locks/recorded-time.ts';
 
-/**
- * LIMIT: a lock's line in the shared ConfigMap has at most this many characters. That fits four records of holder pods and one deletion,
- * with the longest values that occur together in practice.
- */
+/** LIMIT: this fits four holder pods and one deletion, with the longest values that occur together in practice. */
 const lineMax = 4_096;
-/**
- * LIMIT: the shared ConfigMap keeps at most this many records per lock of which pod wrote which holder identity. A restarted replica needs
- * the current holder's pod, the pods that it replaced, and the previous holder.
- */
+/** LIMIT: a restarted replica needs the current holder's pod, the pods that it replaced, and the previous holder. */
 export const storedHolderPodFactsMax = 4;
 
 const text = (max: number): z.ZodString => z.string().min(1).max(max);
 const count = z.int().positive();
-/** The schema of a stored resource version: a JSON number, or a string if the version is too large for a number. */
+/** A string if the resource version is too large for a number. */
 const versionEntry = count.or(z.string().transform(parseVersion).pipe(z.bigint()));
 const holder = text(holderIdentityLengthMax);
-/** LIMIT: a stored acquire or renew time has at most 64 characters. Go's longest RFC 3339 time has 35. */
+/** LIMIT: Go's longest RFC 3339 time has 35 characters. */
 const time = text(64);
-/** LIMIT: a stored uid has at most 64 characters. A UUID has 36. */
+/** LIMIT: a UUID has 36 characters. */
 const uid = text(64);
-/** LIMIT: a stored namespace or object name has at most 253 characters, the length of a DNS subdomain. */
+/** LIMIT: the length of a DNS subdomain. */
 const name = text(253);
 
 const namesEntry = z.tuple([name, name]);
-/** The schema of a stored pod: `[namespace, name, uid]`. An empty namespace means the lock's namespace. */
+/** `[namespace, name, uid]`. An empty namespace means the lock's. */
 const podEntry = z.tuple([name.or(z.literal('')), name, uid]).nullable();
 /**
- * The schema of a stored record of which pod wrote a holder identity: `[version, uid, holder, pod, acquireTime, transitions]`. The uid is
- * the lock's, and is empty if it equals that of the previous record.
+ * Which pod wrote a holder: `[version, uid, holder, pod, acquireTime, transitions]`. The uid is the lock's, and is empty if it equals that
+ * of the previous entry.
  */
 const assertionEntry = z.tuple([
   versionEntry,
@@ -51,8 +45,8 @@ const assertionEntry = z.tuple([
   z.number().nullable(),
 ]);
 /**
- * The schema of a lock's stored deletion: `[resource version, uid, who deleted, holder's pod, holder, lease duration, renew time,
- * managedFields time, latest expiry]`. The last two are Unix milliseconds.
+ * `[resource version, uid, who deleted, holder's pod, holder, lease duration, renew time, managedFields time, latest expiry]`. The last two
+ * are Unix milliseconds.
  */
 const deletionEntry = z.tuple([
   versionEntry,
@@ -65,10 +59,7 @@ const deletionEntry = z.tuple([
   count.nullable(),
   count,
 ]);
-/**
- * The versions of the format in which a lock's line is stored. Version 2 has resource versions as strings; older replicas that know only
- * version 1 leave such lines unchanged.
- */
+/** Layout 2 has resource versions as strings; older replicas that know only layout 1 leave such lines unchanged. */
 const layouts = { numbers: 1, texts: 2 };
 const factsEntry = z.tuple([
   z.literal(Object.values(layouts)),
@@ -77,21 +68,15 @@ const factsEntry = z.tuple([
 ]);
 
 /**
- * The prefix on the lock's uid that marks a stored record whose pod was only looked up by name, and never seen writing. Older lockwarden
- * releases take such a record for one about an earlier object of the same name, so they keep it, but do not treat its pod as the holder's.
+ * A prefix on the lock's uid: the pod was only looked up by name, and never seen writing. Older releases take the entry for one about an
+ * earlier object, so they keep it, but do not treat its pod as the holder's.
  */
 const foundMark = 'found:';
 
-/**
- * The result of parsing one lock's line in the ConfigMap that replicas share. `foreign`: a newer lockwarden release wrote the line, which
- * must be left unchanged. `broken`: the line is invalid.
- */
+/** `foreign`: a newer release wrote the line, which must be left unchanged. */
 type ParsedLockFactsLine = { readonly lock: LockRef; readonly facts: SharedLockFacts } | 'foreign' | 'broken';
 
-/**
- * Keeps those records of a lock's holder pods and last deletion that fit the size limits of its line in the ConfigMap that replicas share.
- * `dropped` counts the records that are too large.
- */
+/** `dropped` counts the facts that are too large for a line. */
 export function lockFactsThatFitLineFormat({ asserted, deleted }: SharedLockFacts): {
   readonly facts: SharedLockFacts;
   readonly dropped: number;
@@ -104,7 +89,7 @@ export function lockFactsThatFitLineFormat({ asserted, deleted }: SharedLockFact
   };
 }
 
-/** Encodes a lock's holder pods and last deletion as one line for the shared ConfigMap. Null if the line would be too long. */
+/** Null if the line would be too long. */
 export function encodeLockFactsLine(lock: LockRef, { asserted, deleted }: SharedLockFacts): string | null {
   const kept = asserted
     .slice(-storedHolderPodFactsMax)
@@ -170,8 +155,7 @@ function entryOfDeletion(
 ): z.input<typeof deletionEntry> | null {
   if (deleted === null) return null;
   const { version, attribution, leaseDurationMs, renewTime, stampedAt, spentBy } = deleted;
-  // The stored deletion omits the holder's pod if that pod was only looked up by name, because the separate record of the holder's pod
-  // already names it.
+  // A pod that was only looked up by name is omitted, because the holder's own entry already names it.
   const pod = entryOfPod(podIfSeenWritingLock(deleted.holderPod), namespace);
   const promise = [deleted.holder, leaseDurationMs, renewTime.raw, stampedAt, spentBy] as const;
   return [entryOfVersion(version), deleted.uid, attribution, pod, ...promise];

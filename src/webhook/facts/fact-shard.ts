@@ -1,6 +1,5 @@
 /**
- * The format of the 64 ConfigMaps in which webhook replicas share which pod holds each lock, and who deleted it. Each lock has one line in
- * one of the ConfigMaps. The code does no I/O.
+ * The format of the shards: the 64 ConfigMaps that store shared facts, with one line for each lock. Pure.
  *
  * A single ConfigMap would be too small, because the API server accepts only 1 MiB per object.
  */
@@ -14,19 +13,16 @@ import { storedHolderPodFactsMax, encodeLockFactsLine, parseLockFactsLine } from
 import { replicasConfigMapName } from '../replica/presence.ts';
 import { summaryConfigMapName } from '../replica/names.ts';
 
-/**
- * LIMIT: the records of which pod holds each lock, and who deleted it, are spread over this many ConfigMaps, because each change rewrites a
- * whole ConfigMap. 10,000 locks make 160 lines in each, some 50 KiB.
- */
+/** LIMIT: each change rewrites a whole shard. 10,000 locks make 160 lines in each, some 50 KiB. */
 const shardsMax = 64;
 /**
- * LIMIT: each shared ConfigMap holds at most this many bytes of lines. The API server accepts an object of 1 MiB, and etcd a request of 1.5
- * MiB; half of the smaller limit leaves room for the rest of the object.
+ * LIMIT: the API server accepts an object of 1 MiB, and etcd a request of 1.5 MiB; half of the smaller limit leaves room for the rest of
+ * the object.
  */
 const bytesMax = 512 * 1024;
 /**
- * LIMIT: a ConfigMap line about a lock that this replica has not seen is kept for at least this long. The lock and the line arrive through
- * different watches, which may be a minute apart after an outage.
+ * LIMIT: how long the line of an unknown lock is kept at least. Lock and line arrive through different watches, which may be a minute apart
+ * after an outage.
  */
 const unknownLockGraceMs = 60_000;
 
@@ -35,8 +31,8 @@ const namePrefix = 'lockwarden-facts-';
 const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'facts' };
 
 /**
- * Describes the watch on the ConfigMaps `lockwarden-facts-NN`. They are recognised by name, because a mutating webhook may replace their
- * labels. A field selector cannot list names, so it only excludes lockwarden's other ConfigMaps that are large or often written.
+ * Shards are recognised by name, because a mutating webhook may replace their labels. A field selector cannot list names, so it only
+ * excludes lockwarden's other ConfigMaps that are large or often written.
  */
 export function factsConfigMapsToWatch(namespace: string): WatchedResource<ConfigMap> {
   return {
@@ -52,19 +48,16 @@ export interface LockWithSharedFacts {
   readonly facts: SharedLockFacts;
 }
 
-/** One lock's line in a shared ConfigMap, and when this replica first saw that text. */
+/** `seenAt` is when this replica first saw the text. */
 interface ShardLine {
   readonly line: string;
   readonly seenAt: MonotonicMs;
 }
 
-/** The lines of one shared ConfigMap, keyed by the lock that each line describes (`lease/namespace/name`). */
+/** By `lease/namespace/name`. */
 export type FactLinesByLock = ReadonlyMap<string, ShardLine>;
 
-/**
- * The name of the shared ConfigMap that holds a lock's line, chosen by the FNV-1a hash of the lock's kind, namespace and name. Every
- * version of lockwarden must compute the same name.
- */
+/** Chosen by the lock's FNV-1a hash. Every release must compute the same name. */
 export function factsConfigMapNameOf(lock: LockRef): string {
   let hash = 0x811c9dc5;
   for (const byte of Buffer.from(describeLock(lock))) hash = Math.imul(hash ^ byte, 0x01000193);
@@ -79,10 +72,7 @@ function shardName(index: number): string {
   return `${namePrefix}${String(index).padStart(2, '0')}`;
 }
 
-/**
- * Parses one of the ConfigMaps that replicas share. Returns all valid lines, the parsed content of the lines that changed since the
- * previous read (`known`), and the number of invalid lines.
- */
+/** `lines` has all valid lines, `changed` those that differ from `known`, and `broken` counts the invalid ones. */
 export function parseFactsConfigMap(
   name: string,
   object: ConfigMap,
@@ -103,8 +93,7 @@ export function parseFactsConfigMap(
       lines.set(keyOf(before.line), before);
       continue;
     }
-    // The line is copied, because in V8 a substring keeps its whole source string in memory. Otherwise each line would retain another
-    // version of the ConfigMap.
+    // In V8 a substring keeps its whole source in memory. Without a copy, each line would retain another version of the shard.
     const line = Buffer.from(piece).toString();
     const read = parseLockFactsLine(line);
     if (read === 'broken' || (read !== 'foreign' && factsConfigMapNameOf(read.lock) !== name)) {
@@ -117,18 +106,17 @@ export function parseFactsConfigMap(
   return { lines, changed, broken };
 }
 
-/** Reads one lock's holder pods and last deletion from a shared ConfigMap. Null if it has no readable line for the lock. */
+/** Null if the shard has no readable line for the lock. */
 export function lockFactsInConfigMap(object: ConfigMap | null, lock: LockRef): SharedLockFacts | null {
   const key = describeLock(lock);
   const line = factsConfigMapTextOf(object)
     .split('\n')
     .findLast((each) => keyOf(each) === key);
-  // The line is copied before parsing, because in V8 its substrings would keep the whole ConfigMap's text in memory.
+  // Without a copy, substrings would keep the whole shard in memory.
   const read = parseLockFactsLine(Buffer.from(line ?? '').toString());
   return typeof read === 'string' ? null : read.facts;
 }
 
-/** The text of a ConfigMap that replicas share, with one line per lock. Empty if the ConfigMap does not exist. */
 export function factsConfigMapTextOf(object: ConfigMap | null): string {
   return object?.data?.['facts'] ?? '';
 }
@@ -137,10 +125,7 @@ function keyOf(line: string): string {
   return line.slice(0, line.indexOf(' '));
 }
 
-/**
- * Merges new records about locks into the lines of a shared ConfigMap. Changed lines move to the end, so that the oldest lines are dropped
- * first if the ConfigMap is full. `dropped` counts the locks whose records did not fit.
- */
+/** Changed lines move to the end, so that a full shard drops its oldest lines. `dropped` counts the locks that did not fit. */
 export function mergeFactsIntoLines(
   lines: FactLinesByLock,
   added: Iterable<LockWithSharedFacts>,
@@ -151,7 +136,7 @@ export function mergeFactsIntoLines(
   for (const { lock, facts } of added) {
     const key = describeLock(lock);
     const before = parseLockFactsLine(next.get(key)?.line ?? '');
-    // A ConfigMap line that a newer lockwarden release wrote is left unchanged, because this release cannot parse it.
+    // A newer release's line is left unchanged.
     const known = before === 'broken' ? noSharedLockFacts : before === 'foreign' ? null : before.facts;
     const line =
       known && encodeLockFactsLine(lock, mergeSharedLockFacts(known, facts, storedHolderPodFactsMax));
@@ -172,11 +157,7 @@ export function mergeFactsIntoLines(
   return { lines: next, dropped };
 }
 
-/**
- * Removes a shared ConfigMap's lines about locks that are gone, unless the deleted lock's lease may still be live.
- *
- * @param serverMs a lower bound on the API server's time
- */
+/** Keeps the line of a deleted lock while its lease may still be live. `serverMs` is a lower bound on the API server's time. */
 export function withoutFactLinesOfGoneLocks(
   lines: FactLinesByLock,
   isGone: (lock: LockRef) => boolean,
@@ -191,7 +172,7 @@ export function withoutFactLinesOfGoneLocks(
   return new Map([...lines].filter(([key, entry]) => isNeeded(key, entry)));
 }
 
-/** Builds a shared ConfigMap from its lines about locks. With a resource version, writing the object is a compare-and-swap. */
+/** With a resource version, writing the object is a compare-and-swap. */
 export function buildFactsConfigMap(
   name: string,
   namespace: string,
@@ -213,7 +194,7 @@ export function buildFactsConfigMap(
   };
 }
 
-/** The labels and annotations of a stored ConfigMap. Rewrites keep them, because an admission policy may require them. */
+/** Rewrites keep them, because an admission policy may require them. */
 export type LabelsAndAnnotations = Pick<ObjectMeta, 'labels' | 'annotations'>;
 
 export function labelsAndAnnotationsOf({ metadata }: ConfigMap): LabelsAndAnnotations {

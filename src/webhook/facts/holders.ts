@@ -1,7 +1,7 @@
 /**
- * Finds out which pod holds a lock, and as which Kubernetes user that pod writes. A replica learns both from the admission request of a
- * takeover. For all other holders, it reads the pod in the background. A newly found pod is shared with the other replicas, and the user is
- * kept to check whether policies would reject the holder.
+ * Finds out which pod holds a lock, and as which user it writes. The admission request of a takeover shows both; for other holders, the pod
+ * is read in the background. A found pod is shared with the other replicas, and the user is kept to check whether policies would reject the
+ * holder.
  */
 import { Backoff } from '../../runtime/backoff.ts';
 import { isKubeErrorOfKind } from '../../kube-client/errors.ts';
@@ -34,30 +34,21 @@ import type { CommonDependencyKeys, PickDependencies } from '../replica/context.
 
 interface Known {
   readonly holder: string;
-  /** The Kubernetes user as which the lock's holder writes. Null if the holder's pod was not found. */
+  /** Null if the holder's pod was not found. */
   readonly requester: Requester | null;
-  /** The UID of the pod that held the lock when the holder's user was cached. Empty if the pod was not known. */
+  /** The holder's pod when the user was cached. Empty if it was not known. */
   readonly podUid: string;
 }
 
-/** LIMIT: the maximum number of locks for which the holder's Kubernetes user is cached. Each entry takes about 500 bytes. */
+/** LIMIT: each entry takes about 500 bytes. */
 const knownMax = 10_000;
-/**
- * LIMIT: the Kubernetes user of a lock's holder is looked up in advance for up to this many locks. For further locks, it is looked up only
- * when a policy or a fence needs it.
- */
+/** LIMIT: beyond this many locks, a holder's user is looked up only when a policy or a fence needs it. */
 const inAdvanceMax = 1_000;
-/**
- * LIMIT: the pods of holders are looked up for at most 100 locks a second. A cluster with 300 elections takes three seconds, and one with
- * 100,000 a quarter of an hour.
- */
+/** LIMIT: 100 locks a second. A cluster with 300 elections takes three seconds, and one with 100,000 a quarter of an hour. */
 const [batchMax, pauseMs] = [10, 100];
-/** LIMIT: examining this many queued locks in one pass blocks admission requests for only a few milliseconds. */
+/** LIMIT: a pass over this many queued locks blocks admission requests for only a few milliseconds. */
 const scanMax = 500;
-/**
- * LIMIT: the lookup of a new holder's pod is delayed by this long. If another replica has admitted the takeover, it has shared the pod's
- * name by then, and no search is needed.
- */
+/** LIMIT: if another replica has admitted the takeover, it has shared the pod's name by then, and no search is needed. */
 const settleMs = 1_000;
 const taking: readonly Decision['transition'][] = ['create-held', 'acquire', 'takeover'];
 
@@ -66,22 +57,13 @@ type Options = PickDependencies<CommonDependencyKeys | 'memories' | 'ownNamespac
 export class HolderPodResolver extends Loop {
   readonly #options: Options;
   readonly #known = new Map<string, Known>();
-  /**
-   * The locks whose holder's pod is to be looked up, the earliest due first. A lock is queued when it gets a new holder (`isNew`), or when
-   * a policy or a fence needs the holder's user.
-   */
+  /** The earliest due first. A lock is queued when it gets a new holder (`isNew`), or when a policy or a fence needs the holder's user. */
   readonly #queue = new Map<string, { lock: LockRef; dueAt: number; isNew: boolean }>();
-  /** The locks whose holder's pod is looked up only after the next renewal, usually because the lease has expired. */
+  /** Locks that are looked up only after their next renewal, usually because the lease has expired. */
   readonly #dormant = new Set<string>();
-  /**
-   * LIMIT: the lookups of holders' Kubernetes users are rate-limited however fast locks change hands, because no admission decision depends
-   * on them.
-   */
+  /** LIMIT: no decision depends on a holder's user, so lookups need not keep up with changes of holder. */
   readonly #userLookups = new TokenBucket({ burst: inAdvanceMax, perSecond: 5 });
-  /**
-   * LIMIT: failed pod lookups back off for at most five seconds, so they resume soon after a missing permission is granted. This back-off
-   * is separate from the loop's own, which would reset whenever no lookup is due.
-   */
+  /** LIMIT: lookups resume soon after a missing permission is granted. The loop's own back-off would reset whenever no lookup is due. */
   readonly #backoff = new Backoff({ capMs: 5_000 });
   #hasWarned = false;
 
@@ -105,10 +87,7 @@ export class HolderPodResolver extends Loop {
     if (holder !== null) this.#remember(lock, { holder, requester, podUid: requester.pod?.uid ?? '' });
   }
 
-  /**
-   * Returns a lock's leader-election record and the Kubernetes user of its holder, or null if the lock has no holder. An unknown user is
-   * looked up in the background, for a later call.
-   */
+  /** Null if the lock has no holder. An unknown user is looked up in the background, for a later call. */
   holdingOf(lock: LockRef): LockRecordWithHolderUser | null {
     const record = lockRecordOf(this.#options.memories.memoryOf(lock).stored?.state ?? null);
     if (record?.holder == null) return null;
@@ -148,7 +127,6 @@ export class HolderPodResolver extends Loop {
     const { sync, clock } = this.#options;
     if (!sync.isDone) return Infinity;
     const lookups: Promise<void>[] = [];
-    // After a failed pod lookup, only one lookup runs at a time, until one succeeds.
     const atOnce = this.#backoff.attempts === 0 ? batchMax : 1;
     const leftMin = this.#queue.size - scanMax;
     for (const [key, { lock, dueAt, isNew }] of this.#queue) {
@@ -160,13 +138,13 @@ export class HolderPodResolver extends Loop {
     const failure = (await Promise.allSettled(lookups)).find((each) => each.status === 'rejected');
     if (failure !== undefined) throw failure.reason;
     if (lookups.length > 0) this.#backoff.reset();
-    // The pause between batches of lookups is a plain sleep, so that waking the loop cannot exceed the rate limit.
+    // A plain sleep, so that waking the loop cannot exceed the rate limit.
     if (lookups.length > 0) await this.#options.sleep(pauseMs, signal);
     const [next] = this.#queue.values();
     return next === undefined ? Infinity : Math.max(1, next.dueAt - clock.monotonicMs());
   }
 
-  /** Looks up the pod and the Kubernetes user of a lock's holder. Returns null if that needs no request. */
+  /** Null if no request is needed. */
   #lookUp(lock: LockRef, isNew: boolean, signal: AbortSignal): Promise<void> | null {
     const { client, memories, clock } = this.#options;
     const [at, holder] = [clock.monotonicMs(), memories.memoryOf(lock).stored?.holder ?? null];
@@ -177,7 +155,7 @@ export class HolderPodResolver extends Loop {
     if (unknown !== null) {
       const { verdict } = expiryOf(unknown.state, null, memories.serverTimeAt(at), 0);
       if (verdict !== 'expired') return this.#search(lock, unknown, signal);
-      // Most clusters have many abandoned locks, so the holder of an expired lock is not looked up until the lock is renewed.
+      // Most clusters have many abandoned locks.
       this.#dormant.add(describeLock(lock));
     }
     const isWanted = !isNew || (this.#known.size < inAdvanceMax && (pod.uid !== '' || unknown !== null));
@@ -212,7 +190,7 @@ export class HolderPodResolver extends Loop {
   #failed(error: unknown): void {
     const { logger } = this.#options;
     const fields = { reason: messageOf(error) };
-    // Only the first Forbidden error is a warning. Other components already report an unreachable API server.
+    // Other components already report an unreachable API server.
     if (this.#hasWarned || !isKubeErrorOfKind(error, 'forbidden'))
       logger.debug(fields, 'holder not looked up');
     else logger.warn(fields, 'pods cannot be read, so leaders that were there first are not fully protected');

@@ -1,6 +1,6 @@
 /**
- * Reads what replicas have shared about one lock directly from its ConfigMap. The webhook needs this before it rejects a second pod that
- * uses the holder's identity, because a lagging watch is not good enough for that decision (`core/second-pod.ts`).
+ * Reads a lock's shared facts directly from their ConfigMap. A watch may lag, which is not good enough for rejecting a second pod with the
+ * holder's identity (`core/second-pod.ts`).
  */
 import { admissionLookupDeadlineMs } from '../../kube-client/holder-processes.ts';
 import type { ConfigMap } from '../../kube-client/objects.ts';
@@ -16,14 +16,14 @@ type Options = PickDependencies<'client' | 'clock' | 'memories' | 'sleep', 'name
 
 export class LockFactsConfigMapReader {
   readonly #options: Options;
-  /** The ConfigMap reads in flight, by name. Admission requests share them, so a flood causes only one read of each at a time. */
+  /** By ConfigMap. Admission requests share them, so a flood causes only one read of each at a time. */
   readonly #inFlight = new Map<string, Promise<ConfigMap | null>>();
 
   constructor(options: Options) {
     this.#options = options;
   }
 
-  /** Reads what replicas have shared about a lock, such as its holder's pod. Null if the read fails or is late. Never throws. */
+  /** Null if the read fails or is late. Never throws. */
   read(lock: LockRef, deadlineMs = admissionLookupDeadlineMs): Promise<SharedLockFacts | null> {
     const answered = new AbortController();
     const overdue = this.#options.sleep(deadlineMs, answered.signal).then(() => null);
@@ -35,8 +35,7 @@ export class LockFactsConfigMapReader {
     const facts =
       lockFactsInConfigMap(await this.#shard(factsConfigMapNameOf(lock)), lock) ?? noSharedLockFacts;
     memories.addSharedFacts(lock, facts, clock.monotonicMs());
-    // This replica knows the holder's pod, but the shared ConfigMap does not, for example because somebody has deleted the ConfigMap. So
-    // the replica publishes what it knows about this lock again. Until then no replica rejects another pod that uses the holder's identity.
+    // Somebody may have deleted the ConfigMap. Until it names the holder's pod again, no replica rejects a second pod with that identity.
     if (holderPodInSharedFacts(memories.memoryOf(lock).known)?.uid !== holderPodInSharedFacts(facts)?.uid)
       memories.publishAgain(lock);
     return facts;

@@ -1,9 +1,9 @@
 /**
- * Shares what each replica has learned about locks, such as the holder's pod or who deleted a lock, with the other replicas and across
- * restarts. These "facts" are stored in ConfigMaps in lockwarden's namespace.
+ * Exchanges shared facts: what a replica has learned about a lock, such as the holder's pod or who deleted it. Other replicas and later
+ * starts read them from ConfigMaps (shards) in lockwarden's namespace.
  *
- * A fact is written after the admission request has been answered. If it is late or lost, other replicas simply do not know it, and missing
- * knowledge never causes a rejection. Anyone who may write ConfigMaps in the namespace is trusted.
+ * A fact is written after the admission request has been answered. It may be late or lost, but missing knowledge never causes a rejection.
+ * Anyone who may write ConfigMaps in the namespace is trusted.
  */
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { mergeSharedLockFacts, noSharedLockFacts, type SharedLockFacts } from '../../core/shared-facts.ts';
@@ -44,37 +44,31 @@ import {
 } from './access-checks.ts';
 import { LockFactsWriteScheduler } from './turns.ts';
 
-/**
- * LIMIT: even in a burst, a replica writes at most 2 MiB of shared lock state a second. With 100,000 locks each ConfigMap has 400 KiB, and
- * forty such writes a second would keep the API server and all replicas busy.
- */
+/** LIMIT: with 100,000 locks each shard has 400 KiB, and forty such writes a second would keep the API server and all replicas busy. */
 const burstBytesPerMs = (2 * 1024 * 1024) / 1000;
 /**
- * LIMIT: the sustained byte rate for writing shared lock state. At this rate one replica fills 182 MiB of etcd's 2 GiB quota, if etcd keeps
- * ten minutes of history. The burst allowance is enough for 10,000 changes of holder in a minute.
+ * LIMIT: at this sustained rate one replica fills 182 MiB of etcd's 2 GiB quota, if etcd keeps ten minutes of history. The burst is enough
+ * for 10,000 changes of holder in a minute.
  */
 const bytesPerMs = (256 * 1024) / 1000;
 const burstMs = 128_000;
 /**
- * LIMIT: the maximum number of locks with queued updates for one ConfigMap. All queues together hold three times the 10,000 locks that may
- * change holders in a minute. At a kilobyte for each lock, that is 32 MiB.
+ * LIMIT: queued locks for each shard. Together that is three times the 10,000 locks that may change holders in a minute, and 32 MiB at a
+ * kilobyte each.
  */
 const batchMax = 512;
-/** LIMIT: a stopping replica has this long to write its queued lock state, out of its pod's grace period of thirty seconds. */
+/** LIMIT: the time for writing the queue at a stop, out of the pod's grace period of thirty seconds. */
 const flushMs = 1_500;
-/** LIMIT: this timeout is some twenty times as long as a write of a shared ConfigMap usually takes. */
+/** LIMIT: some twenty times as long as a write usually takes. */
 const timeoutMs = 5_000;
-/**
- * LIMIT: the ConfigMaps of shared lock state are listed in pages of four. Parsing a full ConfigMap takes 30 ms, so all 64 in one page would
- * block the replica for longer than an admission request may take.
- */
+/** LIMIT: parsing a full shard takes 30 ms, so all 64 in one page would block the replica for longer than an admission request may take. */
 const pageObjects = 4;
 
 const notWrittenYet = 'shared facts not written yet';
 const cannotWrite =
   'shared facts cannot be written, so other replicas and a restart do not know what this one saw';
 
-/** What this replica has yet to share about one lock. `since` is when the oldest part of it was queued. */
+/** `since` is when the oldest of the facts was queued. */
 interface Queued extends LockWithSharedFacts {
   readonly since: MonotonicMs;
 }
@@ -82,16 +76,13 @@ interface Queued extends LockWithSharedFacts {
 type Batch = Map<string, Queued>;
 
 interface Shard {
-  /** The ConfigMap's latest known resourceVersion. Empty if the ConfigMap does not exist. */
+  /** Empty if the ConfigMap does not exist. */
   version: string;
   lines: FactLinesByLock;
   marks?: LabelsAndAnnotations;
   broken: number;
   watchedVersion: string;
-  /**
-   * This replica's last write to the ConfigMap, until the watch delivers it: its resourceVersion, and when its updates were queued. Used
-   * for the metric of the sharing delay.
-   */
+  /** This replica's last write until the watch delivers it, and when its facts were queued. Only for a metric. */
   written: { readonly version: string; readonly since: readonly MonotonicMs[] } | null;
 }
 
@@ -104,7 +95,7 @@ export class LockFactsConfigMapSyncer {
   readonly #options: Options;
   readonly #metrics: Options['metrics']['sharedFacts'];
   readonly #shards = new Map<string, Shard>();
-  /** The lock updates that wait to be written, by ConfigMap name. The oldest batch comes first. */
+  /** By shard. The oldest batch comes first. */
   readonly #queue = new Map<string, Batch>();
   readonly #turns = new LockFactsWriteScheduler();
   readonly #watch: Watch<ConfigMap>;
@@ -112,15 +103,15 @@ export class LockFactsConfigMapSyncer {
   readonly #accessCheck: Loop;
   readonly #flushTimeout = new AbortController();
   #isStopped = false;
-  /** The ConfigMaps whose last write the API server rejected. Their updates stay queued, and do not hold up the others. */
+  /** The shards whose last write was rejected. Their facts stay queued, and do not hold up the others. */
   readonly #rejected = new Set<string>();
-  /** When to retry a ConfigMap whose last write the API server rejected, on the monotonic clock. */
+  /** For the rejected shards, on the monotonic clock. */
   #retryAt = -Infinity;
-  /** The ConfigMap write in flight, so that its watch event is not mistaken for news from another replica. */
+  /** The write in flight, so that its watch event is not mistaken for news from another replica. */
   #sending: { readonly name: string; readonly lines: FactLinesByLock } | null = null;
   #nextWriteAt = -Infinity;
   #lastBytes = 0;
-  /** The last logged warning about failing ConfigMap writes, so that it is not repeated. Null once writes succeed again. */
+  /** Null once writes succeed again. */
   #lastWarning: string | null = null;
 
   constructor(options: Options) {
@@ -139,8 +130,7 @@ export class LockFactsConfigMapSyncer {
       'FactWrites',
       (signal) => this.#tryWrites(signal),
       (error) => {
-        // If the dry run that tests the permission to write the shared ConfigMaps fails, only a rejection is logged. Other components
-        // already log an unreachable API server.
+        // Other components already log an unreachable API server.
         if (isPermanentRejection(error)) this.#warn(error);
       },
     );
@@ -165,7 +155,7 @@ export class LockFactsConfigMapSyncer {
     await Promise.all([timer, this.#watch.stop()]);
   }
 
-  /** Queues what this replica has learned about a lock, to be shared with the other replicas. Never blocks, and never throws. */
+  /** Only queues the facts. Never throws. */
   publish(lock: LockRef, all: SharedLockFacts): void {
     const { facts, dropped } = lockFactsThatFitLineFormat(all);
     this.#drop('size', dropped);
@@ -204,7 +194,7 @@ export class LockFactsConfigMapSyncer {
     );
     if (next === undefined) return retryInMs;
     const [name, batch] = next;
-    // The batch is dequeued before it is written, so that lock updates that arrive during the write start a new batch.
+    // Facts that arrive during the write start a new batch.
     this.#queue.delete(name);
     try {
       await this.#write(name, batch);
@@ -219,8 +209,7 @@ export class LockFactsConfigMapSyncer {
   }
 
   async #tryWrites(signal: AbortSignal): Promise<void> {
-    // The dry run that tests the permission to write the shared ConfigMaps is skipped while real writes back off. They report their own
-    // failure, and the API server needs no more load.
+    // While real writes back off, they report their own failure, and the API server needs no more load.
     if (this.#lastWarning === notWrittenYet && this.#queue.size > 0) return;
     await dryRunSharedLockFactsWrites(
       this.#options.client,
@@ -244,10 +233,7 @@ export class LockFactsConfigMapSyncer {
     this.#lastWarning = null;
   }
 
-  /**
-   * Handles a failed ConfigMap write. The batch of updates is queued again, unless it is too large ever to succeed. An error that calls for
-   * a back-off is rethrown.
-   */
+  /** Queues the batch again, unless it is too large ever to succeed. Rethrows an error that calls for a back-off. */
   #notWritten(name: string, batch: Batch, error: unknown): void {
     const { clock, config, logger } = this.#options;
     if (error instanceof KubeError && (error.kind === 'too-large' || error.status === 413)) {
@@ -271,8 +257,7 @@ export class LockFactsConfigMapSyncer {
       async () => {
         if (isRaced) await this.#read(name);
         isRaced = true;
-        // The ConfigMap's resourceVersion has gone backwards, so etcd was restored from a backup. This batch of lock updates is dropped,
-        // because it describes writes that the restore undid.
+        // A version that has gone backwards means that etcd was restored, which undid the writes that this batch describes.
         if (isOlderResourceVersion(this.#shards.get(name)?.version ?? known, known)) return;
         await this.#writeOnce(name, batch);
       },
@@ -360,7 +345,7 @@ export class LockFactsConfigMapSyncer {
     const drop = ({ name }: { readonly name: string }): void => void this.#shards.delete(name);
     return {
       restored: () => {
-        // etcd was restored from a backup. The queued lock updates are dropped, because they describe writes that the restore undid.
+        // The restore of etcd undid the writes that the queued facts describe.
         this.#queue.clear();
         this.#shards.clear();
         this.#rejected.clear();
@@ -380,7 +365,7 @@ export class LockFactsConfigMapSyncer {
         const fields = { reason: error.message, namespace: config.namespace };
         if (!isLogged) logger.warn(fields, 'watch on shared facts interrupted');
         isLogged = true;
-        // If the ConfigMaps of shared lock state cannot be listed, the replica becomes ready without them.
+        // The replica becomes ready without shared facts.
         sync.listed('SharedFacts');
       },
     };
@@ -404,14 +389,13 @@ export class LockFactsConfigMapSyncer {
   }
 
   /**
-   * Records the metric of the sharing delay: the time from queueing a lock update until this replica's own watch delivers it. Other
-   * replicas receive it at about the same time, but their clocks cannot be compared with this one.
+   * Measures from queueing a fact until this replica's own watch delivers it. Other replicas receive it at about the same time, but their
+   * clocks cannot be compared with this one.
    */
   #measureWindow(shard: Shard): void {
     const { clock } = this.#options;
     const { written, watchedVersion } = shard;
-    // The time that sharing a lock update took is recorded once both the response to the ConfigMap write and its watch event have arrived.
-    // The event often comes first.
+    // Both the response and the watch event must have arrived. The event often comes first.
     if (written === null || watchedVersion === '' || isOlderResourceVersion(watchedVersion, written.version))
       return;
     for (const since of written.since)

@@ -1,10 +1,10 @@
 /**
- * Copes with API servers whose cache of Leases for admission policies is frozen, so that the stand-in sees an old heartbeat Lease and takes
- * lockwarden for down (docs/decisions/0012-stand-in.md#a-frozen-view). Pure.
+ * Copes with a frozen view: an API server's cache of Leases for admission policies has stopped updating, so the stand-in sees an old
+ * heartbeat and takes lockwarden for down (docs/decisions/0012-stand-in.md#a-frozen-view). Pure.
  *
- * The stand-in answers a special dry run with the renew time of the heartbeat Lease that it sees. lockwarden's leader notes the frozen
- * renew times in an annotation, and the stand-in rejects nothing where it sees exactly those. So it goes on working at other API servers,
- * and at one that has restarted.
+ * The stand-in answers the question, a special dry run on the canary, with the renew time that it sees. The leader notes the frozen times
+ * in an annotation, and the stand-in rejects nothing where it sees exactly those. So it goes on working at other API servers, and at one
+ * that has restarted.
  */
 import { z } from 'zod';
 import { withAnnotations } from '../../kube-client/annotations.ts';
@@ -14,22 +14,16 @@ import { parseJson } from '../../core/locks/json.ts';
 import { all, celList, celString, not } from '../registration/cel.ts';
 import { paramLeaseCel } from '../registration/lease-cel.ts';
 
-/**
- * The renew time of lockwarden's heartbeat Lease in one API server's cache for admission policies. Empty if that Lease was never renewed;
- * null if the cache has no such Lease.
- */
+/** The heartbeat's renew time in one API server's cache. Empty if it was never renewed; null if the cache lacks it. */
 export type CachedHeartbeatRenewTime = string | null;
 
-/** LIMIT: the most frozen Lease caches that are recorded. Each API server has one, and control planes have at most five. */
+/** LIMIT: each API server has one view, and control planes have at most five. */
 export const frozenLeaseViewsMax = 8;
 
 const noteKey = 'lockwarden.dev/frozen-views';
 const noteSchema = z.array(z.string().max(40).nullable()).max(frozenLeaseViewsMax);
 
-/**
- * Reads from the heartbeat Lease's annotation the renew times at which the Lease caches of API servers are frozen. The annotation stays
- * while lockwarden is down, and earlier lockwarden versions keep it.
- */
+/** The annotation stays while lockwarden is down, and earlier releases keep it. */
 export function readFrozenLeaseViewsAnnotation(heartbeat: Lease | null): readonly CachedHeartbeatRenewTime[] {
   return noteSchema.safeParse(parseJson(heartbeat?.metadata?.annotations?.[noteKey] ?? '')).data ?? [];
 }
@@ -44,27 +38,17 @@ export function withFrozenLeaseViewsAnnotation(
 const questionKey = 'lockwarden.dev/which-heartbeat';
 const answerStart = 'this dry run only asks which heartbeat the API server sees: renewed at (';
 
-/**
- * Annotates lockwarden's test Lease (the canary), so that the stand-in answers a dry-run update of it with the renew time of the heartbeat
- * Lease in that API server's cache.
- */
 export function withCachedHeartbeatQuery(canary: Lease): Lease {
   return withAnnotations(canary, { [questionKey]: '' });
 }
 
-/**
- * Extracts the renew time of the cached heartbeat Lease from the stand-in's answer to the dry run that asks for it; null if the message is
- * no such answer.
- */
+/** Null if the message is no answer to the question. */
 export function heartbeatRenewTimeInRejection(message: string): string | null {
   const [, rest] = message.split(answerStart);
   return rest?.split(')')[0] ?? null;
 }
 
-/**
- * A CEL test for the special dry run that asks the stand-in which renew time the heartbeat Lease has in this API server's cache. INVARIANT:
- * only a dry run matches, so no real write is rejected.
- */
+/** INVARIANT: only a dry run matches, so no real write is rejected. */
 export const isCachedHeartbeatQueryCel = all(
   'request.?dryRun.orValue(false)',
   `request.name == ${celString(canaryLeaseName)}`,
@@ -73,10 +57,7 @@ export const isCachedHeartbeatQueryCel = all(
 
 const seenRenewTime = `(type(${paramLeaseCel.renewTime}) == string ? ${paramLeaseCel.renewTime} : '')`;
 
-/**
- * The CEL variables and the validation with which the stand-in tells a special dry run the renew time of the heartbeat Lease in this API
- * server's cache. The answer is a rejection message, because a policy with the action `Deny` has no other way to reply.
- */
+/** The answer is a rejection, because a policy with the action `Deny` has no other way to reply. */
 export function cachedHeartbeatQueryValidation(ownNamespace: string): {
   variables: Record<string, string>;
   validation: Record<'expression' | 'reason' | 'message' | 'messageExpression', string>;
@@ -92,26 +73,17 @@ export function cachedHeartbeatQueryValidation(ownNamespace: string): {
   };
 }
 
-/**
- * Whether the stand-in's stored admission policy answers the dry run that asks for the API server's cached copy of the heartbeat Lease.
- * Policies of earlier lockwarden versions do not.
- */
+/** The stand-ins of earlier releases do not. */
 export function answersCachedHeartbeatQuery(policy: AdmissionPolicy | null): boolean {
   return (policy?.spec?.validations ?? []).some((each) => each.messageExpression?.includes(answerStart));
 }
 
-/**
- * The CEL tests for the stand-in's match condition that turn it off at API servers whose cache of Leases is frozen at one of these renew
- * times. An API server whose cache lacks the parameter Lease skips the stand-in anyway.
- */
+/** Terms for the stand-in's match condition. An API server whose cache lacks the heartbeat skips the stand-in anyway. */
 export function unlessLeaseViewFrozenCel(views: readonly CachedHeartbeatRenewTime[]): readonly string[] {
   const renewTimes = views.filter((each) => each !== null);
   return renewTimes.length === 0 ? [] : [not(`${seenRenewTime} in ${celList(renewTimes)}`)];
 }
 
-/**
- * Whether the stand-in's stored admission policy rejects nothing at the API servers whose cache of Leases is frozen at these renew times.
- */
 export function policySkipsFrozenLeaseViews(
   policy: AdmissionPolicy | null,
   views: readonly CachedHeartbeatRenewTime[],

@@ -1,14 +1,13 @@
 /**
- * Renews the heartbeat Lease, which keeps the stand-in inactive. A replica renews it only after its own dry-run theft has proven that the
- * API server calls the webhook, so any fault between the two makes the Lease expire. The exception is when an administrator has turned
- * lockwarden off.
+ * Renews the heartbeat, the Lease that keeps the stand-in asleep. A replica renews it only after its own probe has proven that the API
+ * server calls the webhook, so any fault between the two makes it expire. The exception is when an administrator has turned lockwarden off.
  *
- * While one API server does not call the webhook and another does, the Lease is released. An annotation says why, so that a replica that
- * has not met the faulty server does not renew the Lease. The same holds while calls fail on and off (failed-calls.ts).
+ * While one API server does not call the webhook and another does, the heartbeat is released. An annotation says why, so that a replica
+ * that has not met the faulty server does not renew it. The same holds while calls fail on and off (failed-calls.ts).
  *
- * Several replicas write the Lease, so each write is a compare-and-swap on the resource version. A patch would save a request, but
- * concurrent patches could move the renew time back, and a paused replica could write long after the last one released the Lease. The Lease
- * is read only if a write is due, and the last write was not this replica's own.
+ * Each write is a compare-and-swap. A patch would save a request, but concurrent patches could move the renew time back, and a paused
+ * replica could write long after the last one released the Lease. It is read only if a write is due, and the last write was not this
+ * replica's own.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { KubeClient } from '../../kube-client/client.ts';
@@ -59,10 +58,7 @@ import {
 } from './server-report.ts';
 import { outageLogFields } from './outage-report.ts';
 
-/**
- * The proof, from a dry-run theft, that the API server has called the webhook. Both times are lower bounds on the moment of that call.
- * `serverAt` is by the API server's clock, and may be a second too early.
- */
+/** Lower bounds on when the API server called the webhook. `serverAt` is by its clock, and may be a second too early. */
 interface ProofThatWebhookWasCalled {
   readonly serverAt: number;
   readonly sentAt: MonotonicMs;
@@ -80,64 +76,48 @@ interface HeartbeatLeaseRenewerOptions {
   readonly logger: Logger;
 }
 
-/** LIMIT: the timeout of each request for the heartbeat Lease. Even if one hangs, the Lease is renewed well before it expires. */
+/** LIMIT: even if one request hangs, the heartbeat is renewed well before it expires. */
 const timeoutMs = 2_000;
-/**
- * LIMIT: the delay before a failed write of the heartbeat Lease is retried. It equals the interval between tests of the webhook, so the
- * retry comes just as soon if no successful test triggers it.
- */
+/** LIMIT: the interval between probes, so that a retry comes just as soon if no proof triggers it. */
 const retryMs = 3_000;
-/**
- * LIMIT: how often a write of the heartbeat Lease is retried after a conflict. A conflict means that another replica has renewed the Lease,
- * or that somebody edits its labels, and the next renewal is seconds away anyway.
- */
+/** LIMIT: a conflict means that another replica has renewed, or that somebody edits labels, and the next renewal is seconds away anyway. */
 const conflictsMax = 2;
 /**
- * LIMIT: failed calls of the webhook are ignored for this long after a replica starts. They fail after each installation, until a readiness
- * probe has passed and the Service has an endpoint.
+ * LIMIT: failed calls are ignored for this long after a start. They fail after each installation, until a readiness probe has passed and
+ * the Service has an endpoint.
  */
 const startsMs = 20_000;
-/**
- * LIMIT: a failed dry-run test of the webhook does not count as another failure if it was sent within this time of the previous failure.
- * This time is shorter than the pause between two rounds of tests.
- */
+/** LIMIT: a probe that was sent this soon after a failure does not count as another. It is shorter than the pause between two rounds. */
 const overlapMs = 500;
 
-/**
- * One write of lockwarden's heartbeat Lease: its new spec, and the annotation that reports which API servers call the webhook and how far
- * their clocks differ (null keeps the stored report).
- */
+/** One write of the heartbeat. A null `report` keeps the stored one. */
 interface Change {
   readonly record: LeaseRecord;
   readonly report: StoredApiServerHealthReport | null;
-  /** Until when the stand-in must stay active, so that no replica may renew the heartbeat Lease. Default: the stored time stays. */
+  /** Default: the stored time stays. */
   readonly awakeUntilMs?: number;
 }
 
 const isConflict = (error: unknown): boolean => error instanceof LeaseConflict;
 
-/**
- * Maintains the heartbeat Lease, whose expiry activates the stand-in. Between `start` and `stop`, call `proven` or `failed` with the result
- * of each dry-run test of the webhook. The last replica to shut down then calls `release`.
- */
+/** Between `start` and `stop`, call `proven` or `failed` after each probe. The last replica to shut down then calls `release`. */
 export class HeartbeatLeaseRenewer {
   readonly #options: HeartbeatLeaseRenewerOptions;
   readonly #lock: ElectionLock;
   readonly #observed: SingleObjectWatch<Lease>;
   readonly #loop: Loop;
   #proof: HeartbeatRenewal | null = null;
-  /** The last known spec of the heartbeat Lease. It is kept after a deletion, so that the Lease can be recreated. */
+  /** Kept after a deletion, so that the Lease can be recreated. */
   #last: LeaseRecord | null = null;
-  /** The last known heartbeat Lease. Its annotations say which API servers call the webhook, and how far their clocks differ. */
   #lastObject: Lease | null = null;
-  /** The heartbeat Lease as this replica last wrote it. The next write starts from this copy, which saves a read. */
+  /** This replica's last write. The next one starts from it, which saves a read. */
   #written: StoredLease | null = null;
   #surveyed: ApiServerHealthReport | null = null;
   #frozen: readonly CachedHeartbeatRenewTime[] | null = null;
   #failedCalls: WebhookCallFailureSeries | null = null;
-  /** Failed webhook calls are expected after a start, and are ignored until this time or the first successful call. */
+  /** Failed calls are ignored until this time, or the first successful call. */
   #startsUntil = Infinity;
-  /** Whether writes of the heartbeat Lease are failing, and that was already logged. */
+  /** Writes are failing, and that was already logged. */
   #isFailing = false;
 
   constructor(options: HeartbeatLeaseRenewerOptions) {
@@ -167,34 +147,26 @@ export class HeartbeatLeaseRenewer {
     });
   }
 
-  /** The last known spec of the heartbeat Lease; null if this replica has not seen the Lease yet. */
+  /** Null if this replica has not seen the heartbeat yet. */
   get record(): LeaseRecord | null {
     return this.#last;
   }
 
-  /**
-   * The heartbeat Lease's annotation that reports which API servers call the webhook, and how far their clocks differ; null if there is no
-   * recent one.
-   */
+  /** The annotated report on the API servers; null if there is no recent one. */
   get report(): StoredApiServerHealthReport | null {
     const { bounds } = this.#options.serverTime;
     return bounds && readApiServerReportAnnotation(this.#lastObject, bounds.min);
   }
 
-  /**
-   * For each API server whose cache of Leases has stopped updating, the heartbeat Lease's renew time in that cache. The list is read from
-   * an annotation on that Lease.
-   */
   get frozenViews(): readonly CachedHeartbeatRenewTime[] {
     return readFrozenLeaseViewsAnnotation(this.#lastObject);
   }
 
-  /** Whether any replica has found that calls of the webhook fail on and off. */
   get isIntermittent(): boolean {
     return hasIntermittentCallFailures(this.#lastObject, this.#options.serverTime.bounds?.min ?? Infinity);
   }
 
-  /** Whether a call of the webhook has failed so recently that the replica should test the webhook more often. */
+  /** A call has failed so recently that the replica should probe more often. */
   get isInDoubt(): boolean {
     return this.#options.clock.monotonicMs() < callFailuresCountAsOverAt(this.#failedCalls);
   }
@@ -205,28 +177,26 @@ export class HeartbeatLeaseRenewer {
     this.#loop.start();
   }
 
-  /** Records that a dry-run theft has proven that the API server calls the webhook. Renews the heartbeat Lease if due. */
   proven({ serverAt, sentAt }: ProofThatWebhookWasCalled): void {
     const { config, controls, memories } = this.#options;
     this.#startsUntil = -Infinity;
     if (controls?.isTurnedOff === true) this.#failedCalls = null;
-    // While one API server fails to call the webhook, a successful call by another does not count as a recovery.
+    // While one API server fails to call the webhook, a success of another is no recovery.
     else if (!this.#surveyed?.uncalled.length)
       this.#failedCalls = recordSuccessfulWebhookCall(this.#failedCalls);
     if (sentAt < heartbeatRenewalsResumeAt(this.#failedCalls)) return;
-    // The API server's time of the successful dry-run test is cut to whole seconds. As the heartbeat Lease's renew time, it would cost up
-    // to one of that Lease's ten seconds. So the replica's finer estimate of that clock is used, but only if it lies in the same second.
+    // `serverAt` is cut to whole seconds, which would cost up to one of the heartbeat's ten. So the replica's finer estimate is used, if it
+    // lies in the same second.
     const estimate = memories.serverTimeAt(sentAt);
     const finer = estimate?.min ?? serverAt;
-    // If the clocks of the API servers differ, all replicas write the time of the slowest clock, so that the heartbeat Lease's renew time
-    // does not jump back and forth.
+    // If the API servers' clocks differ, all replicas write the slowest, so that the renew time does not jump back and forth.
     const isTrusted = estimate?.isSpread === true || (finer > serverAt && finer < serverAt + 1_000);
     const atMs = isTrusted ? finer : serverAt;
     this.#proof = { by: config.replicaName, atMs };
     this.#loop.wake();
   }
 
-  /** Records that the API server failed to call the webhook for a dry-run test. Overlapping tests count as one failure. */
+  /** Overlapping probes count as one failure. */
   failed(sentAt: MonotonicMs): void {
     const { clock, controls } = this.#options;
     const at = clock.monotonicMs();
@@ -236,19 +206,13 @@ export class HeartbeatLeaseRenewer {
     this.#loop.wake();
   }
 
-  /**
-   * Records this replica's report on which API servers call the webhook and how far their clocks differ, to be annotated on the heartbeat
-   * Lease. Null means that it has no report.
-   */
+  /** Takes this replica's report on the API servers, to be annotated. Null if it has none. */
   surveyed(report: ApiServerHealthReport | null): void {
     this.#surveyed = report;
     this.#loop.wake();
   }
 
-  /**
-   * Records which API servers' caches of Leases this replica, as leader, has found to have stopped updating. Each is given as the heartbeat
-   * Lease's renew time in that cache. Null leaves the list that is annotated on that Lease as it is.
-   */
+  /** Takes the frozen views that this replica has found as leader. Null leaves the annotation as it is. */
   foundFrozen(views: readonly CachedHeartbeatRenewTime[] | null): void {
     this.#frozen = views;
     if (this.#isNoteDue) this.#loop.wake();
@@ -258,12 +222,12 @@ export class HeartbeatLeaseRenewer {
     return this.#frozen !== null && !isDeepStrictEqual(this.#frozen, this.frozenViews);
   }
 
-  /** Stops renewing the heartbeat Lease. Unless another replica renews it, it expires and the stand-in becomes active. */
+  /** Unless another replica renews the heartbeat, it then expires. */
   async stop(): Promise<void> {
     await Promise.all([this.#loop.stop(), this.#observed.stop()]);
   }
 
-  /** Releases the heartbeat Lease, which activates the stand-in at once. Never throws. */
+  /** Wakes the stand-in at once. Never throws. */
   async release(signal: AbortSignal): Promise<void> {
     const { serverTime, logger } = this.#options;
     const neverExisted = this.#last === null && this.#observed.known;
@@ -293,10 +257,7 @@ export class HeartbeatLeaseRenewer {
     this.#last = leaseRecordFromSpec(object.spec);
   }
 
-  /**
-   * Decides how to write the heartbeat Lease: renew it after a successful dry-run test of the webhook, release it if only some calls of the
-   * webhook work, or only update its annotations. Null if no write is due.
-   */
+  /** Renews after a proof, releases if only some calls work, or only updates annotations. Null if no write is due. */
   #changeOf(stored: LeaseRecord | null, proof: HeartbeatRenewal | null): Change | null {
     const { config, controls, serverTime } = this.#options;
     const { bounds } = serverTime;
@@ -328,8 +289,7 @@ export class HeartbeatLeaseRenewer {
     const { serverTime, clock, controls } = this.#options;
     const serverMs = serverTime.bounds?.min;
     if (serverMs === undefined || controls?.isTurnedOff === true) return { awakeUntilMs: 0, isLater: false };
-    // The annotation that keeps the stand-in active counts only while the heartbeat Lease is released, because an earlier lockwarden
-    // version may renew the Lease and leave the annotation on it.
+    // The annotation counts only on a released heartbeat, because an earlier release may renew the Lease and leave it there.
     const isReleased = leaseRecordFromSpec(this.#lastObject?.spec).holder === '';
     const notedMs = readStandInActiveUntilMs(this.#lastObject, serverMs);
     const untilMs = nextStandInActiveUntilMs(notedMs, this.#failedCalls, {
@@ -340,7 +300,6 @@ export class HeartbeatLeaseRenewer {
     return { awakeUntilMs: isReleased || isLater ? untilMs : 0, isLater };
   }
 
-  /** Creates the heartbeat Lease if it is missing, and updates it if a write is due. */
   async #renew(signal: AbortSignal): Promise<void> {
     const proof = this.#proof;
     const isMissing = this.#observed.known && this.#observed.object === null;
@@ -351,9 +310,7 @@ export class HeartbeatLeaseRenewer {
       this.#reportRenewal(before, proof);
   }
 
-  /**
-   * Reads the heartbeat Lease, unless this replica's last write is still current, and writes the result of `change` unless that is null.
-   */
+  /** Reads the Lease, unless this replica's last write is still current, and writes the result of `change` unless that is null. */
   async #update(change: (stored: LeaseRecord | null) => Change | null, signal: AbortSignal) {
     const limits = { timeoutMs, signal };
     const own = this.#written;
@@ -387,8 +344,7 @@ export class HeartbeatLeaseRenewer {
     if (before === null || before.renewTime === '') logger.info({}, 'switch asleep');
     const outage = outageBeforeHeartbeatRenewal(before, proof);
     if (outage === null) return;
-    // An outage after a clean shutdown is logged as `info`, because whoever stopped the last replica knows of it. A crash may have gone
-    // unnoticed, so that is a warning.
+    // Whoever stopped the last replica knows of it, but a crash may have gone unnoticed.
     const level = outage.wasGraceful ? 'info' : 'warn';
     logger[level](outageLogFields(outage, memories, config.namespace), 'switch stood watch');
   }

@@ -1,24 +1,19 @@
-/**
- * Builds the log record after an outage of the webhook: how long the stand-in was active, and which Leases were acquired meanwhile. Pure.
- */
+/** The log record after an outage: how long the stand-in was awake, and which Leases were acquired meanwhile. Pure. */
 import { describeLock, type LockState } from '../../core/lock.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 import { serverTimestampResolutionMs } from '../../core/time.ts';
 import type { LockMemories } from '../judge/lock-memories.ts';
 import type { WebhookOutage } from './heartbeat-record.ts';
 
-/** LIMIT: the log line about an outage names at most this many locks, to stay readable. Further ones are only counted. */
+/** LIMIT: further locks are only counted, so that the line stays readable. */
 const namedMax = 20;
 
-/**
- * The log fields about an outage of the webhook: its start, its length, and the locks that were acquired during it. They cover only Leases,
- * as the stand-in does, and omit lockwarden's own, which change holders whenever it is down.
- */
+/** Covers only Leases, as the stand-in does, and omits lockwarden's own, which change holders whenever it is down. */
 export function outageLogFields(outage: WebhookOutage, memories: LockMemories, ownNamespace: string): object {
   const since = new Date(outage.sinceMs).toISOString();
   const seconds = Math.round((outage.untilMs - outage.sinceMs) / 1000);
   const leases = memories.states('Lease');
-  // The replica has not listed the Leases yet, so the log line cannot say which were acquired during the outage.
+  // The Leases have not been listed yet.
   if (leases === null) return { since, seconds };
   const acquired = leases
     .filter(([{ namespace }, state]) => namespace !== ownNamespace && wasAcquiredDuring(state, outage))
@@ -27,8 +22,8 @@ export function outageLogFields(outage: WebhookOutage, memories: LockMemories, o
 }
 
 /**
- * Whether a Lease was acquired during the outage, by the acquire time that its holder wrote, which is good enough for a log line. That time
- * is ignored if managedFields contradicts it: the field manager that owns the holder must have written since the outage began.
+ * The holder's own acquire time is good enough for a log line, unless managedFields contradict it: the manager that owns the holder must
+ * have written since the outage began.
  */
 function wasAcquiredDuring(state: LockState, { sinceMs, untilMs }: WebhookOutage): boolean {
   const record = lockRecordOf(state);

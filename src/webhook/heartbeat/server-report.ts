@@ -1,9 +1,8 @@
 /**
- * Stores a replica's findings about the API servers (which of them call the webhook, and how far their clocks differ) in annotations of
- * lockwarden's heartbeat Lease. Pure.
+ * The report in the heartbeat's annotations: which API servers call the webhook, and how far their clocks differ. Pure.
  *
  * Replicas may reach different API servers, and the Lease holds one report. A recent report is therefore replaced only by its author, or by
- * a report that is at least as bad. Earlier lockwarden versions keep the annotations and ignore them.
+ * one that is at least as bad. Earlier releases keep the annotations and ignore them.
  */
 import { z } from 'zod';
 import { withAnnotations } from '../../kube-client/annotations.ts';
@@ -11,49 +10,34 @@ import type { Lease } from '../../kube-client/objects.ts';
 import { parseJson } from '../../core/locks/json.ts';
 
 const reportKey = 'lockwarden.dev/api-servers';
-/**
- * The annotation that tells the stand-in how far the clocks of the API servers differ at most, such as `21s`. It stays on the heartbeat
- * Lease while lockwarden is down.
- */
+/** Tells the stand-in how far the clocks differ at most, such as `21s`. It stays while lockwarden is down. */
 export const clockSkewAnnotationKey = 'lockwarden.dev/clock-skew';
 export const clockSkewAnnotationPattern = '^[0-9]{1,9}s$';
 
-/**
- * A replica's report on whether each API server calls the webhook, and whether their clocks agree. It is stored as JSON in an annotation,
- * so the keys must keep their names.
- */
+/** Stored as JSON, so the keys must keep their names. */
 const reportSchema = z.object({
-  /** How many API servers the replica has reached or found listed, and how many of them have just called the webhook. */
+  /** How many servers were reached or listed, and how many of them have just called the webhook. */
   count: z.number(),
   proven: z.number(),
-  /** The API servers that do not call the webhook, while another does. `cause` says why the dry-run test failed there. */
+  /** The servers that do not call the webhook, while another does. */
   uncalled: z.array(z.object({ name: z.string(), cause: z.string() })),
-  /** Bounds on the largest difference between the API servers' clocks; null unless it exceeds the default tolerance. */
+  /** Bounds on the largest difference; null unless it exceeds the default tolerance. */
   clockSkewMs: z.object({ min: z.number(), max: z.number() }).nullable(),
-  /** Whether the replica's watch of Leases lags behind what is stored, even after it was restarted on a new connection. */
+  /** The replica's watch of Leases lags, even on a new connection. */
   isViewStale: z.boolean(),
 });
-/** A stored report about the API servers, with the replica that made it. `atMs` is by the slowest API server's clock. */
+/** `atMs` is by the slowest API server's clock. */
 const notedSchema = reportSchema.extend({ by: z.string(), atMs: z.number() });
 
 export type ApiServerHealthReport = z.infer<typeof reportSchema>;
 export type StoredApiServerHealthReport = z.infer<typeof notedSchema>;
 
-/**
- * LIMIT: how often an unchanged report about the API servers is written again, if no renewal of the heartbeat Lease carries it along.
- * Renewals come about twice as often.
- */
+/** LIMIT: how often an unchanged report is written again, if no renewal carries it along. Renewals come about twice as often. */
 const refreshMs = 5_000;
-/**
- * LIMIT: how long a stored report about the API servers stays valid. That allows for two failed writes in a row, and a new replica has made
- * its own findings by then.
- */
+/** LIMIT: this allows for two failed writes in a row, and a new replica has made its own findings by then. */
 const validMs = 20_000;
 
-/**
- * Reads the report about the API servers from the heartbeat Lease's annotation; null if there is none that is recent at `nowMs`, the time
- * of any API server.
- */
+/** Null if no report is recent at `nowMs`, the time of any API server. */
 export function readApiServerReportAnnotation(
   lease: Lease | null,
   nowMs: number,
@@ -63,10 +47,7 @@ export function readApiServerReportAnnotation(
   return Math.abs(nowMs - data.atMs) <= validMs + (data.clockSkewMs?.max ?? 0) ? data : null;
 }
 
-/**
- * Reads the clock skew between API servers from the heartbeat Lease's annotation; 0 if there is none. The stand-in allows takeovers that
- * much earlier, however old the annotation is.
- */
+/** 0 if there is none. The stand-in allows takeovers that much earlier, however old the annotation is. */
 export function annotatedClockSkewMs(lease: Lease | null): number {
   const noted = lease?.metadata?.annotations?.[clockSkewAnnotationKey] ?? '';
   return new RegExp(clockSkewAnnotationPattern, 'u').test(noted) ? Number.parseInt(noted, 10) * 1000 : 0;
@@ -77,10 +58,7 @@ export function withApiServerReport(lease: Lease, report: StoredApiServerHealthR
   return withAnnotations(lease, { [reportKey]: JSON.stringify(report), [clockSkewAnnotationKey]: skew });
 }
 
-/**
- * Chooses between the stored report about the API servers and this replica's own, and says whether the heartbeat Lease must be written just
- * to store the choice.
- */
+/** `isDue`: the heartbeat must be written just to store the report. */
 export function apiServerReportToStore(
   stored: StoredApiServerHealthReport | null,
   own: StoredApiServerHealthReport | null,
@@ -91,7 +69,7 @@ export function apiServerReportToStore(
   return { report: own, isDue: order !== 0 || own.atMs - stored.atMs >= refreshMs };
 }
 
-/** The report about the API servers that shows the worse problems; `a` if both are equally bad. */
+/** `a` if both are equally bad. */
 export function worseApiServerReportOf(
   a: ApiServerHealthReport | null,
   b: ApiServerHealthReport | null,

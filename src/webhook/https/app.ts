@@ -24,7 +24,7 @@ import { responseForUncheckedWrite } from './unchecked.ts';
 
 export interface AdmissionAppOptions {
   readonly judge: AdmissionRequestHandler;
-  /** Returns a lock's effective policy settings. They say whether to allow or reject a write if checking it fails or times out. */
+  /** The settings say whether a write passes if its check fails or times out. */
   readonly settingsFor: JudgeDependencies['settingsFor'];
   readonly ownNamespace: string;
   readonly limits: RequestLimits;
@@ -33,7 +33,7 @@ export interface AdmissionAppOptions {
   readonly metrics: WebhookMetrics;
 }
 
-/** Why a request was rejected as malformed. `uid` is the AdmissionReview's uid, or empty if it could not be read. */
+/** `uid` is the AdmissionReview's, or empty if it could not be read. */
 interface Malformed {
   readonly uid: string;
   readonly status: number;
@@ -46,7 +46,6 @@ const bodyFailures = {
   overload: { status: 503, message: 'too many reviews at once' },
 };
 
-/** `POST /validate` accepts admission.k8s.io/v1 AdmissionReviews, and any other request gets 404 or 405. */
 export function createAdmissionApp(options: AdmissionAppOptions): RequestListener {
   const bodies = new BodyReader(options.limits);
   const app = express().disable('x-powered-by').disable('etag').set('query parser', false);
@@ -88,7 +87,7 @@ async function serve(
   }
 }
 
-/** Parses the AdmissionReview in a request body. If it is incomplete or invalid, this sends an error and returns null. */
+/** If the review is incomplete or invalid, sends an error and returns null. */
 function readReview(
   options: AdmissionAppOptions,
   body: BufferedRequestBody,
@@ -111,23 +110,19 @@ function readReview(
   return null;
 }
 
-/** Parameters of the Content-Type, such as a charset, are ignored, because the body is validated as UTF-8 anyway. */
+/** A charset is ignored, because the body is validated as UTF-8 anyway. */
 function isJson({ headers }: IncomingMessage): boolean {
   return /^application\/json\s*(;|$)/i.test(headers['content-type'] ?? '');
 }
 
-/**
- * Decides on an admission request, and produces a response before the API server times out, even if the decision logic throws or hangs.
- * Null if the caller has disconnected.
- */
+/** Answers before the API server times out, even if the decision throws or hangs. Null if the caller has disconnected. */
 function judgeInTime(
   options: AdmissionAppOptions,
   review: AdmissionRequest,
   bytes: number,
   response: ServerResponse,
 ): AdmissionReviewResponse | Promise<AdmissionReviewResponse | null> {
-  // The connection is closed after each self-test request (a dry run on lockwarden's canary Lease). The next self-test must use a new
-  // connection, because a reused one tests neither the Service nor the certificate.
+  // Each probe of the canary must use a new connection, because a reused one tests neither the Service nor the certificate.
   if (review.dryRun && review.name === canaryLeaseName && review.namespace === options.ownNamespace)
     response.shouldKeepAlive = false;
   try {
@@ -180,8 +175,8 @@ function answerFailed(
 }
 
 /**
- * Returns how long an admission decision may take: `maxMs`, or less if the API server's timeout is shorter. The API server sends its
- * timeout in the query (`?timeout=2s`), rounded up to a second. A fifth of that time is reserved for sending the response.
+ * The API server sends its timeout in the query (`?timeout=2s`), rounded up to a second. A fifth of it is reserved for sending the
+ * response.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/admission/plugin/webhook/validating/dispatcher.go (callHook)
  */
 export function admissionDecisionTimeoutMs(url: string, maxMs: number): number {
@@ -207,8 +202,8 @@ function reject(
 }
 
 /**
- * Ends the response after reading and discarding the rest of the request body, for up to `lingerMs`. Closing a socket with unread bytes
- * resets the connection, and the client may then never see the response.
+ * First discards the rest of the body. Closing a socket with unread bytes resets the connection, and the client may then never see the
+ * response.
  */
 function endAfterBody(response: ServerResponse, lingerMs: number): void {
   const end = (): void => {

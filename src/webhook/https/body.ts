@@ -3,17 +3,14 @@ import type { IncomingMessage } from 'node:http';
 import type { RequestLimits } from './limits.ts';
 
 export interface BufferedRequestBody {
-  /** Why the body could not be read, or null. `overload`: the memory for all bodies is used up. `gone`: the sender disconnected. */
+  /** `overload`: the memory for all bodies is used up. `gone`: the sender disconnected. */
   readonly failure: 'size' | 'slow' | 'overload' | 'gone' | null;
-  /** The bytes of the request body. If reading failed, only the part that had arrived. */
+  /** After a failure, only the part that had arrived. */
   readonly bytes: Buffer;
   readonly reservedBytes: number;
 }
 
-/**
- * LIMIT: each request reserves at least this much of the memory budget, for its socket, parser and objects. The AdmissionReview for a
- * typical lock is 2 to 10 KiB.
- */
+/** LIMIT: each request reserves at least this much, for its socket, parser and objects. A typical review is 2 to 10 KiB. */
 const requestBytesMin = 16 * 1024;
 
 const ignore = (): void => undefined;
@@ -26,7 +23,7 @@ export class BodyReader {
     this.#limits = limits;
   }
 
-  /** Reads a request's body, and never throws. The caller must `release` the result, even after a failure, to free its memory. */
+  /** Never throws. The caller must `release` the result, even after a failure. */
   read(request: IncomingMessage): Promise<BufferedRequestBody> {
     const { bodyBytesMax, bodyTimeoutMs, bytesInFlightMax } = this.#limits;
     const declared = Number(request.headers['content-length'] ?? 0);
@@ -51,8 +48,7 @@ export class BodyReader {
       reservedBytes += more;
       return true;
     };
-    // A body that declares too large a Content-Length is rejected only after its first bytes have arrived. They contain the
-    // AdmissionReview's uid, which the error response needs.
+    // Too large a Content-Length is rejected only after the first bytes, which contain the uid that the response needs.
     const onData = (chunk: Buffer): void => {
       chunks.push(chunk);
       length += chunk.length;
@@ -61,12 +57,10 @@ export class BodyReader {
     };
     const onClose = (): void => settle('gone');
 
-    // The timer for a slow body is unreferenced (`unref`), since the socket keeps the process alive anyway. With a referenced timer, Node
-    // would build and discard its internal timer list for each request.
+    // The socket keeps the process alive anyway. Without `unref`, Node would build and discard its timer list for each request.
     const timer = setTimeout(settle, bodyTimeoutMs, 'slow').unref();
-    // The request needs an `error` listener for as long as the socket lives, or a connection reset after the response would crash the
-    // process. The listener is a shared no-op, because a closure would keep the body in memory. The `close` event, which follows every
-    // error, does the cleanup.
+    // Without a listener, a connection reset after the response would crash the process. A closure would keep the body in memory. `close`
+    // follows every error, and cleans up.
     request.on('error', ignore);
     if (!reserve(Math.max(requestBytesMin, Math.min(declared, bodyBytesMax)))) settle('overload');
     else request.on('data', onData).on('end', settle).on('close', onClose);

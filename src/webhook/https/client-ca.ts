@@ -1,4 +1,4 @@
-/** Reads and reloads the file given by `--client-ca-file`, which holds the CAs that verify the webhook's callers. */
+/** Reads and reloads `--client-ca-file`, the CAs that verify the webhook's callers. */
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -6,10 +6,7 @@ import { Loop } from '../../runtime/loop.ts';
 import type { Logger, MonotonicClock, Sleep } from '../../runtime/ports.ts';
 import { messageOf, usageError } from '../../runtime/errors.ts';
 
-/**
- * LIMIT: the client CA file is polled this often. A kubelet takes about a minute to update a mounted file anyway, and does so by swapping a
- * symlink, which a file watch would miss.
- */
+/** LIMIT: a kubelet takes about a minute to update a mounted file anyway. It swaps a symlink, which a file watch would miss. */
 const pollMs = 2_000;
 
 export class ClientCaFile {
@@ -26,12 +23,12 @@ export class ClientCaFile {
     }
   }
 
-  /** The last valid content of the client CA file. INVARIANT: it is never empty, because Node would then trust all public CAs. */
+  /** The last valid content. INVARIANT: it is never empty, because Node would then trust all public CAs. */
   get pem(): string {
     return this.#pem;
   }
 
-  /** Returns a loop that calls `onChange` whenever the client CA file has new, valid content. The caller starts and stops it. */
+  /** Calls `onChange` with new, valid content. The caller starts and stops the loop. */
   follow(onChange: (pem: string) => void, logger: Logger, sleep: Sleep): Loop {
     const file = this.#file;
     let lastFailure = '';
@@ -57,15 +54,11 @@ export class ClientCaFile {
 }
 
 /**
- * LIMIT: each reason for rejecting a client certificate is logged at most once a minute, because anybody who reaches the port can cause
- * that warning. OpenSSL has only some dozens of reasons.
+ * LIMIT: each reason is logged once a minute, because anybody who reaches the port can cause it. OpenSSL has only some dozens of reasons.
  */
 const repeatMs = 60_000;
 
-/**
- * Creates a rate-limited function that logs why a caller's client certificate was not accepted. The log is needed because a rejected API
- * server may see only a closed connection.
- */
+/** A rejected API server may see only a closed connection, so the log must say why. */
 export function createClientAuthFailureLogger(
   logger: Logger,
   clock: MonotonicClock,
@@ -79,10 +72,7 @@ export function createClientAuthFailureLogger(
   };
 }
 
-/**
- * Parses and validates the CAs in a PEM file. Node silently skips a damaged certificate, so a file that is half written would lock out an
- * API server.
- */
+/** Node silently skips a damaged certificate, so a half-written file would lock out an API server. */
 function certificatesIn(text: string): string {
   const begin = '-----BEGIN CERTIFICATE-----';
   const certificates = text
@@ -95,7 +85,7 @@ function certificatesIn(text: string): string {
         throw new Error(`its certificate number ${index + 1} is damaged`, { cause });
       }
     });
-  // The client CA file must contain a self-signed root CA, because OpenSSL accepts only certificate chains that end at a root.
+  // OpenSSL accepts only chains that end at a root.
   if (!certificates.some(({ subject, issuer }) => subject === issuer))
     throw new Error('it must contain the certificate of a root CA, in PEM');
   return certificates.map((each) => each.toString()).join('');

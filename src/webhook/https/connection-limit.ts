@@ -4,14 +4,14 @@ import type { Socket } from 'node:net';
 interface Connection {
   readonly socket: Socket;
   answering: number;
-  /** The rank of this connection's latest response among all responses, to find the longest idle one. 0 if it has had none. */
+  /** Its rank among all responses; 0 if there was none. */
   latestAnswer: number;
 }
 
 /**
- * Limits a server to `max` connections. At the limit, a new connection evicts an idle one, so that nobody can block other callers by
- * holding connections open. Connections that never got a response are evicted first, then the longest idle, and `onClosed` is called for
- * each. Below the limit no idle connection is closed, because an API server may be sending a request on it, and would not retry.
+ * At the limit, a new connection evicts an idle one, so that nobody can block others by holding connections open: first those that never
+ * got a response, then the longest idle. Below the limit none is closed, because an API server may be sending a request on it, and would
+ * not retry.
  */
 export function limitConnections(server: Pick<Server, 'on'>, max: number, onClosed?: () => void): void {
   const open = new Map<string, Connection>();
@@ -45,10 +45,7 @@ export function limitConnections(server: Pick<Server, 'on'>, max: number, onClos
   });
 }
 
-/**
- * Returns a socket's remote address and port, as the key of a connection. The socket itself cannot be the key, because with TLS the
- * `request` and `connection` events have different socket objects.
- */
+/** The key of a connection. With TLS, the `request` and `connection` events have different socket objects. */
 export function remoteAddressAndPortOf({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress ?? ''} ${String(remotePort)}`;
 }

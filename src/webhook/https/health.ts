@@ -12,21 +12,20 @@ import { createRouter } from './router.ts';
 export interface HealthServer {
   /** Resolves to the actual port. @throws LockwardenError `ListenFailed` */
   listen(port: number, host: string): Promise<number>;
-  /** Closes the health server and all its connections at once. May be called more than once. */
+  /** Closes all connections at once. May be called more than once. */
   close(): Promise<void>;
 }
 
-/** LIMIT: kubelet probes and Prometheus scrapes come every few seconds from a handful of callers, which send requests at once. */
+/** LIMIT: probes and scrapes come every few seconds from a handful of callers, which send requests at once. */
 const connectionsMax = 64;
 const timeouts = { headersTimeout: 5_000, requestTimeout: 5_000, connectionsCheckingInterval: 1_000 };
 /**
- * LIMIT: the maximum number of concurrent metric scrapes, enough for a few Prometheus servers. INVARIANT: it is below `connectionsMax`, so
- * that slow scrapers leave connections free for the kubelet's probes.
+ * LIMIT: enough for a few Prometheus servers. INVARIANT: it is below `connectionsMax`, so that slow scrapers leave connections free for the
+ * kubelet.
  */
 const scrapesMax = 8;
 const scrapeTimeoutMs = 10_000;
 
-/** Serves `/livez`, `/readyz` and `/metrics`. */
 export function createHealthServer(readiness: Readiness, registry: Registry): HealthServer {
   const server = createServer(timeouts, route(readiness, registry));
   limitConnections(server, connectionsMax);
@@ -70,7 +69,7 @@ function route(readiness: Readiness, registry: Registry): RequestListener {
   );
 }
 
-/** Formats `/readyz` like kube-apiserver's `/readyz?verbose`. The marker `~` means a problem that does not affect readiness. */
+/** Like kube-apiserver's `/readyz?verbose`. `~` marks a problem that does not affect readiness. */
 function describe(readiness: Readiness): string {
   const lines = readiness.states().map(({ name, ready, why }) => `[${ready ? '+' : '-'}]${name} ${why}\n`);
   const details = readiness.details().map(({ name, fine, why }) => `[${fine ? '+' : '~'}]${name} ${why}\n`);

@@ -21,7 +21,7 @@ import type { WebhookMetrics } from '../metrics/metrics.ts';
 import type { Readiness } from './readiness.ts';
 import { errorResponse } from '../judge/response.ts';
 
-/** The served certificate: the chain (leaf first) and the leaf's private key, both PEM. */
+/** The chain (leaf first) and the leaf's private key. */
 interface ServedCertificate {
   readonly certPem: string;
   readonly keyPem: string;
@@ -31,57 +31,47 @@ interface HttpsOptions {
   readonly handler: RequestListener;
   readonly limits: ConnectionLimits;
   readonly metrics: WebhookMetrics;
-  /** The readiness on which the listener sets the condition `serving`. Omit it if readiness does not depend on this listener. */
+  /** Gets the condition `serving`. Omit it if readiness does not depend on this listener. */
   readonly readiness?: Pick<Readiness, 'set'>;
-  /** Builds the body of the error response to input that is not valid HTTP. By default the body is an AdmissionReview. */
+  /** The response to input that is not valid HTTP. Default: an AdmissionReview. */
   readonly errorBody?: (httpStatus: number, message: string) => object;
-  /** The command-line flag that sets this listener's port, to be named in error messages. Default: `--port`. */
+  /** The port's flag, for error messages. Default: `--port`. */
   readonly flag?: '--port' | '--read-port';
-  /** The CAs, as PEM, that must have signed a caller's client certificate. If omitted, callers need no certificate. */
+  /** If omitted, callers need no certificate. */
   readonly clientCaPem?: string;
-  /** Called with OpenSSL's error code if a caller's client certificate is missing or not accepted. */
+  /** Gets OpenSSL's error code if a client certificate is missing or not accepted. */
   readonly onUnauthenticated?: (code: string) => void;
 }
 
 interface ConnectionDrainTimes {
-  /**
-   * The minimum time for which a stopping listener keeps accepting connections. Callers go on opening new connections until this replica is
-   * removed from the Service's Endpoints.
-   */
+  /** New connections are accepted for at least this long, because callers open them until this replica has left the Service's Endpoints. */
   readonly settleMs: number;
-  /**
-   * How long a stopping listener waits for its callers to disconnect, before it closes the remaining connections. API servers keep idle
-   * connections for 90 s.
-   */
+  /** After this time the remaining connections are closed. API servers keep idle ones for 90 s. */
   readonly graceMs: number;
 }
 
-/** An HTTPS server whose certificate can be replaced while it runs. It closes all new connections until the first `reload`. */
+/** Closes all new connections until the first `reload`. */
 export class HttpsListener {
   readonly #options: HttpsOptions;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
   /**
-   * The connections that use the current serving certificate, each with its pending response (the latest, if requests are pipelined). Do
-   * not replace this Map with a Set of responses. A small Set that changes on each request is often reallocated, and the old copies keep
-   * responses alive into V8's old generation. In measurements, that made up a sixth of all allocated memory, and caused most major garbage
-   * collections.
+   * The connections that use the current certificate, each with its latest pending response. Do not use a Set of responses: it is often
+   * reallocated, and the old copies keep responses alive into V8's old generation. That made up a sixth of all allocated memory, and caused
+   * most major garbage collections.
    */
   readonly #current = new Map<Socket, ServerResponse | null>();
-  /** The SHA-256 fingerprint of the serving certificate. Null if there is none, so that new connections are closed at once. */
+  /** The certificate's SHA-256 fingerprint. While it is null, new connections are closed at once. */
   #served: string | null = null;
   #tls: SecureContextOptions = {};
   #clientCaPem: string | undefined;
   /**
-   * The connections that were open when the client CAs last changed. Those that were still in their handshake are verified against the old
-   * CAs, so they must not be kept alive.
+   * The connections that were open when the client CAs last changed. Those still in their handshake are verified against the old CAs, so
+   * they must not be kept alive.
    */
   #peersOfOldCas = new Set<string>();
   readonly #closed = Promise.withResolvers<unknown>();
-  /**
-   * The listener's shutdown phase. While `settling`, it stays open even without connections. After `settleMs` it is `emptying`, and closes
-   * as soon as the last connection has ended.
-   */
+  /** While `settling`, the listener stays open even without connections. While `emptying`, it closes after the last one. */
   #phase: 'serving' | 'settling' | 'emptying' = 'serving';
 
   constructor(options: HttpsOptions) {
@@ -108,7 +98,7 @@ export class HttpsListener {
   }
 
   /**
-   * Replaces the serving certificate for all new TLS handshakes. Each existing connection is closed after its next response.
+   * Each existing connection is closed after its next response.
    * @throws LockwardenError `CertificateInvalid`; the previous certificate stays in use
    */
   reload(certificate: ServedCertificate): void {
@@ -118,7 +108,7 @@ export class HttpsListener {
     this.#retireConnections();
   }
 
-  /** Replaces the client CAs for all new TLS handshakes. Each existing connection is closed after its next response. */
+  /** Each existing connection is closed after its next response. */
   trustClients(caPem: string): void {
     this.#server.setSecureContext({ ...this.#tls, ca: caPem });
     this.#clientCaPem = caPem;
@@ -127,8 +117,8 @@ export class HttpsListener {
   }
 
   /**
-   * Stops serving the certificate: until the next `reload`, every new connection is closed before its handshake. Used when the replica has
-   * no certificate that it may serve. For an API server, the call then fails at once, just as with an expired certificate.
+   * For a replica that has no certificate that it may serve: until the next `reload`, new connections are closed before their handshake.
+   * The API server's call then fails at once, just as with an expired certificate.
    */
   withhold(): void {
     this.#served = null;
@@ -136,9 +126,8 @@ export class HttpsListener {
   }
 
   /**
-   * Drains the listener at shutdown. The replica becomes unready but keeps accepting and answering requests, and each connection is closed
-   * after its next response. Resolves when no connection is left, or the grace period is over. A second call closes all connections at
-   * once.
+   * The replica becomes unready but keeps answering, and each connection is closed after its next response. Resolves when none is left, or
+   * the grace period is over. A second call closes all at once.
    */
   async drain({ settleMs, graceMs }: ConnectionDrainTimes): Promise<void> {
     this.#options.readiness?.set('serving', false, 'draining');
@@ -162,8 +151,7 @@ export class HttpsListener {
       });
     });
     this.#server.on('secureConnection', (socket) => {
-      // A connection is kept alive only if it uses the current serving certificate. It got its certificate when it was accepted, and a
-      // reload may have happened during the handshake.
+      // A connection gets its certificate when it is accepted, and a reload may have happened during the handshake.
       if (this.#phase !== 'serving' || socket.getX509Certificate()?.fingerprint256 !== this.#served) return;
       if (this.#peersOfOldCas.delete(remoteAddressAndPortOf(socket))) return;
       this.#current.set(socket, null);
@@ -178,7 +166,7 @@ export class HttpsListener {
     });
   }
 
-  /** Closes each existing connection after its next response, or after its pending responses if requests are pipelined. */
+  /** Closes each connection after its next response, or after its pending ones if requests are pipelined. */
   #retireConnections(): void {
     for (const response of this.#current.values()) if (response !== null) response.shouldKeepAlive = false;
     this.#current.clear();
@@ -196,8 +184,8 @@ export class HttpsListener {
 }
 
 /**
- * Builds and validates the complete TLS options, because `setSecureContext` resets omitted options (such as the
- * minimum version) and accepts a context without a certificate, which fails every handshake.
+ * `setSecureContext` resets omitted options (such as the minimum version), and accepts a context without a certificate, which fails every
+ * handshake. So the options are complete, and validated.
  *
  * @throws LockwardenError `CertificateInvalid` when chain and key cannot be read or do not belong together
  */
@@ -234,7 +222,7 @@ function handleProtocolErrors(server: Server, { metrics, errorBody, onUnauthenti
   const established = new WeakSet<Duplex>();
   server.on('secureConnection', (socket) => established.add(socket));
   server.on('clientError', (error, socket: Duplex) => {
-    // Node emits `clientError` for failed TLS handshakes too. Those are not malformed requests, and cannot be answered.
+    // Node emits `clientError` for failed TLS handshakes too, which cannot be answered.
     if (established.has(socket)) metrics.malformed.inc({ cause: 'http' });
     if (!established.has(socket) || systemErrorCodeOf(error) === 'ECONNRESET' || !socket.writable)
       socket.destroy();
@@ -248,7 +236,7 @@ function handleProtocolErrors(server: Server, { metrics, errorBody, onUnauthenti
   server.on('checkExpectation', (request, response) => server.emit('request', request, response));
   server.on('tlsClientError', (error, socket) => {
     metrics.handshakeFailures.inc();
-    // Node sets the socket's `authorizationError` to an OpenSSL error code, which is a string, although its declared type is Error.
+    // This is an OpenSSL error code, a string, although its declared type is Error.
     const rejection: unknown = socket.authorizationError;
     const code = systemErrorCodeOf(error);
     if (typeof rejection === 'string') onUnauthenticated?.(rejection);

@@ -6,24 +6,23 @@ export type RequestLimits = Readonly<typeof requestLimits>;
 
 export const requestLimits = {
   bodyBytesMax: reviewBytesMax,
-  // LIMIT: an API server sends an AdmissionReview in one go, and waits only two seconds for the whole call. So a request body that is
-  // incomplete after this time is a fault or an attack.
+  // LIMIT: an API server sends a review in one go, and waits only two seconds for the whole call. So a slower body is a fault or an attack.
   bodyTimeoutMs: 5_000,
-  // LIMIT: an admission decision may wait up to 800 ms in all for information from other replicas and for a pod lookup.
+  // LIMIT: a decision may wait up to 800 ms in all for other replicas and for a pod lookup.
   judgeTimeoutMs: 1_000,
-  // LIMIT: the memory budget for all request bodies that are being read or checked. It fits three of the largest AdmissionReviews, or four
-  // thousand typical ones. Further requests get 503 at once.
+  // LIMIT: for all bodies that are being read or checked: three of the largest reviews, or four thousand typical ones. Further requests get
+  // 503 at once.
   bytesInFlightMax: 64 * 1024 * 1024,
-  // How long the rest of a rejected request body is discarded, so that the caller gets the error and not a connection reset.
+  // How long the rest of a rejected body is discarded, so that the caller gets the error and not a connection reset.
   lingerMs: 1_000,
 };
 
-/** The timeouts of node:https, in milliseconds, and the maximum number of connections. */
+/** The timeouts are in milliseconds. */
 export type ConnectionLimits = ServerOptions & { readonly connectionsMax: number };
 
 /**
- * LIMIT: the webhook's idle timeout exceeds the 90 s for which API servers keep idle connections, so that lockwarden never closes first.
- * Closing a connection just as the API server sends on it fails the POST, which Go does not retry.
+ * LIMIT: this exceeds the 90 s for which API servers keep idle connections, so that lockwarden never closes first. That could fail a POST,
+ * which Go does not retry.
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/util/net/http.go (SetTransportDefaults, http.DefaultTransport)
  */
 const idleTimeoutMs = 120_000;

@@ -3,10 +3,9 @@ import { isIPv6, type AddressInfo, type Server } from 'node:net';
 import { LockwardenError, messageOf, systemErrorCodeOf } from '../../runtime/errors.ts';
 
 /**
- * Starts `server` on `host`:`port` (0 for any free port), and resolves to the actual port. `flag` is the command-line flag that sets the
- * port, for error messages.
+ * Resolves to the actual port; 0 asks for any free one. `flag` is the port's flag, for error messages.
  *
- * @throws LockwardenError `ListenFailed`, with advice for the user, when the address cannot be bound
+ * @throws LockwardenError `ListenFailed`
  */
 export async function listenOn(server: Server, port: number, host: string, flag: string): Promise<number> {
   try {

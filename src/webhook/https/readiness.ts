@@ -1,14 +1,12 @@
-/** The conditions that must all hold before `/readyz` reports the replica as ready for webhook calls. */
+/** All must hold before `/readyz` reports the replica as ready. */
 type ReadinessCondition = 'certificate' | 'caches' | 'webhook' | 'serving';
 
 /**
- * The checks that `/readyz` lists for information, but that never make the replica unready. Their failures, such as API servers that cannot
- * reach the webhook, affect all replicas at once. If all became unready, the Service would lose its endpoints, and an easily fixed CA
- * bundle or NetworkPolicy would become an outage.
+ * `/readyz` lists these, but they never make a replica unready, because they fail on all replicas at once. The Service would lose its
+ * endpoints, and an easily fixed CA bundle or NetworkPolicy would become an outage.
  */
 export type InformationalReadyzCheck = 'election' | 'webhook' | 'canary' | 'watch' | 'suspension';
 
-/** The state of one readiness condition. `/readyz` prints `why` after the condition's name. */
 interface ReadinessState {
   readonly name: ReadinessCondition;
   readonly ready: boolean;

@@ -1,10 +1,10 @@
-/** Creates the express router that both the health port and the read API use. */
+/** The express router of the health port and the read API. */
 import type { RequestListener } from 'node:http';
 import { Router, type Request, type Response } from 'express';
 
 /**
- * Creates a request handler from express routes, whose paths must match exactly. `otherwise` answers the requests that match no route,
- * including those whose URL cannot be parsed. A full express application would answer the latter itself, in HTML.
+ * Paths must match exactly. `otherwise` answers all other requests, even those whose URL cannot be parsed, which a full express application
+ * would answer itself, in HTML.
  */
 export function createRouter(
   addRoutes: (router: Router) => void,
@@ -12,7 +12,7 @@ export function createRouter(
 ): RequestListener {
   const router = Router({ caseSensitive: true, strict: true });
   addRoutes(router);
-  // Without this last middleware, the express router would answer OPTIONS requests by itself.
+  // Without this, express would answer OPTIONS by itself.
   router.use(otherwise);
   return (request, response) =>
     void router(request as Request, response as Response, () => otherwise(request, response));

@@ -1,6 +1,6 @@
 /**
- * Builds the admission response for a write whose check has failed or timed out. The lock's policy decides the response; by default the
- * write is allowed with a warning. Deletions by Kubernetes' own controllers, such as the garbage collector, are always allowed.
+ * Answers a write whose check has failed or timed out. The lock's policy decides; by default the write passes with a warning. Deletions by
+ * Kubernetes' own controllers always pass.
  */
 import { controlPlaneDeleterUsers } from '../../core/identity.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
@@ -15,10 +15,7 @@ import {
 } from '../judge/response.ts';
 import type { AdmissionRequest } from '../judge/review.ts';
 
-/**
- * Returns the admission response for a write that could not be checked. `why` is the cause of the failure, as a lower-case clause for the
- * message. Never throws.
- */
+/** `why` is a lower-case clause for the message. Never throws. */
 export function responseForUncheckedWrite(
   request: AdmissionRequest,
   why: string,
@@ -44,7 +41,7 @@ export function responseForUncheckedWrite(
   }
 }
 
-/** Returns a lock's settings, or null on an error: `settingsFor` may have made the write's check fail, and may throw again. */
+/** `settingsFor` may have made the check fail, and may throw again. */
 function settingsOf(lock: LockRef, settingsFor: (lock: LockRef) => Settings | null): Settings | null {
   try {
     return settingsFor(lock);

@@ -1,7 +1,7 @@
 /**
- * Limits the size of an AdmissionReview before it is parsed. Parsing is synchronous, so anyone who can reach the port could otherwise stall
- * every other admission request with one body: 7 MB of opening brackets keep JSON.parse busy for two seconds, the same bytes as one string
- * for fifty milliseconds. The cost depends on the number of JSON values, which can be counted fast.
+ * Limits the size of a review before it is parsed. Parsing is synchronous, so one body could stall all other requests: 7 MB of opening
+ * brackets keep JSON.parse busy for two seconds, the same bytes as one string for fifty milliseconds. The cost depends on the number of
+ * values, which can be counted fast.
  */
 
 /**
@@ -17,12 +17,12 @@
 export const reviewBytesMax = 20 * 1024 * 1024;
 
 /**
- * LIMIT: the most JSON values in an AdmissionReview. A thousand managedFields entries in the old and new object are 40,000 values, and
- * Endpoints with 5,000 addresses 80,000. Twice that parses in about 100 ms at worst (all keys different), and takes some 15 MB.
+ * LIMIT: a thousand managedFields entries in the old and new object are 40,000 values, and Endpoints with 5,000 addresses 80,000. Twice
+ * that parses in about 100 ms at worst (all keys different), and takes some 15 MB.
  */
 export const admissionReviewJsonValuesMax = 160_000;
 
-/** LIMIT: a body up to this size parses within 20 ms whatever it holds, so its JSON values are not counted first. */
+/** LIMIT: a body of this size parses within 20 ms whatever it holds. */
 export const bytesParsedWithoutValueCountMax = 64 * 1024;
 
 const quote = 0x22;
@@ -32,14 +32,14 @@ const openBracket = 0x5b;
 const openBrace = 0x7b;
 
 /**
- * LIMIT: the search for the end of a JSON string loops over this many bytes before it calls the native `indexOf`, whose start costs as
- * much. So short strings and escapes cost at most twice as much as with a plain loop.
+ * LIMIT: starting the native `indexOf` costs as much as a loop over this many bytes. So short strings and escapes cost at most twice as
+ * much as with a plain loop.
  */
 const loopBytes = 64;
 
 /**
- * Whether a JSON text holds more than `max` values, counted as opening brackets and commas outside strings. Accepts any bytes. Takes about
- * 2 ns per byte outside long strings and almost nothing inside them, and stops once `max` is exceeded.
+ * Counts opening brackets and commas outside strings, and stops after `max`. Accepts any bytes. Takes about 2 ns per byte outside long
+ * strings, and almost nothing inside them.
  */
 export function hasMoreJsonValuesThan(json: Buffer, max: number): boolean {
   let values = 0;
@@ -55,7 +55,7 @@ export function hasMoreJsonValuesThan(json: Buffer, max: number): boolean {
   return false;
 }
 
-/** The index of the closing quote of the JSON string whose text begins at `start`; `json.length` if there is none. */
+/** The index of the closing quote; `json.length` if there is none. */
 function endOfString(json: Buffer, start: number): number {
   let searchFrom = start + loopBytes;
   for (let at = start; at < json.length; at++) {
@@ -72,7 +72,7 @@ function endOfString(json: Buffer, start: number): number {
   return json.length;
 }
 
-/** Whether the byte at `at` in a JSON string is escaped. `start` is an earlier, unescaped position in the same string. */
+/** `start` is an earlier, unescaped position in the same string. */
 function isEscaped(json: Buffer, start: number, at: number): boolean {
   let backslashes = 0;
   while (at - backslashes > start && json[at - backslashes - 1] === backslash) backslashes++;

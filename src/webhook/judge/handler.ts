@@ -13,21 +13,21 @@ import {
 } from './response.ts';
 import type { AdmissionRequest } from './review.ts';
 
-/** Answers an admission request, synchronously if possible. It is never cancelled, so slow steps need their own timeouts. */
+/** It is never cancelled, so slow steps need their own timeouts. */
 export type AdmissionRequestHandler = (
   request: AdmissionRequest,
   bytes?: number,
 ) => AdmissionReviewResponse | Promise<AdmissionReviewResponse>;
 
-/** Called with each decision, except on the dry runs with which lockwarden tests its webhook. Must not throw or block. */
+/** Hears each decision, except those on the canary. Must not throw or block. */
 export type DecisionListener = (write: LockWrite, decision: Decision, reviewUid: string) => void;
 
 /** The warnings for whoever writes an object of lockwarden's API group. */
 export type PolicyWarnings = (request: AdmissionRequest) => readonly string[];
 
 /**
- * Creates the handler of admission requests. It answers synchronously unless it must look up a pod, or wait for a watch event or another
- * replica. It throws or rejects only on a bug, and `app.ts` then answers the request.
+ * Answers synchronously unless it must look up a pod, or wait for a watch event or another replica. Throws only on a bug, and `app.ts` then
+ * answers.
  */
 export function createAdmissionRequestHandler(
   judge: Judge,
@@ -53,8 +53,8 @@ export function createAdmissionRequestHandler(
 }
 
 /**
- * The key of the audit annotation that says until when `lockwarden test --cluster` stages thefts on the lock. Clients cannot forge it,
- * because only a webhook can write audit annotations under its own name.
+ * Says until when `lockwarden test --cluster` stages thefts on the lock. Clients cannot forge it, because only a webhook can write audit
+ * annotations under its own name.
  */
 export const policyTestAuditAnnotationKey = 'tested-until';
 
@@ -68,10 +68,7 @@ function withTestMark(review: AdmissionReviewResponse, untilMs: number | null): 
   return { ...review, response: { ...response, auditAnnotations } };
 }
 
-/**
- * Answers a dry-run theft of the canary Lease, with which lockwarden tests its webhook. If the attempt is allowed, the response has a
- * warning, so that the sender can tell it from an attempt that never reached the webhook.
- */
+/** An allowed attempt gets a warning, so that the sender can tell it from one that never reached the webhook. */
 function answerCanary(
   uid: string,
   write: LockWrite,

@@ -27,28 +27,25 @@ export function resolvedHolderProcessLookup(state: HolderProcessState): HolderPr
 export interface JudgeDependencies {
   readonly memories: Pick<LockMemories, 'factsFor' | 'admitted' | 'attributed'>;
   readonly monotonicNow: () => MonotonicMs;
-  /** The policy settings in force for a lock; null if the lock is excluded. It is synchronous, because policies are cached. */
+  /** Null if the lock is excluded. */
   readonly settingsFor: (lock: LockRef) => Settings | null;
-  /**
-   * lockwarden's own namespace. Dry-run thefts of its test Lease there (the canary) are checked whatever the policies say. If absent, no
-   * Lease is treated as the canary.
-   */
+  /** Dry-run thefts of the canary there are checked whatever the policies say. If absent, no Lease is the canary. */
   readonly ownNamespace?: string;
   /**
-   * Whether lockwarden itself makes this write, to a lock that it may release early. The write is then checked as if it came from the user
-   * group that may release the locks of others (`forcedReleaseUserGroup`). Default: false.
+   * Whether lockwarden itself makes this write, to a lock that it may release early. It then counts as a write by the group that may
+   * release the locks of others. Default: false.
    */
   readonly isReleaser?: (write: LockWrite) => boolean;
   /** Looks up whether the holder's process still runs. It must limit the duration and number of lookups. */
   readonly processOf: (question: HolderProcessLookup, deadlineMs?: number) => HolderProcessLookupResult;
   /**
-   * Reads from the API server what the replicas have published about a lock's holder pods; null if that took too long. If absent, this
-   * replica's own knowledge is taken to be up to date.
+   * Reads the lock's shared facts from the API server; null if that took too long. If absent, this replica's own knowledge is taken to be
+   * up to date.
    */
   readonly publishedFacts?: (lock: LockRef, deadlineMs?: number) => Promise<SharedLockFacts | null>;
-  /** Lets admission requests wait for a watch event or for news from other replicas. If absent, no request waits. */
+  /** If absent, no request waits for a watch event or another replica. */
   readonly waits?: LockUpdateWaiter;
-  /** Until when `lockwarden test --cluster` has marked this lock as under test, in Unix milliseconds; null if it has not. */
+  /** Until when `lockwarden test --cluster` has marked the lock, in Unix milliseconds; null if it has not. */
   readonly testedUntilMs?: (lock: LockRef) => number | null;
   readonly metrics?: JudgeMetrics;
 }
@@ -77,10 +74,7 @@ export class Judge {
     return this.#ports.testedUntilMs?.(lock) ?? null;
   }
 
-  /**
-   * Decides on a write; null if its lock is excluded. The result is synchronous unless the replica waits for a watch event or another
-   * replica, or must look up the holder's process. `bytes` is the size of the AdmissionReview.
-   */
+  /** Null if the lock is excluded. `bytes` is the size of the AdmissionReview. */
   judge(given: LockWrite, bytes = 0): Decision | null | Promise<Decision> {
     const { memories, monotonicNow, settingsFor, isReleaser, processOf, waits } = this.#ports;
     const write = isReleaser?.(given) === true ? withForcedReleaseUserGroup(given) : given;
@@ -113,8 +107,8 @@ export class Judge {
       decision.question.needsConfirmation === true
         ? this.#confirmed(review, soon)
         : soon.then((state) => {
-            // A deleted or released lock's remembered lease (its tombstone) can still keep candidates out. If it was unclear whether it
-            // does, it is read again, because the watch may have settled that during the pod lookup.
+            // The tombstone is the remembered lease of a deleted or released lock. If it was unclear whether it still keeps candidates out,
+            // the watch may have settled that during the lookup.
             const { tombstone } = facts.tombstone?.mayBeOver === true ? memories.factsFor(write, at) : facts;
             return withProcess({ ...facts, tombstone }, state);
           });
@@ -127,8 +121,8 @@ export class Judge {
   }
 
   /**
-   * Gathers the inputs for deciding on a write by a second pod with the holder's identity: whether the first pod still runs, and whether
-   * the data that replicas have published confirms that pod as the holder.
+   * For a write by a second pod with the holder's identity: whether the first pod still runs, and whether shared facts confirm it as the
+   * holder.
    */
   async #confirmed(
     review: PendingAdmissionRequest,
@@ -152,10 +146,7 @@ export class Judge {
     };
   }
 
-  /**
-   * For an early takeover, looks up the holder's pod, and decides again if the holder's process has ended. Otherwise the first decision
-   * stands. Null if no lookup is made.
-   */
+  /** Decides on an early takeover again if the holder's process has ended. Null if no lookup is made. */
   #forDeadHolder(
     decision: Decision,
     { write, facts, settings, at }: PendingAdmissionRequest,
@@ -168,8 +159,8 @@ export class Judge {
     if (!this.#lookups.spend(key, at)) return null;
     return lookUp(question).soon.then((state) => {
       if (state !== 'ended' && state !== 'outlived') return decision;
-      // An allowed takeover resets the rate limit on pod lookups, because after a conflict the API server sends the same admission request
-      // again, and must get the same answer.
+      // An allowed takeover resets the rate limit, because after a conflict the API server sends the same request again, and must get the
+      // same answer.
       const final = decide(write, withProcess(facts, state), settings);
       if (final.outcome === 'Allow' && !write.dryRun) this.#lookups.refill(key);
       return final;
@@ -177,8 +168,8 @@ export class Judge {
   }
 
   /**
-   * Uses a pod lookup that finished only after the write was allowed, to record who released, shortened or deleted the lock. If that was a
-   * thief, its next write, which takes the lock, can then still be rejected.
+   * Records who released, shortened or deleted the lock, from a lookup that finished after the write was allowed. A thief's next write,
+   * which takes the lock, can then still be rejected.
    */
   #attribute(write: LockWrite, facts: DecisionFacts, settings: Settings): void {
     const { memories, monotonicNow } = this.#ports;

@@ -1,6 +1,6 @@
 /**
- * A replica's in-memory table of what it knows about each lock, from which admission requests are decided. The table takes in allowed
- * writes, watch events and news from other replicas, tracks which watches are up to date, and forgets deleted locks.
+ * A replica's memories of all locks. It takes in allowed writes, watch events and shared facts, tracks which watches are up to date, and
+ * forgets deleted locks.
  */
 import type { LeaseEndedBy, WriteEffectOnLockMemory } from '../../core/decision.ts';
 import { isEndedByHolderOrSystem } from '../../core/ending.ts';
@@ -22,38 +22,28 @@ import { LockTable, type LockEntry } from './lock-table.ts';
 import { ProcessPauseDetector } from './pauses.ts';
 
 /**
- * LIMIT: the most locks that a replica remembers: enough for 5,000 nodes, with twenty elections a node and the nodes' own Leases. Beyond
- * that, the lock that has been unchanged for longest is forgotten, which makes decisions on it less certain, but never wrong.
+ * LIMIT: enough for 5,000 nodes, with twenty elections a node and the nodes' own Leases. Beyond that, the longest unchanged lock is
+ * forgotten, which makes decisions on it less certain, but never wrong.
  */
 const locksMax = 120_000;
-/**
- * LIMIT: the bytes of heap that one remembered lock takes, with its renewal history and what other replicas report about it
- * (`bench/renewals.ts`).
- */
+/** LIMIT: the heap that one lock takes, with its renewal history and shared facts (`bench/renewals.ts`). */
 const lockBytes = 5_120;
-/**
- * LIMIT: the share of the heap that remembered locks may take. The rest is for policies, admission requests and the names of forgotten
- * locks, and gives the garbage collector room.
- */
+/** LIMIT: the rest is for policies, admission requests and the names of forgotten locks, and gives the garbage collector room. */
 const heapShare = 0.6;
 /**
- * LIMIT: how long a replica remembers a lock that it knows only from an allowed write or from another replica, and has not seen in its
- * watch. Locks and the news from other replicas arrive through different watches, which may be seconds apart, and a watch restarts only
- * after a minute of silence.
+ * LIMIT: how long a lock is remembered that only an allowed write or shared facts have shown. Locks and facts arrive through different
+ * watches, which may be seconds apart, and a watch restarts only after a minute of silence.
  */
 const unknownLockGraceMs = 60_000;
 
-/**
- * How many locks a replica may remember with a heap of this size. Running out of memory would crash all replicas at once, and again after
- * each restart.
- */
+/** Running out of memory would crash all replicas at once, and again after each restart. */
 export function lockCountThatFitsInHeap(heapBytesMax: number): number {
   return Math.min(locksMax, Math.floor((heapShare * heapBytesMax) / lockBytes));
 }
 
 interface LockMemoriesOptions {
   readonly locksMax?: number;
-  /** Whether a lock is a kubelet's node Lease. Those have a separate watch, which may never be started. */
+  /** The kubelets' Leases have a separate watch, which may never be started. */
   readonly isNodeLease?: (lock: LockRef) => boolean;
 }
 
@@ -70,13 +60,13 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   ) => void)[] = [];
   readonly #isNodeLease: (lock: LockRef) => boolean;
   readonly #listed = new Set<LockWatchGroup>();
-  /** The groups of locks whose watch has timed out, so that what is remembered about them may be stale. */
+  /** The groups whose watch has timed out. */
   readonly #stale = new Set<LockWatchGroup>();
-  /** The locks that were evicted because the table was full, and have not been seen since. They may still exist. */
+  /** Evicted from a full table, and not seen since. They may still exist. */
   readonly #evicted = new Set<string>();
-  /** Contains every remembered lock whose object does not exist, so that the periodic cleanup need not visit the other locks. */
+  /** Contains every lock without an object, so that `sweep` need not visit the others. */
   readonly #absent = new Set<LockEntry<Notes>>();
-  /** The callbacks of the admission requests that are waiting for news about a lock, by lock. */
+  /** The admission requests that wait for news, by lock. */
   readonly #followers = new Map<string, Set<() => void>>();
 
   constructor(options: LockMemoriesOptions = {}) {
@@ -84,23 +74,17 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     this.#isNodeLease = options.isNodeLease ?? ((): boolean => false);
   }
 
-  /**
-   * Registers the listener that shares this replica's knowledge with the other replicas. It is called when the watch confirms a write that
-   * this replica allowed, with all that this replica has itself seen of the lock's holder pods and deletion.
-   */
+  /** Called when the watch confirms a write that this replica allowed, with all facts that it has itself seen of the lock. */
   onFacts(listener: (lock: LockRef, facts: SharedLockFacts) => void): void {
     this.#onFacts = listener;
   }
 
-  /** Sends the other replicas all that is known about which pods held a lock and who deleted it, including what came from them. */
+  /** Includes the facts that came from other replicas. */
   publishAgain(lock: LockRef): void {
     this.#onFacts(lock, this.memoryOf(lock).known);
   }
 
-  /**
-   * Registers a listener that gets a lock's old and new stored state on each change (null: no object). The listener must be fast, because
-   * it runs on each renewal.
-   */
+  /** Null means no object. The listener must be fast, because it runs on each renewal. */
   onShown(
     listener: (lock: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null) => void,
   ): void {
@@ -111,7 +95,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     for (const listener of this.#shownListeners) listener(lock, before, after);
   }
 
-  /** Calls `listener` after each change of what the replica knows about one lock, until the returned function is called. */
+  /** Calls `listener` after each change of the lock's memory, until the returned function is called. */
   follow(lock: LockRef, listener: () => void): () => void {
     const key = describeLock(lock);
     const listeners = this.#followers.get(key) ?? new Set();
@@ -121,7 +105,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     };
   }
 
-  /** Whether the lock's watch is running and up to date, so that an event that has not arrived yet can be expected soon. */
+  /** The lock's watch is running and up to date, so a missing event can be expected soon. */
   isWatched(lock: LockRef): boolean {
     return (
       this.#listed.has(this.#groupOf(lock)) && !this.isStale(lock) && !this.#evicted.has(describeLock(lock))
@@ -134,22 +118,19 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
       if ((memory.stored?.state.reading.kind ?? 'none') !== 'none') yield lock;
   }
 
-  /** Returns the stored lock if it is held and no replica knows which pod wrote its holder; otherwise null. */
+  /** The stored lock if it is held and no replica knows which pod wrote its holder; otherwise null. */
   withUnknownAuthor(lock: LockRef): ObservedStoredLock | null {
     const { stored, known } = this.memoryOf(lock);
     return stored?.holder != null && holderPodsOf(stored, known.asserted).length === 0 ? stored : null;
   }
 
-  /** Records the pod that a search by the holder's identity has found, unless the holder changed or its pod became known meanwhile. */
+  /** Records a pod that was found from the holder's identity, unless the holder changed or its pod became known meanwhile. */
   found(lock: LockRef, stored: ObservedStoredLock, pod: PodRef): void {
     if (this.withUnknownAuthor(lock)?.term === stored.term)
       this.#change(lock, { kind: 'found', stored, pod });
   }
 
-  /**
-   * The stored state of every known lock of a kind; null until the first list of that kind is complete. The kubelets' node Leases are
-   * listed separately, and may still be missing.
-   */
+  /** Null until the first list of the kind is complete. Node Leases are listed separately, and may still be missing. */
   states(kind: LockKind): readonly (readonly [LockRef, LockState])[] | null {
     if (!this.#listed.has(kind)) return null;
     return [...this.entries()].flatMap(({ lock, memory: { stored } }) =>
@@ -157,32 +138,28 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     );
   }
 
-  /** Remembers a write that the webhook has allowed, dated to the earliest moment at which its request may have arrived. */
   admitted(lock: LockRef, effect: WriteEffectOnLockMemory, at: MonotonicMs): void {
     this.#change(lock, { kind: 'admitted', effect, at: this.pauses.earliestArrival(at) });
   }
 
-  /**
-   * Records who deleted, released or shortened the lock, if that became known only after the write was allowed. `state` is the lock before
-   * that write.
-   */
+  /** Records who deleted, released or shortened the lock, if that became known only afterwards. `state` is the lock before that write. */
   attributed(lock: LockRef, state: LockState, attribution: LeaseEndedBy, at: MonotonicMs): void {
     this.#change(lock, { kind: 'attributed', state, by: attribution, serverNow: this.serverTimeAt(at) });
   }
 
-  /** Handles a namespace's deletion, so that its former locks cause no rejection in a new namespace of the same name. */
+  /** Former locks must cause no rejection in a new namespace of the same name. */
   namespaceDeleted(namespace: string): void {
     const inside = [...this.entries()].filter(({ lock }) => lock.namespace === namespace);
     for (const { lock } of inside) this.#change(lock, { kind: 'namespace deleted' });
   }
 
-  /** Records a lock's stored state. `live` is true for a watch event, and false for an item of a list. */
+  /** `live` is true for a watch event, and false for an item of a list. */
   stored(lock: LockRef, state: LockState, at: MonotonicMs, live: boolean): void {
     const source = live ? 'watch' : 'list';
     this.#change(lock, { kind: 'shown', state, source, at, serverNow: this.serverTimeAt(at) });
   }
 
-  /** Records that a lock's object was deleted. `state` is its last state, or null if only its absence was noticed. */
+  /** `state` is the last state, or null if only the absence was noticed. */
   deleted(lock: LockRef, state: LockState | null, at: MonotonicMs): void {
     this.#evicted.delete(describeLock(lock));
     const entry = this.entryOf(lock) ?? this.touch(lock);
@@ -191,18 +168,12 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     if (ending === null && admitted.length === 0 && learntAt === null) this.#drop(entry);
   }
 
-  /**
-   * Adds what a replica has published about a lock: which pods held it, and who deleted it. The source is another replica, or this one
-   * before a restart.
-   */
+  /** The facts come from another replica, or from this one before a restart. */
   addSharedFacts(lock: LockRef, facts: SharedLockFacts, at: MonotonicMs): void {
     this.#change(lock, { kind: 'shared', facts, at });
   }
 
-  /**
-   * After etcd was restored from a backup, forgets everything newer than the resource version `version` about the locks of one watch. The
-   * locks are then listed again.
-   */
+  /** After a restore of etcd, forgets everything newer than `version`. The locks are then listed again. */
   restored(group: LockWatchGroup, version: ResourceVersion): void {
     this.#listed.delete(group);
     for (const entry of this.entries()) {
@@ -213,26 +184,22 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     }
   }
 
-  /** Records that the initial list of one watch's locks is complete. */
   listed(group: LockWatchGroup): void {
     this.#listed.add(group);
   }
 
-  /**
-   * Sets whether the watch of a group of locks is up to date. While it is not, decisions rely only on the managedFields timestamps in the
-   * request, and on the writes that this replica has allowed.
-   */
+  /** While a watch is out of date, decisions rely only on the request's managedFields, and on the writes that this replica has allowed. */
   watched(group: LockWatchGroup, isWatched: boolean): void {
     if (isWatched) this.#stale.delete(group);
     else this.#stale.add(group);
   }
 
-  /** Whether a lock is known to exist: its watch is up to date, and nothing suggests a deletion that the watch has yet to show. */
+  /** True only if the watch is up to date, and nothing suggests a deletion that it has yet to show. */
   exists(lock: LockRef, at: MonotonicMs): boolean {
     return this.isWatched(lock) && lockMemoryCaughtUpToRequest(this.memoryOf(lock), null, at).stored !== null;
   }
 
-  /** Whether a lock is known not to exist. False for a lock that was evicted because the table was full. */
+  /** Whether a lock is known not to exist. False for an evicted one. */
   isGone(lock: LockRef): boolean {
     const key = describeLock(lock);
     if (!this.#listed.has(this.#groupOf(lock)) || this.#evicted.has(key)) return false;
@@ -248,7 +215,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
       const { lock, memory } = entry;
       if (memory.stored !== null) this.#absent.delete(entry);
       if (memory.stored !== null || !isUnguarded(memory, at, this.serverTimeAt(at))) continue;
-      // A lock that does not exist stays in memory while the watch may still show a recently allowed write to it, such as its creation.
+      // The watch may still show a recently allowed write, such as the lock's creation.
       if (memory.admitted.some((write) => at - write.at < unknownLockGraceMs)) continue;
       const isSettled = at - (memory.learntAt ?? at) >= unknownLockGraceMs && this.isGone(lock);
       if (memory.learntAt === null || isSettled) this.#drop(entry);
@@ -295,10 +262,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   }
 }
 
-/**
- * Whether the remembered lease of a deleted lock no longer keeps other candidates from creating the lock again. It does so for at most one
- * lease duration.
- */
+/** Whether a deleted lock's lease no longer keeps others from creating it again. It does so for at most one lease duration. */
 function isUnguarded({ ending, known }: LockMemory, at: MonotonicMs, serverNow: Interval | null): boolean {
   if (ending === null) {
     const { attribution = 'system', spentBy = 0 } = known.deleted ?? {};

@@ -1,6 +1,6 @@
 /**
- * The in-memory table of what is known about each lock, used by replicas and by the CLI commands that check past writes. It also holds an
- * estimate of the API server's clock, and returns the inputs for a decision synchronously. It reads no clock and does no I/O.
+ * The table of lock memories, with an estimate of the API server's clock, for replicas and for commands that check past writes. It reads no
+ * clock and does no I/O.
  */
 import { whoEndedLease } from '../../core/admitted.ts';
 import { wasLockNeverHeld } from '../../core/ending.ts';
@@ -48,7 +48,7 @@ export interface ObservedLock {
 
 export class LockEntry<Notes = unknown> {
   readonly lock: LockRef;
-  /** Extra data about the lock, for the replica or command that owns this table. No decision depends on it. */
+  /** For the table's owner. No decision depends on them. */
   notes: Notes | null = null;
   /** Whether this Lease, which has no holder, seems to belong to a program that never writes a lease duration. */
   isLeaseless = false;
@@ -58,15 +58,12 @@ export class LockEntry<Notes = unknown> {
     this.lock = lock;
   }
 
-  /**
-   * What is remembered about the lock. The value may be rebuilt on each read of this property, so only its fields `term`, `own` and `known`
-   * can be compared with `===`.
-   */
+  /** May be rebuilt on each read, so only `term`, `own` and `known` can be compared with `===`. */
   get memory(): LockMemory {
     return 'stored' in this.#kept ? this.#kept : unflattenLockMemory(this.#kept);
   }
 
-  /** Updates what is remembered about the lock with these events, and stores the result once, however many events there are. */
+  /** Stores the result once, however many events there are. */
   apply(...events: readonly LockMemoryEvent[]): { readonly before: LockMemory; readonly after: LockMemory } {
     const before = this.memory;
     const after = events.reduce(nextLockMemory, before);
@@ -76,10 +73,7 @@ export class LockEntry<Notes = unknown> {
     return { before, after };
   }
 
-  /**
-   * Updates what is remembered about the lock after an ordinary renewal, faster than `apply`. Returns false, and changes nothing, if the
-   * write needs `apply`.
-   */
+  /** A faster `apply` for an ordinary renewal. Returns false, and changes nothing, if the write needs `apply`. */
   renew(state: LockState, since: Interval): boolean {
     return !('stored' in this.#kept) && applyRenewalInPlace(this.#kept, state, since);
   }
@@ -90,7 +84,7 @@ export class LockEntry<Notes = unknown> {
 }
 
 export abstract class LockTable<Notes> {
-  /** The remembered locks. The one that has gone longest without an event comes first, and is evicted first. */
+  /** The longest without an event comes first, and is evicted first. */
   readonly #entries = new Map<string, LockEntry<Notes>>();
   readonly #locksMax: number;
   #clock: ApiServerClockEstimate = unknownApiServerClock;
@@ -99,12 +93,11 @@ export abstract class LockTable<Notes> {
     this.#locksMax = locksMax;
   }
 
-  /** How many locks are remembered, including deleted ones. */
+  /** Includes deleted locks. */
   get size(): number {
     return this.#entries.size;
   }
 
-  /** Whether adding another lock would evict the least recently changed one. */
   get isFull(): boolean {
     return this.#entries.size >= this.#locksMax;
   }
@@ -117,25 +110,23 @@ export abstract class LockTable<Notes> {
     return this.#entries.get(describeLock(lock));
   }
 
-  /** What is remembered about a lock. Decisions on its writes use this while the lock's watch is up to date. */
   memoryOf(lock: LockRef): LockMemory {
     return this.entryOf(lock)?.memory ?? emptyLockMemory;
   }
 
-  /** A lock's stored state, and how long ago the watch showed its last renewal; null if the lock is not known to exist. */
+  /** Null if the lock is not known to exist. */
   shown(lock: LockRef, at: MonotonicMs): ObservedLock | null {
     const { stored } = this.memoryOf(lock);
     if (stored === null) return null;
     return { state: stored.state, observation: renewalObservationOf(stored, at, this.#clock.steppedAt) };
   }
 
-  /** The holder's pod, which was seen to take the lock or was found from its identity. Null if the lock is free or the pod unknown. */
+  /** The pod that was seen to take the lock, or was found from its identity. Null if the lock is free or the pod unknown. */
   holderPod(lock: LockRef): PodRef | null {
     const { stored, known } = this.memoryOf(lock);
     return stored === null ? null : holderPodOf(stored, known.asserted);
   }
 
-  /** Gathers what is known about a lock for the decision on a write that has arrived at `at`. */
   factsFor(write: LockWrite, at: MonotonicMs): DecisionFacts {
     const known = this.memoryOf(write.lock);
     const memory =
@@ -152,7 +143,6 @@ export abstract class LockTable<Notes> {
     return namesakes.length === 0 ? facts : { ...facts, namesakes };
   }
 
-  /** Refines the estimate of the API server's clock with the `Date` header of a response. */
   addClockSample(sample: { sentAt: MonotonicMs; receivedAt: MonotonicMs; dateMs: number }): void {
     this.#clock = withDateHeaderSample(
       this.#clock,
@@ -172,10 +162,10 @@ export abstract class LockTable<Notes> {
     return serverTimeAt(this.#clock, at);
   }
 
-  /** Whether the lock's watch is out of date, so that the lock may have changed without the table's knowledge. */
+  /** Whether the lock's watch is out of date. */
   protected isStale?(lock: LockRef): boolean;
 
-  /** Gets or creates the table entry of a lock, and makes it the last to be evicted. */
+  /** Gets or creates the entry, and makes it the last to be evicted. */
   protected touch(lock: LockRef): LockEntry<Notes> {
     const key = describeLock(lock);
     const entry = this.#entries.get(key) ?? new LockEntry<Notes>(lock);
@@ -188,14 +178,14 @@ export abstract class LockTable<Notes> {
     this.#entries.delete(describeLock(lock));
   }
 
-  /** The least recently changed entry, if the table has too many locks and must evict one. */
+  /** The entry to evict, if the table has too many. */
   protected surplus(): LockEntry<Notes> | undefined {
     return this.size > this.#locksMax ? this.#entries.values().next().value : undefined;
   }
 
   /**
-   * The ConfigMap and Endpoints locks that have the same name as the Lease being written. A lock that the Lease's new holder has just
-   * taken, or that was just deleted, is omitted, because the watch may not have shown that yet.
+   * The ConfigMap and Endpoints locks with the Lease's name. One that the new holder has just taken, or that was just deleted, is omitted,
+   * because the watch may not have shown that yet.
    */
   #namesakesOf({ lock, after }: LockWrite, at: MonotonicMs): readonly SameNamedLockOfOtherKind[] {
     return annotationLockKinds.flatMap((kind) => {

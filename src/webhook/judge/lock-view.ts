@@ -10,35 +10,24 @@ import type { EffectivePolicy } from '../../policy/effective.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import { printable } from '../../text/print/text.ts';
 
-/**
- * The state of a lock's lease. `untimed`: it has no duration or renew time. `doubt`: the known times do not show whether it has expired.
- */
+/** `untimed`: it has no duration or renew time. `doubt`: the known times do not show whether it has expired. */
 type LeaseState = 'free' | 'untimed' | 'live' | 'expired' | 'doubt';
 
-/** A lock as it is shown to users. Durations are in milliseconds, and unknown or absent values are null. */
+/** Unknown or absent values are null. */
 export interface LockDisplayState extends LockRef {
   readonly holder: string | null;
   readonly lease: LeaseState;
-  /** Bounds on the time since the last renewal, by the API server's clock; `max` is null if there is no upper bound. */
+  /** By the API server's clock; `max` is null if there is no upper bound. */
   readonly renewedAgoMs: { readonly min: number; readonly max: number | null } | null;
-  /**
-   * How the time of the last renewal is known: a watch showed the write (`watched`), from the API server's managedFields timestamp
-   * (`stamp`), or not at all (null).
-   */
+  /** How the last renewal is dated: by a watch, by its managedFields timestamp, or not at all. */
   readonly evidence: 'watched' | 'stamp' | null;
   readonly leaseDurationMs: number | null;
-  /** The number of leader transitions, as the clients wrote it into the lock. */
+  /** As the clients wrote it. */
   readonly transitions: number | null;
   readonly guarded: boolean;
-  /**
-   * The names of the policies that cover the lock, most specific last. If there are none, the built-in defaults apply, unless the lock is
-   * excluded.
-   */
+  /** Most specific last. Without any, the built-in defaults apply, unless the lock is excluded. */
   readonly policies: readonly string[];
-  /**
-   * Whether an early takeover of the lock is rejected, warned of or only audited; null if the lock is excluded. `lockwarden explain` shows
-   * the other rules.
-   */
+  /** For an early takeover; null if the lock is excluded. `lockwarden explain` shows the other rules. */
   readonly enforcement: Enforcement | null;
 }
 
@@ -46,18 +35,18 @@ interface ViewedLock {
   readonly lock: LockRef;
   readonly state: LockState;
   readonly observation: RenewalObservation | null;
-  /** The settings that result from the lock's policies; null if the lock is excluded. */
+  /** Null if the lock is excluded. */
   readonly effective: EffectivePolicy | null;
 }
 
-/** LIMIT: the longest name that is displayed. Real holder identities are host names with a suffix, and much shorter. */
+/** LIMIT: real identities are host names with a suffix, and much shorter. */
 const nameMax = 300;
 
 export function printableTruncatedName(name: string): string {
   return printable(name, nameMax);
 }
 
-/** Summarizes a lock for display. `now` gives the earliest and latest possible value of the API server's clock. */
+/** `now` bounds the API server's time. */
 export function lockDisplayStateOf(
   { lock, state, observation, effective }: ViewedLock,
   now: Interval | null,
@@ -81,7 +70,7 @@ export function lockDisplayStateOf(
   };
 }
 
-/** The state and age of a lease, for display. It ignores the policy's tolerance, which only decides whether a takeover passes. */
+/** Ignores the tolerance, which only decides whether a takeover passes. */
 export function leaseStateAndAgeOf(expiry: Expiry): Pick<LockDisplayState, 'lease' | 'renewedAgoMs'> {
   if (!isLeaseWithDurationAndTime(expiry)) return { lease: expiry.verdict, renewedAgoMs: null };
   const { ageMs, leaseDurationMs } = expiry;

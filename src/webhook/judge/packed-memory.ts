@@ -1,9 +1,8 @@
 /**
- * Stores what a replica remembers about a held lock as one flat object, to spare the garbage collector. Nearly all locks are simply held
- * nearly always. A `LockMemory` is twenty objects, most of which each renewal replaces; in the flat form, a renewal only changes numbers.
+ * Stores the memory of a held lock as one flat object, to spare the garbage collector. Nearly all locks are simply held nearly always. A
+ * `LockMemory` is twenty objects, most of which each renewal replaces; in the flat form, a renewal only changes numbers.
  *
- * INVARIANT: `unflattenLockMemory(flattenLockMemory(memory))` equals `memory`. This is only a form of storage, and no decision depends on
- * it.
+ * INVARIANT: `unflattenLockMemory(flattenLockMemory(memory))` equals `memory`. No decision depends on the form.
  */
 import { noAdmittedWrites } from '../../core/admitted.ts';
 import type { LockMemory } from '../../core/lock-memory.ts';
@@ -35,8 +34,7 @@ export interface FlattenedLockMemory
 }
 
 /**
- * Flattens what is remembered about a lock that is simply held, with no deletion or write pending; null in any other state. The result is
- * meant to be copied into the lock's existing flat object.
+ * Null unless the lock is simply held, with no deletion or write pending. The result is meant to be copied into the existing flat object.
  */
 export function flattenLockMemory(memory: LockMemory): FlattenedLockMemory | null {
   const { stored, ending, deleter, heldAt, unseenUntil, admitted, own, known, renewTimes, learntAt } = memory;
@@ -47,7 +45,7 @@ export function flattenLockMemory(memory: LockMemory): FlattenedLockMemory | nul
   if (record?.renewTime == null || stamp === undefined || latest?.holder !== record.holder) return null;
   if (state.terminating || state.version !== version || record.preferredHolder !== undefined) return null;
   return {
-    // The following fields stay the same while the holder renews.
+    // These stay the same while the holder renews.
     uid: state.uid,
     createdAt: state.createdAt,
     holder: latest.holder,
@@ -68,7 +66,7 @@ export function flattenLockMemory(memory: LockMemory): FlattenedLockMemory | nul
     ownsRenewTime: stamp.ownsRenewTime,
     ownsHolder: stamp.ownsHolder,
     ownsMetadata: stamp.ownsMetadata,
-    // The following fields change with each renewal.
+    // These change with each renewal.
     version,
     heldAt,
     renewTime: record.renewTime.raw,
@@ -82,9 +80,8 @@ export function flattenLockMemory(memory: LockMemory): FlattenedLockMemory | nul
 }
 
 /**
- * Applies an ordinary renewal by the known holder's pod to the lock's flat object, with the same result as the general update of a
- * `LockMemory`. Returns false, and changes nothing, unless the lock has one managedFields entry and the renewal came before the lease
- * expired.
+ * Has the result of `nextLockMemory` for an ordinary renewal by the known holder's pod. Returns false, and changes nothing, unless the lock
+ * has one managedFields entry and the lease had not expired.
  */
 export function applyRenewalInPlace(kept: FlattenedLockMemory, state: LockState, since: Interval): boolean {
   const { version, createdAt, stamps } = state;

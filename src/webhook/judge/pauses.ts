@@ -4,13 +4,11 @@
  */
 import type { MonotonicMs } from '../../core/time.ts';
 
-/** How often a timer must note that this process is running, so that a pause of the process is noticed. */
+/** How often a timer must call `runs`. */
 export const processPauseCheckEveryMs = 1_000;
-/**
- * LIMIT: a shorter pause of this process is ignored. The API server waits this long for the webhook before it stores an unchecked write.
- */
+/** LIMIT: the API server waits this long for the webhook before it stores an unchecked write. */
 const pauseMinMs = 2_000;
-/** LIMIT: admission requests read this soon after a pause may have arrived during it. Reading that backlog takes less time. */
+/** LIMIT: requests read this soon after a pause may have arrived during it. Reading that backlog takes less time. */
 const backlogMs = 1_000;
 
 export class ProcessPauseDetector {
@@ -23,10 +21,7 @@ export class ProcessPauseDetector {
     this.#ranAt = at;
   }
 
-  /**
-   * The earliest time at which an admission request that is read at `at` may have arrived, given pauses of the process. After a pause, Node
-   * may read its sockets before the timer that detects the pause has run.
-   */
+  /** For a request that is read at `at`. After a pause, Node may read its sockets before the timer has run. */
   earliestArrival(at: MonotonicMs): MonotonicMs {
     const since = this.#ranAt !== null && at - this.#ranAt > pauseMinMs ? this.#ranAt : at;
     return this.#last !== null && since - this.#last.until < backlogMs ? this.#last.from : since;

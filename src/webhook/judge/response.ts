@@ -4,7 +4,7 @@
  */
 import { printable } from '../../text/print/text.ts';
 
-/** An `admission.k8s.io/v1` AdmissionReview with its response half. `uid` is empty only when the request's is unknown. */
+/** `uid` is empty only when the request's is unknown. */
 export interface AdmissionReviewResponse {
   readonly apiVersion: 'admission.k8s.io/v1';
   readonly kind: 'AdmissionReview';
@@ -15,7 +15,7 @@ export interface AdmissionReviewResponse {
   };
 }
 
-/** The metav1.Status in the response to a rejected admission request, which the API server passes on to the client. */
+/** A metav1.Status, which the API server passes on to the client. */
 interface ResponseStatus {
   readonly status: 'Failure';
   readonly message: string;
@@ -24,15 +24,14 @@ interface ResponseStatus {
 }
 
 /**
- * The optional parts of an admission response. Warnings reach the client (kubectl prints them). Audit annotations go into the audit log
- * under `<webhook name>/<key>`, so their keys must be qualified names without a slash.
+ * Warnings reach the client. Audit annotations are logged as `<webhook name>/<key>`, so their keys must be qualified names without a slash.
  */
 interface WarningsAndAuditAnnotations {
   readonly warnings?: readonly string[];
   readonly auditAnnotations?: Readonly<Record<string, string>>;
 }
 
-/** LIMIT: the longest message in an admission response. It must fit into the note of the Event that repeats a rejection. */
+/** LIMIT: a message must fit into the note of the Event that repeats it. */
 const messageMaxLength = 1024;
 /**
  * LIMIT: the total length of the warnings in one admission response. The API server cuts each warning to 256 characters once those of all
@@ -45,10 +44,7 @@ export function allowedResponse(uid: string, notes?: WarningsAndAuditAnnotations
   return review({ uid, allowed: true, ...(notes && notesOf(notes)) });
 }
 
-/**
- * Builds the response that rejects a write: 403 Forbidden, with one sentence for a person. The code is never 409, because kubert and
- * client-go take a conflict for a lost race and try again at once, for ever.
- */
+/** The code is never 409, because kubert and client-go take a conflict for a lost race and try again at once, for ever. */
 export function rejectedResponse(
   uid: string,
   rejection: WarningsAndAuditAnnotations & { readonly message: string },
@@ -56,18 +52,12 @@ export function rejectedResponse(
   return review({ uid, allowed: false, status: failure(403, rejection.message), ...notesOf(rejection) });
 }
 
-/**
- * Builds the response to a malformed admission request. The API server never sends one, so no write is lost. `code` is an HTTP status of
- * 400 or above.
- */
+/** For a malformed request. The API server never sends one, so no write is lost. `code` is an HTTP status of 400 or above. */
 export function errorResponse(uid: string, code: number, message: string): AdmissionReviewResponse {
   return review({ uid, allowed: false, status: failure(code, message) });
 }
 
-/**
- * Builds the response that allows a write that lockwarden failed to check, with a warning and an audit annotation, because a broken webhook
- * must not block the cluster. If a policy asks to reject such writes, `unchecked.ts` does so.
- */
+/** A broken webhook must not block the cluster. If a policy asks to reject such writes, `unchecked.ts` does so. */
 export function allowedWithoutCheckResponse(uid: string, why: string): AdmissionReviewResponse {
   return allowedResponse(uid, {
     warnings: [`lockwarden could not check this write, and let it pass: ${why} [CouldNotJudge]`],

@@ -23,26 +23,22 @@ import {
   bytesParsedWithoutValueCountMax,
 } from './bounds.ts';
 
-/** Group and version of a kind or resource; the core group is the empty string. */
+/** The core group is the empty string. */
 interface GroupVersion {
   readonly group: string;
   readonly version: string;
 }
 
-/** The request half of an `admission.k8s.io/v1` AdmissionReview. */
 export interface AdmissionRequest extends LockAdmissionRequest {
-  /** The uid of the admission request, not of the object. Each retry of a write has a new one. Never empty. */
+  /** Of the request, not of the object. Each retry of a write has a new one. Never empty. */
   readonly uid: string;
   readonly kind: GroupVersion & { readonly kind: string };
   readonly resource: GroupVersion & { readonly resource: string };
-  /** The field manager from the request's `options.fieldManager`, or null if the client named none. */
+  /** From `options.fieldManager`; null if the client named none. */
   readonly fieldManager: string | null;
 }
 
-/**
- * The result of parsing an AdmissionReview: its request, or an error. In an error, `status` is the HTTP code (400, 413), `uid` is empty if
- * none was found, and `message` is a sentence for the sender.
- */
+/** In an error, `status` is the HTTP code (400, 413), `uid` is empty if none was found, and `message` is for the sender. */
 type ParsedReview =
   | { readonly ok: true; readonly request: AdmissionRequest }
   | { readonly ok: false; readonly uid: string; readonly status: number; readonly message: string };
@@ -57,7 +53,6 @@ type SentRequest = Omit<AdmissionRequest, 'fieldManager'> & {
   readonly options: { readonly fieldManager: string };
 };
 
-/** Parses the body of an AdmissionReview into a request or an error. A body that is given as bytes must be UTF-8. */
 export function parseReview(body: string | Buffer): ParsedReview {
   const bytes = typeof body === 'string' ? Buffer.from(body) : body;
   const reject = (status: number, message: string, uid = findRequestUidInRawBody(bytes)): ParsedReview => {
@@ -81,21 +76,21 @@ export function parseReview(body: string | Buffer): ParsedReview {
 }
 
 /**
- * Finds the request's uid in an AdmissionReview that cannot be parsed; the empty string if there is none. Go writes fields in the order of
- * the type, so in a body from the API server the uid is within the first hundred bytes.
+ * For a review that cannot be parsed; empty if there is none. Go writes fields in the order of the type, so the API server's uid is within
+ * the first hundred bytes.
  */
 export function findRequestUidInRawBody(body: Buffer): string {
   const match = /"request"\s*:\s*\{\s*"uid"\s*:\s*"([\w.-]{1,128})"/.exec(body.toString('latin1', 0, 1024));
   return match?.[1] ?? '';
 }
 
-/** Reads an admission request, taking missing and mistyped fields as empty. It is valid only if `faultOf` finds no error. */
+/** Takes missing and mistyped fields as empty. The result is valid only if `faultOf` finds nothing. */
 function readRequest(request: Unchecked<SentRequest>): AdmissionRequest {
   const { kind, resource, userInfo, object = null, oldObject = null } = request;
   const uid = asText(request.uid);
   const extra = Object.entries(fieldsOf(userInfo?.extra));
   return {
-    // LIMIT: a longer uid counts as missing, because it is echoed in the response. The API server sends a UUID of 36 characters.
+    // LIMIT: the uid is echoed in the response. The API server sends a UUID of 36 characters.
     uid: uid.length <= 128 ? uid : '',
     kind: { group: asText(kind?.group), version: asText(kind?.version), kind: asText(kind?.kind) },
     resource: {

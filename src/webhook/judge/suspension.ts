@@ -1,6 +1,6 @@
 /**
- * An administrator can suspend lockwarden, so that it rejects nothing. This file has the RoleBinding that stores a suspension, and its
- * effect on decisions. Pure.
+ * While lockwarden is suspended, it rejects nothing. This file has the RoleBinding that stores a suspension, and its effect on decisions.
+ * Pure.
  */
 import type { EventContent } from '../../kube-client/event.ts';
 import type { Role, RoleBinding } from '../../kube-client/objects.ts';
@@ -12,23 +12,20 @@ import type { Settings } from '../../core/settings.ts';
 import { parseTimestampMs, formatMetaV1Time } from '../../core/locks/recorded-time.ts';
 import { printable } from '../../text/print/text.ts';
 
-/**
- * Who suspended lockwarden, why and until when. The texts are safe to print. Times are by the API server's clock, in the form
- * `2026-01-02T03:04:05Z`.
- */
+/** The texts are safe to print. Times are by the API server's clock, in the form `2026-01-02T03:04:05Z`. */
 export interface Suspension {
-  /** The user who suspended lockwarden, as far as the RoleBinding says. */
+  /** As far as the RoleBinding says. */
   readonly by: string;
   readonly reason: string;
   readonly since: string;
-  /** When the suspension ends by itself; null if it lasts until somebody runs `lockwarden resume`. */
+  /** Null if it lasts until `lockwarden resume`. */
   readonly until: string | null;
 }
 
 const rbac = 'rbac.authorization.k8s.io';
 const keys = { by: 'lockwarden.dev/by', reason: 'lockwarden.dev/reason', until: 'lockwarden.dev/until' };
 
-/** LIMIT: the longest user name and reason of a suspension, so that both fit into the note of one Event. */
+/** LIMIT: user name and reason must both fit into the note of one Event. */
 export const suspensionTextLengthMax = 256;
 
 const suspensionRoleBindingTypeMeta = { apiVersion: roleBindings.apiVersion, kind: 'RoleBinding' };
@@ -37,16 +34,13 @@ export function suspensionRoleBindingPlace(namespace: string): ObjectApiLocation
   return { ...roleBindings, namespace, name: suspensionRoleBindingName };
 }
 
-/** The Role whose RoleBinding suspends lockwarden. The manifests install it, and it has no effect until it is bound. */
+/** The manifests install this Role, and it has no effect until it is bound. */
 export const suspensionRole: Role = {
   metadata: { name: suspensionRoleBindingName },
   rules: [suspensionRbacRule],
 };
 
-/**
- * The RoleBinding that suspends lockwarden. It has none of the labels by which Helm, Argo CD and Flux recognise their objects, so they
- * leave it alone.
- */
+/** It has none of the labels by which Helm, Argo CD and Flux recognise their objects, so they leave it alone. */
 export function suspensionRoleBinding(
   ownNamespace: string,
   { by, reason, until }: Omit<Suspension, 'since'>,
@@ -64,10 +58,7 @@ export function suspensionRoleBinding(
   };
 }
 
-/**
- * Reads who suspended lockwarden, why and until when from the RoleBinding's annotations. Any RoleBinding of that name suspends, whatever
- * its annotations are, because it may have been typed in a hurry.
- */
+/** Any RoleBinding of that name suspends, whatever its annotations are, because it may have been typed in a hurry. */
 export function readSuspension({ metadata }: RoleBinding): Suspension {
   const annotation = (key: string): string => metadata?.annotations?.[key] ?? '';
   const manager = metadata?.managedFields?.[0]?.manager ?? '';
@@ -86,12 +77,12 @@ export function describeSuspension({ by, reason, since, until }: Suspension): st
 
 const suspended = new WeakMap<Settings, Settings>();
 
-/** A lock's settings while lockwarden is suspended: every rule only audits, and a violation's log record says why. */
+/** Every rule only audits, and a violation's log record says why. */
 export function suspendedSettings(settings: Settings): Settings {
   const known = suspended.get(settings);
   if (known !== undefined) return known;
-  // While lockwarden is suspended, rules set to `Warn` become `Audit` too. A log record is named after its strictest violation, so a
-  // warning would hide the rule that would have rejected the write.
+  // `Warn` becomes `Audit` too. A log record is named after its strictest violation, so a warning would hide the rule that would have
+  // rejected the write.
   const rules = Object.keys(settings.enforcement).map((reason) => [reason, 'Audit']);
   const result = {
     ...settings,
@@ -102,7 +93,7 @@ export function suspendedSettings(settings: Settings): Settings {
   return result;
 }
 
-/** Builds the Event that says that lockwarden was suspended, or that it was resumed if `suspension` is null. */
+/** Null means that lockwarden was resumed. */
 export function suspensionEvent(ownNamespace: string, suspension: Suspension | null): EventContent {
   const regarding = {
     ...suspensionRoleBindingTypeMeta,

@@ -1,7 +1,6 @@
 /**
- * Lets an admission request wait briefly for a watch event, or for news about the lock from another replica, that could change the decision
- * (`core/missing.ts`). Each change of what the replica knows about the lock wakes the request. All waits of a request, and its pod lookup,
- * share one deadline.
+ * Lets an admission request wait briefly for a watch event or shared facts that could change the decision (`core/missing.ts`). Each change
+ * of the lock's memory wakes it. All waits of a request, and its pod lookup, share one deadline.
  */
 import { admissionLookupDeadlineMs } from '../../kube-client/holder-processes.ts';
 import type { MonotonicClock, Sleep } from '../../runtime/ports.ts';
@@ -16,15 +15,11 @@ import {
 import type { MonotonicMs } from '../../core/time.ts';
 import type { LockMemories } from './lock-memories.ts';
 
-/**
- * LIMIT: how long an admission request waits for a watch event or for news from another replica. The wait ends 100 ms before the request's
- * deadline, because such news often leads to a lookup of the holder's pod.
- */
+/** LIMIT: the wait ends before the deadline, because news often leads to a lookup of the holder's pod. */
 const waitMs = admissionLookupDeadlineMs - 100;
 /**
- * LIMIT: the total size of one namespace's admission requests that may wait for a watch event or for other replicas; further ones are
- * decided at once. A waiting request keeps its body and its connection, so a namespace gets a sixteenth of the memory for bodies
- * (`requestLimits`), and at most 128 of the 1,000 connections.
+ * LIMIT: the total size of one namespace's waiting requests; further ones are decided at once. Each keeps its body and its connection, so a
+ * namespace gets a sixteenth of the memory for bodies (`requestLimits`), and at most 128 of the 1,000 connections.
  */
 const namespaceBytesMax = 4 * 1024 * 1024;
 const reviewBytesMin = namespaceBytesMax / 128;
@@ -38,32 +33,29 @@ interface LockUpdateWaiterDependencies {
 }
 
 export interface PendingAdmissionRequest extends DecisionInputs {
-  /** When the admission request arrived, on the monotonic clock. */
+  /** When the request arrived. */
   readonly at: MonotonicMs;
   readonly bytes: number;
 }
 
 export class LockUpdateWaiter {
   readonly #ports: LockUpdateWaiterDependencies;
-  /** The total size of the waiting admission requests, by namespace. There is no common limit, as one tenant could use it up. */
+  /** Of the waiting requests, by namespace. There is no common limit, as one tenant could use it up. */
   readonly #bytes = new Map<string, number>();
 
   constructor(ports: LockUpdateWaiterDependencies) {
     this.#ports = ports;
   }
 
-  /**
-   * Resolves once the watch event, or the news from another replica, that an admission request needs has arrived, or the time is up. Null
-   * if the request does not wait.
-   */
+  /** Resolves once what is missing has arrived, or the time is up. Null if the request does not wait. */
   untilKnown(review: PendingAdmissionRequest): Promise<void> | null {
     if (this.#missing(review) === null) return null;
     return this.#ifRoom(review, () => this.#follow(review));
   }
 
   /**
-   * If somebody other than the holder deletes a lock that was only just taken, delays the answer until the other replicas have had time to
-   * learn of that holder (`deletionResponseDelayMs`). Null if no delay is needed.
+   * If somebody other than the holder deletes a lock that was only just taken, waits until the other replicas have had time to learn of
+   * that holder. Null if no delay is needed.
    */
   untilSpread(review: PendingAdmissionRequest, decision: Decision): Promise<void> | null {
     const { memories, clock, sleep } = this.#ports;
@@ -74,7 +66,7 @@ export class LockUpdateWaiter {
     return leftMs > 0 ? this.#ifRoom(review, () => sleep(leftMs, new AbortController().signal)) : null;
   }
 
-  /** The time that an admission request has left for looking up the holder's pod. */
+  /** For looking up the holder's pod. */
   leftMs({ at }: PendingAdmissionRequest): number {
     return Math.max(1, at + admissionLookupDeadlineMs - this.#ports.clock.monotonicMs());
   }
@@ -98,8 +90,7 @@ export class LockUpdateWaiter {
       const [missing, uid] = [missingNow(), shownUid()];
       if (missing === null) known.abort();
       if (missing !== 'deletion' || uid === askedFor) return;
-      // Some clients try to acquire a lock by creating it, although it exists. No deletion event will come then, so the API server is asked
-      // whether the lock is still there, which ends the wait.
+      // Some clients try to create a lock although it exists. No deletion event will come then, so the API server is asked.
       askedFor = uid;
       void exists(write.lock).then((isThere) => {
         if (isThere && shownUid() === uid) known.abort();

@@ -1,7 +1,4 @@
-/**
- * Reports a replica's admission decisions. Each rule violation goes to the log, to an Event on the lock and to lockwarden's HTTP read API.
- * Each change of holder goes to the log.
- */
+/** Reports each violation in the log, an Event on the lock and the read API, and each change of holder in the log. */
 import type { Counter } from 'prom-client';
 import type { EventRecorder } from '../../kube-client/event-recorder.ts';
 import { repeatUntilAborted, type Logger, type MonotonicClock, type Sleep } from '../../runtime/ports.ts';
@@ -32,7 +29,7 @@ interface AdmissionDecisionReporterOptions {
   readonly instance: string;
   readonly clock: MonotonicClock;
   readonly sleep: Sleep;
-  /** Returns the current time in Unix milliseconds, by the API server's clock if that is known. */
+  /** Unix milliseconds, by the API server's clock if that is known. */
   readonly nowMs: () => number;
   readonly log: Pick<Logger, 'info' | 'warn'>;
   readonly events: Pick<EventRecorder, 'record'>;
@@ -42,26 +39,22 @@ interface AdmissionDecisionReporterOptions {
     shown(lock: LockRef, at: MonotonicMs): { readonly state: { readonly uid: string } } | null;
     exists(lock: LockRef, at: MonotonicMs): boolean;
   };
-  /** Counts each rejected write for the status of the policy that rejected it. */
+  /** For the status of the policy that rejected the write. */
   readonly policies: { countRejection(policy: string): void };
-  /** The metric that counts the violations and changes of holder that were not reported because there were too many. */
+  /** Counts the records that exceed the rate limits. */
   readonly dropped: Pick<Counter<'record'>, 'inc'>;
 }
 
-/** LIMIT: pending reports need no more frequent check, because repeated violations wait at least ten seconds anyway. */
+/** LIMIT: repeated violations wait at least ten seconds anyway. */
 const tickMs = 1_000;
 /**
- * LIMIT: changes of holder are logged at a limited rate. An election takes seconds, so a lock that changes holders more often than every
- * ten seconds is unhealthy, and twenty lines are enough to show that. The total rate is high, because the loss of a zone may change the
- * holders of ten thousand locks in a minute, and all of those changes must be logged.
+ * LIMIT: an election takes seconds, so a lock that changes holders more often than every ten seconds is unhealthy, and twenty lines show
+ * that. The total is high, because the loss of a zone may change the holders of ten thousand locks in a minute, and all must be logged.
  */
 const changesPerLock: RateLimit = { burst: 20, perSecond: 0.1 };
 const changesInTotal: RateLimit = { burst: 20_000, perSecond: 50 };
 const changingLocksMax = 10_000;
-/**
- * LIMIT: rejected creations are remembered, to attach their Events to the lock once it exists. A lock that is still needed exists again
- * within minutes, and at 6 KiB each the records take 6 MiB at most.
- */
+/** LIMIT: a lock that is still needed exists again within minutes, and at 6 KiB each the records take 6 MiB at most. */
 const creationsKeptMs = 600_000;
 const creationsMax = 1_000;
 
@@ -70,10 +63,7 @@ export class AdmissionDecisionReporter {
   readonly #violations = new ViolationDeduplicator();
   readonly #changes = new TokenBucket(changesInTotal);
   readonly #changesByLock = new Map<string, TokenBucket>();
-  /**
-   * The records of rejected attempts to create locks that do not exist yet, by the number of their group of repeated violations. Their
-   * Events are recorded again once the lock exists.
-   */
+  /** Rejected creations of locks that do not exist yet, by their group of repeated violations. */
   readonly #creations = new Map<number, RejectionRecord>();
   readonly #stopping = new AbortController();
 
@@ -85,16 +75,11 @@ export class AdmissionDecisionReporter {
     void repeatUntilAborted(() => this.tick(), tickMs, this.#options.sleep, this.#stopping.signal);
   }
 
-  /** Stops the periodic reporting, and reports all violations that are still pending. */
   stop(): void {
     this.#stopping.abort();
     this.#write(this.#violations.flush());
   }
 
-  /**
-   * Reports the repeated violations whose next report is due, and records Events again for locks that have been created since their
-   * creation was rejected.
-   */
   tick(): void {
     this.#write(this.#violations.due(this.#options.clock.monotonicMs()));
     this.#repeatEvents();
@@ -112,11 +97,10 @@ export class AdmissionDecisionReporter {
       if (this.#violations.isLatestDue(now)) this.#write(this.#violations.due(now));
     }
     const change = buildHolderChangeRecord(write, decision, judged);
-    // A CREATE is not logged as a change of holder while the watch shows that the lock exists, because admission runs before the API server
-    // finds that the name is taken.
+    // Admission runs before the API server finds that the name is taken, so a CREATE of an existing lock changes nothing.
     if (change === null || (write.operation === 'CREATE' && memories.exists(write.lock, now))) return;
     for (const each of listeners) each.changed(change.namespace, judged.atMs);
-    // The key of the lock's rate limit uses the log record's truncated names, because an AdmissionReview may contain names of any length.
+    // The record's names are truncated, while a review may contain names of any length.
     const lock = JSON.stringify([change.lockKind, change.namespace, change.name]);
     const bucket = this.#changesByLock.get(lock) ?? new TokenBucket(changesPerLock);
     setInLruMap(this.#changesByLock, lock, bucket, changingLocksMax);
@@ -132,7 +116,7 @@ export class AdmissionDecisionReporter {
         record,
         violationLogMessageByEnforcement[record.enforcement],
       );
-      // No Event is recorded for a dry run, because a dry run must have no side effects in the cluster.
+      // A dry run must have no side effects in the cluster.
       if (!record.dryRun) this.#recordEvent(report);
       recent.add(report);
     }
@@ -161,7 +145,7 @@ export class AdmissionDecisionReporter {
     }
   }
 
-  /** Returns the uid of a lock as the replica's watch shows it; empty if the lock does not exist. */
+  /** Empty if the watch shows no such lock. */
   #uidOf({ lockKind: kind, namespace, name }: RejectionRecord): string {
     const { memories, clock } = this.#options;
     return memories.shown({ kind, namespace, name }, clock.monotonicMs())?.state.uid ?? '';

@@ -1,7 +1,6 @@
 /**
- * Creates lockwarden's logger, which writes one JSON object per line, or readable lines on a terminal. Neither a closed pipe nor a full
- * disk ends or stalls the process (see sink.ts). Readable lines are formatted without pino's usual worker thread, because that thread's
- * buffered lines are lost at exit.
+ * The logger: one JSON object per line, or readable lines on a terminal. Neither a closed pipe nor a full disk ends or stalls the process
+ * (see sink.ts). It avoids pino's usual worker thread, whose buffered lines are lost at exit.
  */
 import { pino, stdTimeFunctions, type Logger } from 'pino';
 import { prettyFactory } from 'pino-pretty';
@@ -9,21 +8,21 @@ import type { LogLevel } from './log-level.ts';
 import { holderChangedLogMessage } from './record.ts';
 import { NonBlockingLogLineWriter } from './sink.ts';
 
-/** The logger, with one method per level. Each method takes the structured fields first, and then a constant message. */
+/** Each method takes the fields first, and then a constant message. */
 export type Log = Pick<Logger, LogLevel>;
 
 export interface LoggerWithFlushAndClose {
   readonly log: Log;
-  /** Writes the buffered log lines and stops logging. Lines that cannot be written are dropped. May be called more than once. */
+  /** Writes the buffered lines, or drops them if it cannot, and stops logging. May be called more than once. */
   close(): Promise<void>;
-  /** Writes the buffered log lines synchronously, for use just before the process exits. Never throws. */
+  /** Synchronous, for just before the process exits. Never throws. */
   flush(): void;
 }
 
 export interface LoggerOptions {
   readonly level: LogLevel;
   readonly fd: number;
-  /** Whether to write human-readable log lines instead of JSON. Meant only for a terminal. */
+  /** Readable lines instead of JSON, only for a terminal. */
   readonly pretty: boolean;
   readonly onDrop?: () => void;
 }
@@ -38,7 +37,7 @@ export function createLoggerWithFlushAndClose({
   const render = pretty ? prettyLine() : (line: string) => line;
   const options: pino.LoggerOptions = {
     level,
-    // Omits pino's default pid and hostname: the container runtime knows the pod, and every line would repeat them.
+    // Omits pid and hostname: the container runtime knows the pod.
     base: null,
     timestamp: stdTimeFunctions.isoTime,
     formatters: { level: (label) => ({ level: label }) },
@@ -51,8 +50,8 @@ export function createLoggerWithFlushAndClose({
 const secretKeys = ['token', 'authorization', 'Authorization', 'password', 'keyPem', 'clientKey', 'bearer'];
 
 /**
- * Redacts everything in a log line that looks like a credential, in any field, because an error message may quote an HTTP header.
- * INVARIANT: no pattern matches the closing quote of a JSON string or half of an escape sequence, so a JSON line stays valid.
+ * Redacts what looks like a credential, in any field, because an error message may quote an HTTP header. INVARIANT: no pattern matches the
+ * closing quote of a JSON string or half of an escape sequence, so the line stays valid.
  */
 function withoutSecrets(line: string): string {
   return line
@@ -64,29 +63,23 @@ function withoutSecrets(line: string): string {
     );
 }
 
-/** LIMIT: the header and the claims of a real JSON Web Token are each longer than this. Shorter parts are not redacted. */
+/** LIMIT: the header and the claims of a real JSON Web Token are each longer than this. */
 const tokenPartMin = 10;
 
-/**
- * Whether a word in a log line contains a JSON Web Token. The word is split at its dots, because a single regular expression would take
- * quadratic time on a holder identity that repeats the token prefix `eyJ`.
- */
+/** A single regular expression would take quadratic time on a holder identity that repeats `eyJ`. */
 function containsToken(word: string): boolean {
   const parts = word.split('.');
   const isLong = (part = ''): boolean => part.length >= tokenPartMin;
   return parts.some((part, index) => part.includes('eyJ') && isLong(part) && isLong(parts[index + 1]));
 }
 
-/** The log fields that the terminal format hides, because `detail` already covers them or only programs need them. */
+/** Hidden on a terminal, because `detail` covers them or only programs need them. */
 const hiddenKeys =
   'recordVersion,namespace,name,lockUid,operation,transition,holder,podUid,rule,policy,alsoViolated,' +
   'evidence,elapsedMinMs,elapsedMaxMs,leaseDurationMs,newHolder,remainingMinMs,remainingMaxMs,' +
   'dryRun,enforcement,firstSeen,lastSeen,instance,count,leaseTransitions,observed,neverRefusedFor';
 
-/**
- * Returns the message of a log line for the human-readable terminal format. A line about a change of holder has no `detail` sentence, so
- * the lock and both holders are appended to its message.
- */
+/** A change of holder has no `detail`, so its message gets the lock and both holders. */
 function sentenceOf(line: Readonly<Record<string, unknown>>, messageKey: string): string {
   const message = String(line[messageKey]);
   if (message !== holderChangedLogMessage) return message;

@@ -1,18 +1,17 @@
 /**
- * The schema of the record that describes a violating write in the log, in Events, in lockwarden's HTTP read API and in `lockwarden
- * replay`. Its keys are stable across versions. docs/review.md explains the keys, and docs/review-record.schema.json is generated from this
- * file.
+ * The record of a violating write in the log, Events, the read API and `lockwarden replay`. Its keys are stable across versions.
+ * docs/review.md explains them, and docs/review-record.schema.json is generated from this file.
  */
 import { lockKinds } from '../../core/lock.ts';
 import { z } from 'zod';
 import { enforcementActions, violationReasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
 
-/** The version of the record's schema. It is incremented when a key is removed or changes its meaning, not when one is added. */
+/** Incremented when a key is removed or changes its meaning, not when one is added. */
 export const rejectionRecordSchemaVersion = 1;
 
 /** LIMIT: names of Kubernetes objects have at most 253 characters, and holder identities are built from such names. */
 export const recordTextFieldMaxLength = 256;
-/** LIMIT: the field `detail` of a violation's record may be as long as the rejection message that the client receives. */
+/** LIMIT: as long as the message that the client receives. */
 export const rejectionDetailMaxLength = 1024;
 
 const text = z.string().max(recordTextFieldMaxLength);

@@ -1,7 +1,6 @@
 /**
- * Builds the records that describe rule violations and changes of holder in the log, in Events and in reports. The records have stable keys
- * and no nested objects, so that log stores can index their fields. Names and identities are untrusted, so they are truncated and made
- * printable.
+ * Builds the records of violations and changes of holder. They have stable keys and no nested objects, so that log stores can index them.
+ * Names and identities are untrusted, so they are truncated and made printable.
  */
 import type { Decision } from '../../core/decision.ts';
 import { isLeaseWithDurationAndTime } from '../../core/expiry.ts';
@@ -16,7 +15,6 @@ import {
 import { printable } from '../../text/print/text.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 
-/** The log message for a violation under each enforcement mode. The messages are constant; the details are in the fields. */
 export const violationLogMessageByEnforcement: Readonly<Record<Enforcement, string>> = {
   Deny: 'lock write rejected',
   Warn: 'lock write warned about',
@@ -25,29 +23,28 @@ export const violationLogMessageByEnforcement: Readonly<Record<Enforcement, stri
 
 export const writeRejectedLogMessage = violationLogMessageByEnforcement.Deny;
 
-/** The message that a replica logs when it allows a write that changes a lock's holder. */
 export const holderChangedLogMessage = 'lock changed hands';
 
-/** The message of the first line that a lockwarden replica logs, which marks the start of its process in a log. */
+/** A replica's first line, which marks the start of its process in a log. */
 export const processStartLogMessage = 'health port listening';
 
 interface AdmissionRequestMetadata {
   readonly reviewUid: string;
   readonly instance: string;
-  /** When the replica checked the admission request, in Unix milliseconds. */
+  /** When the request was checked, in Unix milliseconds. */
   readonly atMs: number;
 }
 
-/** The log record of an allowed write that changed a lock's holder. Durations are in milliseconds, and null if unknown. */
+/** Durations are null if unknown. */
 export type HolderChangeRecord = ReturnType<typeof commonFields> & {
-  /** The lock's holder after the write; null if the write released or deleted the lock. */
+  /** Null if the write released or deleted the lock. */
   readonly newHolder: string | null;
   readonly leaseTransitions: number | null;
-  /** The reason that the user passed to `lockwarden release`, if that command released the lock. */
+  /** The reason that was given to `lockwarden release`. */
   readonly releaseReason?: string;
 };
 
-/** Builds the log record of a write's most severe violation, with only the reasons of the others; null if there is none. */
+/** Describes the most severe violation, with only the reasons of the others; null if there is none. */
 export function buildRejectionRecord(
   write: LockWrite,
   decision: Decision,
@@ -59,7 +56,7 @@ export function buildRejectionRecord(
   return {
     recordVersion: rejectionRecordSchemaVersion,
     ...commonFields(write, decision, judged),
-    // The lock's uid is left empty for a creation, because the API server generates a new uid for each attempt.
+    // Empty for a creation, because the API server generates a new uid for each attempt.
     lockUid: short(write.before?.uid ?? ''),
     enforcement: first.enforcement,
     wouldBeHolder: shortOrNull(lockRecordOf(write.after)?.holder),
@@ -78,7 +75,7 @@ export function buildRejectionRecord(
   };
 }
 
-/** Builds the log record of a change of holder; null if the holder stays the same, or the write was rejected or a dry run. */
+/** Null if the holder stays the same, or the write was rejected or a dry run. */
 export function buildHolderChangeRecord(
   write: LockWrite,
   decision: Decision,
@@ -103,9 +100,7 @@ export function buildHolderChangeRecord(
 type Repeats = Pick<RejectionRecord, 'count' | 'firstSeen' | 'lastSeen'>;
 
 /**
- * Merges two records of the same repeated violation: it adds their counts, and keeps the earliest and the latest time. All other fields
- * come from `known`. Either record may be the older, as in the logs of several API servers. The timestamps have a fixed format, so they are
- * compared as text.
+ * Either record may be the older, as in the logs of several API servers. The timestamps have a fixed format, so they are compared as text.
  */
 export function mergeRecordCountsAndTimes<R extends Repeats>(known: R, more: Repeats): R {
   return {
@@ -139,8 +134,8 @@ function commonFields(
 }
 
 /**
- * Lists the reasons of the violations that would not reject this write even if their rule were set to `Deny`, such as a suspicion without
- * proof. Without the list, a record in audit mode would suggest that enforcing the rule rejects the write.
+ * The reasons that would not reject this write even under `Deny`, such as a suspicion without proof. Without them, a record in audit mode
+ * would suggest that enforcing the rule rejects it.
  */
 function neverRefusedFor({ violations }: Decision): Pick<RejectionRecord, 'neverRefusedFor'> {
   const proven = violations.filter(({ isCapped }) => isCapped !== true).map(({ reason }) => reason);

@@ -1,4 +1,4 @@
-/** Builds the Kubernetes Event that a replica records on a lock when a write to the lock violates a rule. */
+/** The Event on a lock about a write that violates a rule. */
 import { truncateEventNote, type EventContent } from '../../kube-client/event.ts';
 import { apiVersionOf } from '../../core/locks/lock-object.ts';
 import type { RejectionRecord } from './record-schema.ts';
@@ -6,9 +6,8 @@ import type { RejectionRecord } from './record-schema.ts';
 const actions = { Deny: 'Reject', Warn: 'Warn', Audit: 'Audit' };
 
 /**
- * Builds the Event for a violating write. Its note has the message that the client received, the writer, and the admission request's uid,
- * by which the full record can be found in the log.
- * INVARIANT: all reports of the same repeated violation produce the same content, or each report would become a separate Event.
+ * The review's uid leads to the full record in the log. INVARIANT: all reports of a repeated violation have the same content, or each would
+ * become a separate Event.
  */
 export function kubernetesEventForViolation(record: RejectionRecord): EventContent {
   const { lockKind: kind, namespace, name, lockUid, enforcement, reason, reviewUid } = record;

@@ -8,14 +8,11 @@
 import { fstatSync, writeSync } from 'node:fs';
 import { systemErrorCodeOf } from '../../runtime/errors.ts';
 
-/**
- * LIMIT: the size of the buffer for unwritten log lines. A rejection's line takes about 1 KiB, so four thousand can wait for a stalled
- * reader before any is dropped.
- */
+/** LIMIT: a rejection's line takes about 1 KiB, so four thousand can wait for a stalled reader. */
 const waitingLengthMax = 4 * 1024 * 1024;
-/** LIMIT: a write to a full pipe (EAGAIN) is retried this soon, because its reader is normally busy only for milliseconds. */
+/** LIMIT: the reader of a full pipe is normally busy only for milliseconds. */
 const retryMs = 10;
-/** LIMIT: how long the shutdown waits for buffered log lines. Writing them takes milliseconds, unless the reader is gone. */
+/** LIMIT: writing the buffered lines takes milliseconds, unless the reader is gone. */
 const closeTimeoutMs = 500;
 
 type WriteBytes = (fd: number, bytes: Buffer) => number;
@@ -24,21 +21,14 @@ export class NonBlockingLogLineWriter {
   readonly #fd: number;
   readonly #onDrop: () => void;
   readonly #write: WriteBytes;
-  /** `#writing` holds the bytes that the file descriptor has not accepted yet, and `#waiting` the lines queued after them. */
+  /** The bytes that the descriptor has not accepted yet. `#waiting` has the lines after them. */
   #writing = Buffer.alloc(0);
   #waiting = '';
-  /**
-   * Whether the log output written so far ends in the middle of a line. If the rest of that line is dropped after a failed write, the next
-   * line must be preceded by a line break.
-   */
+  /** If the rest of the current line is dropped, the next one must begin with a line break. */
   #isMidLine = false;
   #isClosed = false;
   #isScheduled = false;
 
-  /**
-   * @param onDrop called for each log line that is dropped
-   * @param write writes bytes to the file descriptor, and returns how many bytes it wrote or throws a system error
-   */
   constructor(fd: number, onDrop: () => void, write: WriteBytes = writeSync) {
     this.#fd = fd;
     this.#onDrop = onDrop;
@@ -46,7 +36,7 @@ export class NonBlockingLogLineWriter {
     unblock(fd);
   }
 
-  /** Queues a log line, including its line break. Lines are written together after the current turn of the event loop. */
+  /** `line` includes its line break. Lines are written together after the current turn of the event loop. */
   write(line: string): void {
     if (this.#isClosed || this.#writing.length + this.#waiting.length + line.length > waitingLengthMax) {
       this.#onDrop();
@@ -57,7 +47,7 @@ export class NonBlockingLogLineWriter {
     this.#isScheduled = true;
   }
 
-  /** Stops accepting lines. Resolves when all are written, or after `closeTimeoutMs`, when the remaining ones are dropped. */
+  /** Resolves when all lines are written, or drops the rest after `closeTimeoutMs`. */
   async close(): Promise<void> {
     this.#isClosed = true;
     for (let waitedMs = 0; !this.#writeOut() && waitedMs < closeTimeoutMs; waitedMs += retryMs) {
@@ -66,7 +56,7 @@ export class NonBlockingLogLineWriter {
     this.#dropQueue();
   }
 
-  /** Writes the queued lines synchronously, just before the process exits. Waits briefly if the log's reader is busy. */
+  /** Synchronous, for just before the process exits. Waits briefly for a busy reader. */
   flush(): void {
     const sleeper = new Int32Array(new SharedArrayBuffer(4));
     for (let waitedMs = 0; !this.#writeOut() && waitedMs < closeTimeoutMs; waitedMs += retryMs) {
@@ -80,7 +70,7 @@ export class NonBlockingLogLineWriter {
     if (this.#isScheduled) setTimeout(() => this.#run(), retryMs).unref();
   }
 
-  /** Writes queued log lines until the queue is empty, and then returns true. Returns false if the file descriptor would block. */
+  /** True once the queue is empty; false if the descriptor would block. */
   #writeOut(): boolean {
     try {
       while (this.#writing.length > 0 || this.#waiting !== '') {
@@ -108,13 +98,12 @@ export class NonBlockingLogLineWriter {
   }
 }
 
-/** Makes writes to standard output or standard error fail with EAGAIN instead of blocking, if that stream is a pipe or a socket. */
+/** Makes writes to stdout or stderr fail with EAGAIN instead of blocking, if it is a pipe or a socket. */
 function unblock(fd: number): void {
   const stream = fd === 1 ? 'stdout' : fd === 2 ? 'stderr' : null;
   if (stream === null || !isPipe(fd)) return;
-  // Accessing `process.stdout` or `process.stderr` makes Node create the stream, which sets the descriptor to non-blocking. The logger does
-  // not write through that stream, but the error handler keeps other writes, such as Node's warnings, from crashing the process when the
-  // reader is gone.
+  // The access makes Node create the stream, which sets the descriptor to non-blocking. The handler keeps other writes, such as Node's
+  // warnings, from crashing the process when the reader is gone.
   process[stream].on('error', () => undefined);
 }
 

@@ -10,8 +10,7 @@ interface DecisionMetrics {
 }
 
 /**
- * LIMIT: an admission decision takes about ten microseconds, plus up to 800 ms for a pod lookup. Anything longer means that the process was
- * stalled.
+ * LIMIT: a decision takes about ten microseconds, plus up to 800 ms for a pod lookup. Anything longer means that the process was stalled.
  */
 const decisionBuckets = [
   0.00001, 0.000025, 0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25,
@@ -76,7 +75,7 @@ export function createDecisionMetrics(registry: MetricRegistry): DecisionMetrics
   };
 }
 
-/** The metric labels of an admission decision come from its first violation, which is the most severe. */
+/** The first violation is the most severe. */
 function labelsOf({
   outcome,
   violations: [first],

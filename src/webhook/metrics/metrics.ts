@@ -30,17 +30,14 @@ const rotationSteps = ['create', 'replaceBroken', 'prepare', 'switch', 'renewLea
 
 export type WebhookMetrics = Metrics['webhook'];
 
-/** LIMIT: the latency buckets range from the time that an ordinary admission request takes to the webhook's timeout. */
+/** LIMIT: from an ordinary admission request to the webhook's timeout. */
 const durationBuckets = [
   0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2,
 ];
-/**
- * LIMIT: the buckets for the delay in sharing knowledge of a lock between replicas. They range from the time for one ConfigMap write and
- * its watch event to the delay during a flood of holder changes.
- */
+/** LIMIT: from one ConfigMap write and its watch event to the delay during a flood of holder changes. */
 const windowBuckets = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30];
 
-/** @param processMetrics adds prom-client's process metrics. They cannot be removed, so add them only once per process. */
+/** prom-client's process metrics cannot be removed, so add them only once per process. */
 export function createMetrics(
   clock: Pick<Clock, 'monotonicMs'>,
   { processMetrics }: { readonly processMetrics: boolean },
@@ -114,7 +111,7 @@ export class Metrics {
 
   readonly protection = {
     suspended: this.registry.computed('lockwarden_suspended', '1 if lockwarden is suspended, else 0.'),
-    /** The labels of the suspension gauge are free text, which is safe because the gauge has at most one series. */
+    /** Free text is safe here, because the gauge has at most one series. */
     suspension: this.registry.gauge(
       'lockwarden_suspension_info',
       'Who has suspended lockwarden, why, and until when. Absent unless it is suspended.',
@@ -171,7 +168,7 @@ export class Metrics {
   };
 
   /**
-   * The metrics of lockwarden's own leader election, with the same names as in Kubernetes' components.
+   * Named as in Kubernetes' components.
    * SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/metrics/prometheus/clientgo/leaderelection/metrics.go
    */
   readonly election = {
@@ -183,7 +180,7 @@ export class Metrics {
     slowpath: this.registry.counter('leader_election_slowpath_total', 'Renewals that needed a read.', 'name'),
   };
 
-  /** The metrics about the webhook's serving certificate and CA, named like those of cert-manager. */
+  /** Named like those of cert-manager. */
   readonly certificates = {
     expiry: this.registry.gauge(
       'lockwarden_certificate_expiration_timestamp_seconds',
@@ -261,7 +258,7 @@ export class Metrics {
     initCounterSeriesAtZero(this.reviewsDropped, { record: ['violation', 'change'] });
   }
 
-  /** Creates a gauge of the seconds since an event. It exports an age and not a timestamp, as the wall clock may be wrong. */
+  /** Exports an age in seconds and not a timestamp, as the wall clock may be wrong. */
   #age(name: string, help: string, ...labelNames: string[]): ComputedGauge<MonotonicMs> {
     const gauge = this.registry.computed(name, help, ...labelNames);
     const secondsSince = (at: number | null) =>

@@ -1,17 +1,16 @@
-/** A prom-client registry with helper methods that create and register a metric in one call. */
+/** A prom-client registry that creates and registers a metric in one call. */
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 
 type Labels = Readonly<Record<string, string>>;
 
-/** A gauge that is computed at each scrape. */
 export interface ComputedGauge<Value = number> {
-  /** Adds a series whose value `read` computes at each scrape. The series is left out if `read` returns null. */
+  /** Adds a series that `read` computes at each scrape. Null leaves it out. */
   follow(read: () => Value | null, labels?: Labels): void;
 }
 
 /**
- * Initializes a counter to 0 for each combination of the given label values. Prometheus sees an increase only after an earlier sample, so
- * it would miss the first event of a series that did not exist before.
+ * Creates a series for each combination of labels. Prometheus sees an increase only after an earlier sample, so it would miss the first
+ * event of a new series.
  */
 export function initCounterSeriesAtZero(
   counter: Counter,

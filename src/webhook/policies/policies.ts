@@ -1,6 +1,5 @@
 /**
- * Keeps the replica's in-memory store of policies up to date, with one watch each on LockPolicies, ClusterLockPolicies and namespaces (for
- * their labels).
+ * Keeps the store of policies up to date, with one watch each on LockPolicies, ClusterLockPolicies and namespaces (for their labels).
  *
  * The CRDs are optional: without them there are no policies. They may be installed or removed at any time.
  */
@@ -33,33 +32,27 @@ import type { CommonDependencyKeys, PickDependencies } from '../replica/context.
 import type { LockWatches } from '../replica/lock-watch.ts';
 
 export interface WatchedPolicy {
-  /**
-   * The policy object from the latest watch event, reduced to its generation and status. A tenant could put hundreds of kilobytes into the
-   * other fields.
-   */
+  /** Reduced to generation and status, because a tenant could put hundreds of kilobytes into the other fields. */
   latest: WatchedObject<LockPolicyObject>;
-  /** The generation of the policy that this replica last saved in `status.lastValid`, the copy of the last valid spec. */
+  /** The generation that this replica last saved in `status.lastValid`. */
   offeredGeneration?: number;
-  /** How many writes this replica has rejected under the policy, and has not yet added to the policy's status. */
+  /** This replica's rejections that are not yet added to the status. */
   unwrittenRejections: number;
-  /** A status update that got no response, and so may be stored: how many rejections it added, and the resulting total. */
+  /** An update that got no response, and so may be stored: how many rejections it added, and the resulting total. */
   unconfirmed?: { readonly added: number; readonly total: number } | undefined;
 }
 
-/**
- * LIMIT: policy changes are debounced for this long. A policy must take effect within two seconds, and a list of five thousand policies
- * should trigger only one reconciliation.
- */
+/** LIMIT: a policy must take effect within two seconds, and a list of five thousand should trigger only one reconciliation. */
 const debounceMs = 100;
 /**
- * LIMIT: after a burst of thirty policy changes, at most one change a second is passed on. Each makes the leader rewrite CEL expressions,
- * which every API server must compile.
+ * LIMIT: after a burst of thirty, one change a second is passed on. Each makes the leader rewrite CEL expressions, which every API server
+ * must compile.
  */
 const sustainedMs = 1_000;
 const burstMs = 30 * sustainedMs;
-/** LIMIT: the policy watch backs off only briefly, so that the first policy takes effect soon after the CRDs are installed. */
+/** LIMIT: the first policy must take effect soon after the CRDs are installed. */
 const backoff = { capMs: 5_000 };
-/** LIMIT: the policy CRDs count as removed only after 404s for this long. A starting API server answers 404 for a few seconds. */
+/** LIMIT: the CRDs count as removed only after 404s for this long. A starting API server answers 404 for a few seconds. */
 const startingMs = 10_000;
 /**
  * LIMIT: how often policies and namespaces are listed again, to catch changes that a watch has missed. A missed policy change is noticed
@@ -76,19 +69,16 @@ interface Options extends PickDependencies<
   readonly locks: Pick<LockWatches, 'includeNodes'>;
 }
 
-/**
- * Watches policies and namespaces. Emits `change` if the policies in the store have changed, and `update` after any watch event, even a
- * status update. Both events are debounced.
- */
+/** Emits `change` if the store has changed, and `update` after any watch event, even a status update. Both are debounced. */
 export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
   readonly store: PolicyStore;
-  /** The policy objects from the watches, keyed by `describePolicy`. */
+  /** By `describePolicy`. */
   readonly watched = new Map<string, WatchedPolicy>();
   readonly #options: Options;
   readonly #watches: (Watch<LockPolicyObject> | Watch<Namespace>)[];
   #emittedVersion = 0;
   #isDebouncing = false;
-  /** For the rate limit on `change` events: when all policy changes so far would have been emitted at the sustained rate. */
+  /** When all changes so far would have been emitted at the sustained rate. */
   #caughtUpAt = 0;
   readonly #stopping = new AbortController();
   readonly #rereading: Loop;
@@ -125,7 +115,7 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
     await Promise.all([...this.#watches, this.#rereading].map((each) => each.stop()));
   }
 
-  /** Counts a rejected write for the status of the policy that caused it. `policy` is the name in the admission decision. */
+  /** `policy` is the name in the decision. */
   countRejection(policy: string): void {
     const watched = this.watched.get(policy);
     if (watched !== undefined) watched.unwrittenRejections += 1;
@@ -200,13 +190,12 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
     const known = this.watched.get(policy);
     const latest = withoutContent(whole);
     const isReplaced = known !== undefined && known.latest.uid !== latest.uid;
-    // A policy that was deleted and recreated must not fall back on the last valid spec of its predecessor.
+    // A recreated policy must not fall back on the last valid spec of its predecessor.
     if (isReplaced) this.store.delete(ref);
     if (known === undefined || isReplaced) this.watched.set(policy, { latest, unwrittenRejections: 0 });
     else known.latest = latest;
     this.#emitSoon();
-    // An update that keeps the policy's generation changes only metadata or status, so the policy is not parsed again. The exception is an
-    // invalid policy whose status holds a newer last valid spec than this replica knows.
+    // The same generation is not parsed again, unless it is invalid and its status holds a newer last valid spec than this replica knows.
     const stored = this.store.get(ref);
     const hasNews =
       stored?.generation !== generationOf(latest.object) ||
@@ -227,16 +216,13 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
     }
   }
 
-  /**
-   * Fetches the policies that were ignored because their namespace exceeded its policy limits, and that fit again. Their specs were not
-   * kept in memory.
-   */
+  /** Fetches the policies that exceeded their namespace's limits, and fit again. Their specs were not kept. */
   async #reread(signal: AbortSignal): Promise<number> {
     for (const stored of [...this.store.policies].filter(mustReloadPolicyBackWithinQuota)) {
       const { ref } = stored;
       const collection = { ...policyResources.LockPolicy, namespace: ref.namespace };
       const take = (found: WatchedObject<LockPolicyObject>): void => {
-        // If the policy's UID or generation has changed meanwhile, the fetched copy is ignored, and the watch delivers the new one.
+        // If the policy has changed meanwhile, the watch delivers the new one.
         const isSame =
           this.watched.get(describePolicy(ref))?.latest.uid === found.uid &&
           generationOf(found.object) === stored.generation;
@@ -255,7 +241,7 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
   }
 
   #synced(kind: string): void {
-    // The watch on node Leases starts before the policies count as listed, so that readiness also waits for its first list.
+    // This comes first, so that readiness also waits for the list of node Leases.
     if (isNamespaceNamedByLeasePolicy(this.store, nodeLeaseNamespace)) this.#options.locks.includeNodes();
     this.#options.sync.listed(kind);
     this.#emitSoon();
@@ -291,8 +277,7 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
 }
 
 /**
- * LIMIT: the maximum size of a policy status that is kept in memory. It exceeds the longest status that lockwarden writes. The conditions
- * of a larger status are treated as missing, and are written again.
+ * LIMIT: this exceeds the longest status that lockwarden writes. The conditions of a larger one count as missing, and are written again.
  */
 const statusLengthMax = 65_536;
 

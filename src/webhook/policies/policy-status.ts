@@ -47,14 +47,14 @@ interface Options extends PickDependencies<CommonDependencyKeys | 'failures'> {
 }
 
 /**
- * LIMIT: after updating the policy statuses, the writer rests 19 times as long as it has worked. So it uses a twentieth of the leader's
- * time, however often a tenant edits its policies.
+ * LIMIT: the writer rests 19 times as long as it has worked, so it uses a twentieth of the leader's time, however often a tenant edits its
+ * policies.
  */
 const restFactor = 19;
-/** LIMIT: the longest pause between two rounds of status updates, and so about how stale a policy's status can be. */
+/** LIMIT: about how stale a status can be. */
 const restMsMax = 60_000;
 
-/** LIMIT: if a policy's status update finds the API server overloaded, the next waits at least until the next periodic round of updates. */
+/** LIMIT: an overloaded API server is left alone at least until the next periodic round. */
 const afterOverload = { baseMs: 10_000, capMs: 30_000 };
 
 export class PolicyStatusWriter {
@@ -73,7 +73,7 @@ export class PolicyStatusWriter {
     this.#conditions = conditions;
   }
 
-  /** Writes the policy statuses that have changed. A call during a running update joins that update. Never throws. */
+  /** Writes the statuses that have changed, or joins the running round. Never throws. */
   refresh(): Promise<void> {
     return (this.#running ??= this.#writeAll().finally(() => (this.#running = null)));
   }
@@ -98,7 +98,7 @@ export class PolicyStatusWriter {
     let hasFailed = false;
     for (const policy of [...policies.store.policies]) {
       const next = leads ? await this.#conditions.of(policy, pacer) : null;
-      // Thousands of status updates take a while. If this replica loses the leadership meanwhile, the next leader writes the rest.
+      // Thousands of updates take a while. If this replica stops leading, the next leader writes the rest.
       if (signal.aborted || (leads && !leadership.leads)) return;
       const error = await this.#write(policy, next, pacer);
       if (error !== null) failures.failed('PolicyStatus', error);
@@ -114,10 +114,7 @@ export class PolicyStatusWriter {
     this.#restsUntil = clock.monotonicMs() + Math.min(restFactor * pacer.workMs, restMsMax);
   }
 
-  /**
-   * Writes one policy's status, and resolves to the error if the write failed, or else to null. `next` is null on a follower,
-   * which writes only its count of rejections and, rarely, `status.lastValid`.
-   */
+  /** Resolves to the error, or null. `next` is null on a follower, which writes only its rejections and, rarely, `lastValid`. */
   async #write(policy: StoredPolicy, next: NextStatus | null, pacer: WorkTimeSlicer): Promise<unknown> {
     const { client, logger } = this.#options;
     const name = describePolicy(policy.ref);
@@ -132,8 +129,7 @@ export class PolicyStatusWriter {
     const rejections = (before.rejections ?? 0) + unwrittenRejections;
     const counted = next?.(before, rejections) ?? { rejections };
     if (!isUnsaved && isStored(counted, before)) return null;
-    // A merge patch keeps the fields that it omits. So an obsolete `status.releaseDeniedIn` (the namespaces in which lockwarden lacks the
-    // permission to release locks) must be set to null explicitly.
+    // A merge patch keeps the fields that it omits, so an obsolete one must be set to null.
     const cleared = next !== null && before.releaseDeniedIn !== undefined && { releaseDeniedIn: null };
     const valid = policy.inForce;
     const lastValid =
@@ -147,16 +143,15 @@ export class PolicyStatusWriter {
       });
       await pacer.waitFor(request);
       if (lastValid !== undefined) watched.offeredGeneration = lastValid.generation;
-      // Rejections that were counted during the request remain for the next status update.
+      // Rejections that were counted during the request remain for the next update.
       watched.unwrittenRejections -= unwrittenRejections;
       watched.unconfirmed = undefined;
       return null;
     } catch (error) {
-      // The policy's status counts rejected writes. If several status updates in a row get no response, the total that the first would have
-      // stored is remembered. Whichever update was stored, the stored count has reached at least that total.
+      // If several updates in a row get no response, the first total is kept. Whichever was stored, the count has reached at least that.
       if (isOutcomeUnknownError(error) && unwrittenRejections > 0)
         watched.unconfirmed = { added: unwrittenRejections, total: watched.unconfirmed?.total ?? rejections };
-      // The policy was changed or deleted meanwhile. The watch delivers the new state, and the next round tries again.
+      // The watch delivers the new state, and the next round tries again.
       if (isKubeErrorOfKind(error, 'conflict') || isKubeErrorOfKind(error, 'not-found')) return null;
       logger.warn({ policy: name, reason: messageOf(error) }, 'status of lock policy not written');
       return error;
@@ -169,10 +164,7 @@ export function policyStatusSubresourceOf({ ref }: StoredPolicy): ObjectApiLocat
   return { ...policyResources[ref.kind], namespace, name: ref.name, subresource: 'status' };
 }
 
-/**
- * Whether a policy's stored status already equals the new status. The CRD of an earlier lockwarden release prunes `releaseDeniedIn`, so the
- * absence of that field alone causes no write.
- */
+/** The CRD of an earlier release prunes `releaseDeniedIn`, so its absence alone causes no write. */
 function isStored({ releaseDeniedIn, ...status }: PolicyStatus, before: PolicyStatus): boolean {
   return isDeepStrictEqual(
     before.releaseDeniedIn === undefined ? status : { ...status, releaseDeniedIn },
@@ -181,8 +173,8 @@ function isStored({ releaseDeniedIn, ...status }: PolicyStatus, before: PolicySt
 }
 
 /**
- * Finds out whether a policy's status update that got no response was stored. It was if the watch shows the expected count of rejected
- * writes. Its rejections must then not be added again, or the count would grow with each timeout.
+ * An update without a response was stored if the watch shows the expected count. Its rejections must then not be added again, or the count
+ * would grow with each timeout.
  */
 function confirmRejections(watched: WatchedPolicy): void {
   const { latest, unconfirmed } = watched;
@@ -193,16 +185,15 @@ function confirmRejections(watched: WatchedPolicy): void {
 }
 
 /**
- * Whether the policy's last valid spec still has to be saved in `status.lastValid`. Normally the leader saves it. A follower does so only
- * if the current spec is invalid, and the follower knows a newer valid spec than the saved one.
+ * Whether the last valid spec still has to be saved in `status.lastValid`. A follower saves it only if the current spec is invalid, and it
+ * knows a newer valid one than the saved.
  */
 function hasUnsavedVersion(
   { inForce, faults }: StoredPolicy,
   watched: WatchedPolicy,
   leads: boolean,
 ): boolean {
-  // `status.lastValid` is a copy of the policy's last valid spec, and each generation is written to it only once. The CRD of an earlier
-  // lockwarden release prunes that field, so the write would otherwise repeat for ever.
+  // Each generation is written only once. The CRD of an earlier release prunes the field, so the write would otherwise repeat for ever.
   if (inForce === null || inForce.generation === watched.offeredGeneration) return false;
   const saved = lastValidGenerationOf(watched.latest.object);
   return faults.length > 0 ? inForce.generation > saved : leads && inForce.generation !== saved;

@@ -9,26 +9,19 @@ import type { Labels } from '../../policy/selector.ts';
 import { testMarkPrefix } from '../../policy/test-namespaces.ts';
 
 /**
- * The key of the label on lockwarden's Namespace that marks a lock as used by `lockwarden test --cluster`. LIMIT: a label's name has at
- * most 63 characters, so the key holds 160 bits of a hash of the lock's name. That is enough that a tenant cannot find another name with
- * the same hash.
+ * LIMIT: a label's name has at most 63 characters, so the key holds 160 bits of a hash. That is enough that a tenant cannot find another
+ * lock name with the same hash.
  */
 export function lockUnderTestLabelKey(lock: LockRef): string {
   return testMarkPrefix + createHash('sha256').update(describeLock(lock)).digest('hex').slice(0, 40);
 }
 
-/**
- * The value of the label that marks a lock as under test: the time at which the mark expires, in Unix seconds. The mark must expire,
- * because a test that is killed cannot remove it.
- */
+/** The mark's expiry in Unix seconds. A test that is killed cannot remove its marks. */
 export function lockUnderTestLabelValue(untilMs: number): string {
   return String(Math.ceil(untilMs / 1_000));
 }
 
-/**
- * Reads the labels on lockwarden's Namespace that mark locks or namespaces as a test's. Returns each mark's expiry in Unix milliseconds, by label key.
- * A mark with an unreadable value counts as expired.
- */
+/** The expiry of each mark of a lock or namespace, in Unix milliseconds, by label. An unreadable one counts as expired. */
 export function lockUnderTestExpiriesByLabel(labels: Labels): ReadonlyMap<string, number> {
   const marks = Object.entries(labels).filter(([label]) => label.startsWith(testMarkPrefix));
   return new Map(

@@ -1,7 +1,4 @@
-/**
- * Knows the locks on which a policy test (`lockwarden test`) is running. The webhook checks writes to these locks as usual, but reports
- * them nowhere, because the test stages thefts on purpose.
- */
+/** Knows the locks on which `lockwarden test` stages thefts. Writes to them are checked as usual, but reported nowhere. */
 import type { LockRef } from '../../core/lock.ts';
 import type { Labels } from '../../policy/selector.ts';
 import type { PolicyStore } from '../../policy/store.ts';
@@ -21,7 +18,7 @@ export class LocksUnderPolicyTest {
     this.#options = options;
   }
 
-  /** When the label that marks a lock as under a policy test expires, in Unix milliseconds. Null if no test is running on it. */
+  /** When the lock's mark expires, in Unix milliseconds. Null if no test is running on it. */
   untilMs(lock: LockRef): number | null {
     const { store, config, nowMs } = this.#options;
     const labels = store.labelsOf(config.namespace);

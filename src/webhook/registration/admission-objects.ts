@@ -1,6 +1,6 @@
 /**
- * Builds the parts that lockwarden's admission policies, policy bindings and webhooks have in common: labels, parameters and selectors.
- * SOURCE: the API types of these objects: https://github.com/kubernetes/api/blob/v0.36.3/admissionregistration/v1/types.go
+ * What lockwarden's admission policies, bindings and webhooks have in common: labels, parameters and selectors.
+ * SOURCE: https://github.com/kubernetes/api/blob/v0.36.3/admissionregistration/v1/types.go
  */
 import { admissionPolicies, leases } from '../../kube-client/resources.ts';
 import type {
@@ -24,7 +24,7 @@ export function admissionMetadataOf(component: 'anchor' | 'switch' | 'fence', na
   return { name, labels: { ...managedByLockwardenLabels, 'app.kubernetes.io/component': component } };
 }
 
-/** Builds an admission policy. INVARIANT: its failure policy is `Ignore`, so that a CEL expression that fails cannot block a cluster. */
+/** INVARIANT: the failure policy is `Ignore`, so that a failing CEL expression cannot block a cluster. */
 export function admissionPolicy(
   metadata: ObjectMeta,
   spec: AdmissionPolicySpec,
@@ -43,10 +43,7 @@ export function admissionBinding(
 
 export const leaseParamKind = { apiVersion: leases.apiVersion, kind: 'Lease' };
 
-/**
- * The `paramRef` that gives an admission policy binding a Lease as its parameter. INVARIANT: `parameterNotFoundAction` is never `Deny`, or
- * a missing Lease would block every write that the policy matches.
- */
+/** INVARIANT: `parameterNotFoundAction` is never `Deny`, or a missing Lease would block every write that the policy matches. */
 export function leaseParamRef(namespace: string, name: string): ParamRef {
   return { name, namespace, parameterNotFoundAction: 'Allow' };
 }

@@ -8,10 +8,7 @@ import {
 import type { ObjectApiLocation } from '../../kube-client/paths.ts';
 import type { AdmissionPolicy, AdmissionPolicyBinding, KubeObject } from '../../kube-client/objects.ts';
 
-/**
- * An admission policy or its binding. The only mutating ones are the no-op policies that keep the API server watching Leases (anchors.ts),
- * and lockwarden reads only those of their fields that validating ones have too.
- */
+/** Only anchors (anchors.ts) are mutating, and lockwarden reads only those of their fields that validating ones have too. */
 export type AdmissionObject = AdmissionPolicy | AdmissionPolicyBinding;
 
 export function isAdmissionPolicy(object: AdmissionObject): object is AdmissionPolicy {
@@ -34,7 +31,7 @@ export function metadataNameOf(object: KubeObject): string {
   return object.metadata?.name ?? '';
 }
 
-/** The object's name as `kubectl` takes it: `validatingadmissionpolicy/lockwarden-switch`. */
+/** As `kubectl` takes it: `validatingadmissionpolicy/lockwarden-switch`. */
 export function kindSlashNameOf(object: KubeObject): string {
   return `${object.kind?.toLowerCase() ?? ''}/${metadataNameOf(object)}`;
 }

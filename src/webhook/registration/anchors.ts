@@ -23,8 +23,7 @@ import {
 
 export const leaseWatchAnchorPolicyName = 'lockwarden-anchor';
 /**
- * The name of the no-op admission policy that `lockwarden fence` prints to keep API servers watching Leases. It differs from the installed
- * copy's, so that kubectl neither changes nor deletes the policy that Helm or Argo CD manages.
+ * `lockwarden fence` prints an anchor of another name, so that kubectl neither changes nor deletes the one that Helm or Argo CD manages.
  */
 export const fenceCommandAnchorPolicyName = 'lockwarden-anchor-for-fences';
 
@@ -44,10 +43,7 @@ const doNothing = {
   } satisfies MutatingAdmissionPolicy['spec'],
 };
 
-/**
- * Builds the no-op admission policy that keeps API servers watching Leases, and its binding. LIMIT: API servers before Kubernetes 1.36 have
- * no mutating admission policies.
- */
+/** LIMIT: API servers before Kubernetes 1.36 have no mutating admission policies. */
 export function leaseWatchAnchorObjects(
   type: 'Validating' | 'Mutating',
   name = leaseWatchAnchorPolicyName,
@@ -64,7 +60,7 @@ export function leaseWatchAnchorObjects(
   return [admissionPolicy(metadata, policy, type), admissionBinding(metadata, binding, type)];
 }
 
-/** Whether the cluster has the no-op admission policy that keeps API servers watching Leases. It works only with a binding. */
+/** An anchor works only with its binding. */
 export function hasLeaseWatchAnchorPolicy(
   policies: readonly AdmissionPolicy[],
   bindings: readonly AdmissionPolicyBinding[],

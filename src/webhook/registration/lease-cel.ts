@@ -1,28 +1,25 @@
 /**
- * CEL fragments that read the fields of a Lease and the timestamps in its managedFields, in such a way that no expression fails, whatever
- * the object contains. `&&` short-circuits, so sizes and types are checked before any operation that could fail.
+ * CEL that reads a Lease's fields and the timestamps in its managedFields, and never fails, whatever the object contains. `&&`
+ * short-circuits, so sizes and types are checked before any operation that could fail.
  */
 import { managedFieldsEntriesMax } from '../../core/lock.ts';
 import type { ElectionRecordFields } from '../../core/locks/fields.ts';
 import { all } from './cel.ts';
 
-/** An RE2 pattern for the years 1900 to 2199, the only ones in which timestamps are parsed. CEL durations cannot exceed 292 years. */
+/** 1900 to 2199, because CEL durations cannot exceed 292 years. */
 const parsedYears = '(19|2[01])[0-9]{2}';
 
-/**
- * A CEL test of whether a value is a MicroTime string, as in a Lease's spec. The type is checked too, because a zero MicroTime is stored as
- * null.
- */
+/** The type is checked too, because a zero MicroTime is stored as null. */
 export function isMicroTimeCel(value: string, years = parsedYears): string {
   return isTime(value, years, '01-02T03:04:05.000000');
 }
 
-/** A CEL test of whether a value is a timestamp in whole seconds, as the API server writes it into an object's metadata. */
+/** As the API server writes times into metadata. */
 export function isWholeSecondTimeCel(value: string, years = parsedYears): string {
   return isTime(value, years, '01-02T03:04:05');
 }
 
-/** A CEL test for a timestamp string like `example`. Between the year and the `Z`, only the length is checked. */
+/** Between the year and the `Z`, only the length of `example` is checked. */
 function isTime(value: string, years: string, example: string): string {
   return all(`type(${value}) == string`, `${value}.matches('^${years}-.{${example.length}}Z$')`);
 }
@@ -41,10 +38,7 @@ function fieldsOf(variable: string) {
     holder,
     duration,
     renewTime,
-    /**
-     * Whether managedFields is short enough to be examined. The limit also bounds the CEL cost of comparing each old entry with each new
-     * one.
-     */
+    /** The limit also bounds the cost of comparing each old entry with each new one. */
     hasFewEntries: `size(${entries}) <= ${managedFieldsEntriesMax}`,
     isHeld: all(`type(${holder}) == string`, `${holder} != ''`),
     hasDuration: all(`type(${duration}) == int`, `${duration} > 0`),
@@ -52,17 +46,17 @@ function fieldsOf(variable: string) {
   };
 }
 
-/** CEL expressions for a Lease's fields: before the write, after it, and as the parameter of an admission policy. */
+/** A Lease before the write, after it, and as the parameter of an admission policy. */
 export const oldLeaseCel = fieldsOf('oldObject');
 export const newLeaseCel = fieldsOf('object');
 export const paramLeaseCel = fieldsOf('params');
 
-/** A CEL test of whether a write leaves a field of a Lease's spec unchanged. A field that stays absent is unchanged. */
+/** A field that stays absent is unchanged. */
 export function keepsSpecFieldCel(field: keyof ElectionRecordFields): string {
   return `object.?spec.?${field} == oldObject.?spec.?${field}`;
 }
 
-/** Builds a CEL test of whether the managedFields entry in the variable `entry` owns a field. */
+/** Whether the managedFields entry in the variable `entry` owns a field. */
 export type FieldOwnershipCelBuilder = (entry: string) => string;
 
 function ownership(field: keyof ElectionRecordFields): FieldOwnershipCelBuilder {
@@ -75,15 +69,12 @@ export const managedFieldsEntryOwnsCel = {
   renewTime: ownership('renewTime'),
 };
 
-/** A CEL test of whether the old managedFields entry `o` and the new entry `m` belong to the same field manager. */
+/** Compares the old managedFields entry `o` with the new entry `m`. */
 export const isSameFieldManagerCel = all(
   ...['manager', 'operation', 'subresource', 'apiVersion'].map((key) => `o.?${key} == m.?${key}`),
 );
 
-/**
- * A CEL expression for a holder's name that is safe to put into a rejection message. CEL cannot escape single characters, so a name that is
- * not all printable ASCII is replaced by a fixed text.
- */
+/** For a rejection message. CEL cannot escape single characters, so a name that is not all printable ASCII is replaced. */
 export function printableNameCel(name: string): string {
   return `(${name}.matches('^[ -~]*$') ? ${name} : 'a name with special characters')`;
 }

@@ -35,52 +35,50 @@ interface MatchCondition {
 }
 
 export interface NonLockObjectRef {
-  /** If the namespace is absent, objects of this name skip the webhook in every namespace. */
+  /** If absent, the name skips the webhook in every namespace. */
   readonly namespace?: string;
   readonly name: string;
 }
 
 /**
- * The name of a match condition, which says which writes a webhook receives. Where a lock policy asks to fail closed, the writes are split
- * between a fail-closed and a fail-open webhook.
+ * Says which writes a webhook receives. Where a policy asks to fail closed, they are split between a fail-closed and a fail-open webhook.
  */
 export type LockMatchConditionName =
   'a-lock' | 'not-a-plain-renewal' | 'fails-closed' | 'fails-open' | 'fails-open-or-a-plain-renewal';
 
 const annotation = celString(leaderAnnotation);
 
-/** LIMIT: the longest holder identity whose renewals skip the webhook. Real identities are pod names with a suffix, and much shorter. */
+/** LIMIT: renewals by a longer identity go to the webhook. Real ones are pod names with a suffix, and much shorter. */
 const holderCharactersMax = 512;
 /**
- * LIMIT: the longest leader annotation whose renewals skip the webhook. A usual one has some 300 bytes, and searching 4 KiB costs a
- * thousandth of the CEL budget.
+ * LIMIT: renewals of a longer leader annotation go to the webhook. A usual one has some 300 bytes, and searching 4 KiB costs a thousandth
+ * of the CEL budget.
  */
 const recordCharactersMax = 4096;
 /**
- * LIMIT: how far a renew time may be ahead of the API server's time for the renewal to skip the webhook. Clients read their clock before
- * they send, so a minute ahead means a wrong clock.
+ * LIMIT: a renewal that is further ahead of the API server's time goes to the webhook. Clients read their clock before they send, so that
+ * means a wrong clock.
  */
 const renewTimeAhead = "duration('60s')";
 
-/** The years that match conditions accept in timestamps. Times outside this range may not sort correctly as text. */
+/** Times in other years may not sort correctly as text. */
 const years = '[12][0-9]{3}';
-/** A pattern for a timestamp up to its whole seconds, and the number of characters in that part. */
+/** A timestamp up to its whole seconds, and the length of that part. */
 const toTheSecond = celString('[12][0-9]{3}-[0-9]{2}-[0-9]{2}[T ][0-9]{2}:[0-9]{2}:[0-9]{2}');
 const secondCharacters = 19;
 /**
- * A pattern for the renew time in the JSON of a leader annotation: RFC 3339 in UTC, or without a zone, as Python's `str(datetime)` writes
- * it. A time with another offset cannot be compared as text, so such renewals are sent to the webhook.
+ * The renew time in a leader annotation: RFC 3339 in UTC, or without a zone, as Python's `str(datetime)` writes it. Another offset cannot
+ * be compared as text, so such renewals go to the webhook.
  */
 const renewTimeMember = celString(
   '"renewTime": ?"[12][0-9]{3}-[0-9]{2}-[0-9]{2}[T ][0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?Z?"',
 );
 
-/** A pattern for the renew time in the JSON of a leader annotation, with any time zone offset. */
+/** The same with any offset. */
 const anyRenewTimeMember = celString('"renewTime": ?"[0-9]{4}-[-0-9T :.Z+]{14,40}"');
 
 /**
- * The match conditions that select dry runs on the canary Lease, which replicas try to steal to test the webhook. The match conditions for
- * real locks do not tell dry runs from other writes.
+ * Select dry runs on the canary. The conditions for real locks do not tell dry runs from other writes.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/admission/plugin/cel/compile.go (BuildRequestType: `dryRun` may be
  * absent)
  */
@@ -89,10 +87,7 @@ export const canaryLeaseMatchConditions: readonly MatchCondition[] = [
   { name: 'a-dry-run', expression: 'request.?dryRun.orValue(false) == true' },
 ];
 
-/**
- * A match condition that keeps the routine dry-run test of the webhook from reaching a replica while lockwarden is suspended. A test that
- * does arrive thus also proves that lockwarden is not suspended, which saves reading the RoleBinding that would suspend it.
- */
+/** A probe that arrives in spite of this condition also proves that lockwarden is not suspended, which saves reading the RoleBinding. */
 export function skipCanaryWhileSuspendedCondition(ownNamespace: string): MatchCondition {
   const isOther = `object.?spec.?holderIdentity.orValue('') != ${celString(canaryTakeoverIdentities.unlessSuspended)}`;
   return {
@@ -101,10 +96,7 @@ export function skipCanaryWhileSuspendedCondition(ownNamespace: string): MatchCo
   };
 }
 
-/**
- * The match conditions of a webhook for locks: one condition, or none if every write is sent. The group `records` means ConfigMap and
- * Endpoints locks.
- */
+/** One condition, or none if every write is sent. `records` means ConfigMap and Endpoints locks. */
 export function lockMatchConditions(
   group: 'leases' | 'records',
   name: LockMatchConditionName,
@@ -123,9 +115,8 @@ export function lockMatchConditions(
 }
 
 /**
- * The CEL tests that make up each match condition. Where a policy fails closed, a second webhook that fails open gets the renewals of a
- * holder whose clock is wrong, and the writes while lockwarden is suspended. The test for a suspension calls the authorizer, so it comes
- * last and never runs for a renewal.
+ * Where a policy fails closed, a second webhook that fails open gets the renewals of a holder whose clock is wrong, and the writes during a
+ * suspension. The test for that calls the authorizer, so it comes last and never runs for a renewal.
  */
 function termsByCondition(
   { isPlain, isAny }: { readonly isPlain: string; readonly isAny: string },
@@ -144,22 +135,15 @@ function hasRecord(variable: string): string {
   return all(`${variable} != null`, `${annotation} in ${variable}.?metadata.?annotations.orValue({})`);
 }
 
-/** A CEL test of whether a request is about an object that is known not to be a lock. A CREATE with a generated name never matches. */
 function isRequestFor({ namespace, name }: NonLockObjectRef): string {
   if (namespace === undefined) return isRequestForNameCel(name);
   return all(`request.?namespace.orValue('') == ${celString(namespace)}`, isRequestForNameCel(name));
 }
 
-/**
- * A CEL test for an update of an object without managedFields. Renewals of such a lock cannot be recognised, so all of its updates must
- * pass while lockwarden is down.
- */
+/** Without managedFields, renewals cannot be recognised, so all updates must pass while lockwarden is down. */
 const isUntracked = all(isUpdateCel, `size(${oldLeaseCel.entries}) == 0`);
 
-/**
- * A CEL test for requests by the control plane's deleting controllers, such as the garbage collector. The deletion of a namespace or an
- * owner waits for them, so an outage of lockwarden must not block them.
- */
+/** The deletion of a namespace or an owner waits for these controllers, so an outage of lockwarden must not block them. */
 const isBySystem = `request.?userInfo.?username.orValue('') in ${celList(controlPlaneDeleterUsers)}`;
 
 const failsOpen = any(isUntracked, isBySystem);
@@ -167,8 +151,8 @@ const failsOpen = any(isUntracked, isBySystem);
 const fewEntries = all(newLeaseCel.hasFewEntries, oldLeaseCel.hasFewEntries);
 
 /**
- * A CEL test of whether the managedFields entry `m` existed before the write, with the same time. The entry may have lost fields to another
- * manager. It must not have gained one of the `guarded` fields, because that field would then look older than it is.
+ * The managedFields entry `m` existed before the write, with the same time. It may have lost fields to another manager. It must not have
+ * gained a `guarded` field, which would then look older than it is.
  */
 function isOldEntry(guarded: readonly FieldOwnershipCelBuilder[]): string {
   const same = all(
@@ -180,11 +164,11 @@ function isOldEntry(guarded: readonly FieldOwnershipCelBuilder[]): string {
 }
 
 /**
- * A CEL test that managedFields looks as it does after an honest renewal. When the renew time changes, the API server removes that field
- * from all other entries and puts the current time on the requester's entry. So the field has exactly one owner, and all other entries must
- * be old, which rules out forged timestamps.
+ * managedFields look as after an honest renewal. When the renew time changes, the API server removes that field from all other entries and
+ * puts the current time on the requester's. So the field has exactly one owner, and all other entries are old, which rules out forged
+ * timestamps.
  *
- * @param renewTimeSecond the renew time, if it must not be far ahead of the time in its managedFields entry
+ * @param renewTimeSecond the renew time, if it must not be far ahead of its entry's time
  */
 function stampedByThisWrite(
   ownsField: FieldOwnershipCelBuilder,
@@ -196,13 +180,12 @@ function stampedByThisWrite(
     const limit = `string(timestamp(${entry}.time) + ${renewTimeAhead}).substring(0, ${secondCharacters})`;
     return all(
       hasManagedFieldsTimeCel(entry, years),
-      // The renew time is no later than the API server's managedFields timestamp, or only slightly ahead. A renew time cut to seconds is a
-      // prefix of an equal timestamp, so it sorts first.
+      // A renew time cut to seconds is a prefix of an equal timestamp, so it sorts first.
       any(`${renewTimeSecond} <= ${entry}.time`, `${renewTimeSecond} <= ${limit}`),
     );
   };
   const only = 'object.metadata.managedFields[0]';
-  // Comparing each old managedFields entry with each new one costs too much for a long list, which need only keep its length.
+  // Comparing each old entry with each new one costs too much for a long list, which need only keep its length.
   const isLong = all(
     not(newLeaseCel.hasFewEntries),
     `size(${newLeaseCel.entries}) == size(${oldLeaseCel.entries})`,
@@ -216,10 +199,7 @@ function stampedByThisWrite(
   return `size(${newLeaseCel.entries}) == 1 ? (${all(ownsField(only), isCurrent(only))}) : (${several})`;
 }
 
-/**
- * A CEL test for an ordinary renewal of a Lease, as all the election libraries that were studied write it: same holder and duration, and a
- * later renew time. The other fields may change.
- */
+/** A renewal as all the studied election libraries write it: same holder and duration, and a later renew time. Other fields may change. */
 const plainLeaseRenewal = all(
   keepsSpecFieldCel('holderIdentity'),
   keepsSpecFieldCel('leaseDurationSeconds'),
@@ -236,7 +216,7 @@ const plainLeaseRenewal = all(
   ),
 );
 
-/** A CEL test for a renewal of a Lease by a holder whose clock may be far ahead, or may have been set back. */
+/** A renewal by a holder whose clock may be far ahead, or may have been set back. */
 const leaseRenewal = all(
   keepsSpecFieldCel('holderIdentity'),
   keepsSpecFieldCel('leaseDurationSeconds'),
@@ -262,10 +242,10 @@ const smallRecords = all(
 );
 
 /**
- * A CEL test for a renewal of a ConfigMap or Endpoints lock: in the leader annotation, everything but the value of its one renew time stays
- * the same, byte for byte. So the JSON need not be parsed, and nothing can be smuggled in that some client would read differently.
- * `[x].exists(name, ...)` binds a search result to a name, which is cheaper than searching again. If the new text has exactly one renew
- * time and the surrounding text is equal, the old text has exactly one too.
+ * In the leader annotation, everything but the value of its one renew time stays the same, byte for byte. So the JSON need not be parsed,
+ * and nothing can be smuggled in that some client would read differently. `[x].exists(name, ...)` binds a search result to a name, which is
+ * cheaper than searching again. If the new text has exactly one renew time and the surrounding text is equal, the old text has exactly one
+ * too.
  */
 function renewsRecord(member: string, timesAgree: readonly string[], renewTimeSecond?: string): string {
   return all(
@@ -284,7 +264,7 @@ function renewsRecord(member: string, timesAgree: readonly string[], renewTimeSe
 const plainRecordRenewal = renewsRecord(
   renewTimeMember,
   [
-    // Both renew times must have the same form and length, so that comparing them as text orders them by time.
+    // Only times of the same form and length can be ordered as text.
     'size(now[0]) == size(then)',
     "now[0].lastIndexOf('T') == then.lastIndexOf('T')",
     "now[0].lastIndexOf(' ') == then.lastIndexOf(' ')",
@@ -294,13 +274,12 @@ const plainRecordRenewal = renewsRecord(
   `now[0].find(${toTheSecond}).replace(' ', 'T')`,
 );
 
-/** A CEL test for a renewal of a ConfigMap or Endpoints lock, whatever the holder's clock and time zone. */
+/** A renewal whatever the holder's clock and time zone. */
 const recordRenewal = renewsRecord(anyRenewTimeMember, ["then != ''", 'now[0] != then']);
 
 /**
- * A CEL test for a write to a ConfigMap or Endpoints lock that changes only other things than the leader annotation (data, subsets,
- * labels). The managedFields entries that own the annotation are unchanged, and at most one other entry, the requester's, is new or
- * changed.
+ * A write that changes other things than the leader annotation (data, subsets, labels). The managedFields entries that own the annotation
+ * are unchanged, and at most one other, the requester's, is new or changed.
  */
 const untouchedRecord = all(
   fewEntries,

@@ -6,10 +6,10 @@
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 
 /**
- * Whether the renew time that an admission policy quoted in its answer to a dry run is older than the one stored before that dry run. That
- * also happens if the API server's cache only lags, so callers try again before they conclude that the cache is stuck.
+ * A cache that only lags also quotes an older time, so callers try again before they conclude that it is stuck.
  *
- * @param quoted empty if the quoted Lease was never renewed; null if the answer has no quote
+ * @param quoted empty if the Lease was never renewed; null if the answer has no quote
+ * @param storedBefore the stored renew time before the dry run
  */
 export function isQuotedRenewTimeStale(quoted: string | null, storedBefore: string): boolean {
   return (

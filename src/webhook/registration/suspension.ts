@@ -10,7 +10,7 @@ import { isAdmissionPolicy, type AdmissionObject } from './admission-paths.ts';
 import { apiGroup } from '../../policy/api.ts';
 import { any, celString } from './cel.ts';
 
-/** The name shared by the RoleBinding that suspends lockwarden, its Role, and the ServiceAccount that it names. */
+/** Also the name of its Role and its ServiceAccount. */
 export const suspensionRoleBindingName = 'lockwarden-suspended';
 
 export const suspensionRbacRule = {
@@ -20,10 +20,9 @@ export const suspensionRbacRule = {
 } as const;
 
 /**
- * A CEL test of whether lockwarden is suspended, which asks the authorizer for the permission that only the suspending RoleBinding grants.
- * The authorizer's reason must name that RoleBinding, or a cluster that allows everything to all ServiceAccounts would always count as
+ * The authorizer's reason must name the RoleBinding, or a cluster that allows everything to all ServiceAccounts would always count as
  * suspended.
- * SOURCE: the authorizer in CEL: https://kubernetes.io/docs/reference/using-api/cel/#kubernetes-authorizer-library
+ * SOURCE: https://kubernetes.io/docs/reference/using-api/cel/#kubernetes-authorizer-library
  */
 export function isLockwardenSuspendedCel(ownNamespace: string): string {
   const [namespace, name] = [celString(ownNamespace), celString(suspensionRoleBindingName)];
@@ -41,7 +40,7 @@ export function withSuspensionCheck<T extends AdmissionObject>(object: T, ownNam
     expression: any(each.expression ?? '', 'variables.isSuspended'),
   }));
   if (validations.length === 0) return object;
-  // CEL variables are evaluated on demand, so a write that passes anyway costs no call of the authorizer.
+  // Variables are evaluated on demand, so a write that passes anyway costs no call of the authorizer.
   const isSuspended = { name: 'isSuspended', expression: isLockwardenSuspendedCel(ownNamespace) };
   return {
     ...object,
@@ -49,7 +48,7 @@ export function withSuspensionCheck<T extends AdmissionObject>(object: T, ownNam
   };
 }
 
-/** Whether a stored admission policy or webhook checks for a suspension. Those of earlier lockwarden versions do not. */
+/** The admission policies and webhooks of earlier releases have none. */
 export function hasSuspensionCheck(object: unknown): boolean {
   return JSON.stringify(object).includes(celString(suspensionRoleBindingName));
 }

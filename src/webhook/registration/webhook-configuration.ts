@@ -25,15 +25,12 @@ import { hasSuspensionCheck } from './suspension.ts';
 export const ownWebhookConfigurationName = 'lockwarden';
 export const webhookConfigurationPlace = { ...webhookConfigurations, name: ownWebhookConfigurationName };
 export const canaryLeaseWebhookName = 'canary.lockwarden.dev';
-/**
- * The name of an extra fail-closed webhook, which exists only to make the API server say why a call of lockwarden failed. It is used if the
- * webhook that lockwarden normally tests with dry runs must fail open.
- */
+/** An extra fail-closed webhook that only makes the API server say why a call failed. It is used if the canary's webhook must fail open. */
 export const callFailureCauseWebhookName = 'canary-cause.lockwarden.dev';
 
 const flagLabel = 'lockwarden.dev/enforcement-flag';
 
-/** The `--enforcement` flag of the replica that wrote a webhook configuration. Earlier versions wrote no label, and mean `Deny`. */
+/** The `--enforcement` of the replica that wrote the configuration. Earlier releases wrote no label, and mean `Deny`. */
 export function enforcementFlagOf(configuration: WebhookConfiguration | null): Enforcement {
   const flag = configuration?.metadata?.labels?.[flagLabel] ?? '';
   return defaultEnforcementFromLabels({ [enforcementLabel]: flag || 'Deny' });
@@ -50,48 +47,39 @@ export type WebhookAddress =
     };
 
 export interface WebhookCallSettingsByNamespace extends NamespacesByWebhookSettings {
-  /**
-   * Whether renewals are sent to the webhook in the namespaces that are neither excluded nor have special settings. The failure policy
-   * there is always `Ignore`.
-   */
+  /** For the namespaces that are neither excluded nor special. The failure policy there is always `Ignore`. */
   readonly renewals: 'skip' | 'inspect';
 }
 
 export interface WebhookConfigurationOptions {
   readonly address: WebhookAddress;
-  /** The CAs for lockwarden's serving certificate, as PEM text. */
+  /** As PEM. */
   readonly caBundle: string;
   readonly leases: WebhookCallSettingsByNamespace;
-  /** How the webhook is called for ConfigMap and Endpoints locks. */
+  /** For ConfigMap and Endpoints locks. */
   readonly records: WebhookCallSettingsByNamespace;
-  /** lockwarden's own namespace. From there, the API server sends only the dry runs with which lockwarden tests its webhook. */
+  /** From there, the API server sends only dry runs on the canary. */
   readonly ownNamespace: string;
   readonly notLocks: readonly NonLockObjectRef[];
-  /** Whether writes of LockFences are sent to the webhook too, so that it checks them like policies. */
+  /** Whether writes of LockFences are sent too, to be checked like policies. */
   readonly reviewsFences?: boolean;
-  /**
-   * Whether the webhook for lockwarden's own dry-run tests fails open. No webhook for Leases then fails closed unless a policy asks for it.
-   */
+  /** If set, no webhook for Leases fails closed unless a policy asks for it. */
   readonly canaryFailsOpen?: boolean;
-  /** The version of lockwarden, for a label on the webhook configuration. */
+  /** For a label. */
   readonly version?: string;
-  /** The replica's `--enforcement` flag, for a label on the webhook configuration that CLI commands read. */
+  /** The replica's `--enforcement`, for a label that commands read. */
   readonly enforcement?: Enforcement;
 }
 
 /**
- * LIMIT: the webhook's timeout. client-go gives a renewal five seconds, so two seconds for a webhook that does not answer leave three for a
- * second attempt.
+ * LIMIT: client-go gives a renewal five seconds, so a webhook that does not answer leaves three for a second attempt.
  * SOURCE: the default of ten seconds has cost whole control planes their leaders: https://github.com/kubernetes/kubernetes/issues/90217
  */
 const timeoutSeconds = 2;
 
 const kindsOf = { leases: specLockKinds, records: annotationLockKinds };
 
-/**
- * Builds lockwarden's ValidatingWebhookConfiguration. Every field that the API server would default is written out, so that the result can
- * be compared with the stored object.
- */
+/** Every default of the API server is written out, so that the result can be compared with the stored object. */
 export function desiredWebhookConfiguration(
   options: WebhookConfigurationOptions,
 ): WebhookConfiguration & { readonly webhooks: readonly Webhook[] } {
@@ -134,7 +122,7 @@ function lockEntries(group: keyof typeof kindsOf, options: WebhookConfigurationO
 }
 
 /**
- * The match condition of each webhook that serves a group of namespaces with the same call settings, by the prefix of the webhook's name.
+ * The match condition of each webhook for these namespaces, by the prefix of its name.
  *
  * INVARIANT: a fail-closed webhook never receives renewals, or updates of objects whose renewals cannot be recognised: an outage of
  * lockwarden must not cost a healthy leader its lock. Nor does it receive writes by the control plane's deleting controllers: deleting a
@@ -150,10 +138,7 @@ function conditionsOf({
     : { 'fail.': 'fails-closed', 'fail-untracked.': 'fails-open' };
 }
 
-/**
- * The webhook that warns of mistakes in a LockPolicy, ClusterLockPolicy or LockFence when it is written. It fails open, so an outage of
- * lockwarden blocks no such write.
- */
+/** Warns of mistakes in a policy or LockFence. It fails open, so an outage of lockwarden blocks no such write. */
 function policiesEntry(options: WebhookConfigurationOptions): Webhook {
   const plurals = [
     lockPolicyKindDefinition.plural,
@@ -170,9 +155,8 @@ function policiesEntry(options: WebhookConfigurationOptions): Webhook {
 }
 
 /**
- * The webhook for the canary Lease, which replicas try to steal to test that the API server calls them. It matches only dry runs on that
- * Lease. It has the same address and CA bundle as the webhooks for real locks, so the result holds for those too. It fails closed, because
- * the API server then reports why a call failed.
+ * The canary's webhook has the address and CA bundle of those for real locks, so a proof holds for them too. It fails closed, because the
+ * API server then reports why a call failed.
  *
  * Gardener does not hibernate a cluster with a webhook for Leases that fails closed, whatever its selectors. There, this webhook fails
  * open, and a second one fails closed for dry runs on a ConfigMap.
@@ -201,10 +185,7 @@ function canaryEntries(options: WebhookConfigurationOptions): readonly Webhook[]
   ];
 }
 
-/**
- * Whether a stored webhook configuration keeps lockwarden's routine dry-run test from reaching the webhook while lockwarden is suspended.
- * Configurations of earlier lockwarden versions do not.
- */
+/** The configurations of earlier releases do not. */
 export function skipsCanaryWhileSuspended(configuration: WebhookConfiguration | null): boolean {
   const entry = configuration?.webhooks?.find(({ name }) => name === canaryLeaseWebhookName);
   return hasSuspensionCheck(entry?.matchConditions ?? []);
@@ -215,7 +196,7 @@ function commonFields({ address, caBundle }: WebhookConfigurationOptions): Webho
     clientConfig: { ...addressOf(address), caBundle: Buffer.from(caBundle).toString('base64') },
     matchPolicy: 'Equivalent',
     objectSelector: {},
-    // For real writes, the webhook logs and updates what the replica remembers about the lock. For dry runs it does not.
+    // For real writes, the webhook logs and updates the lock's memory.
     sideEffects: 'NoneOnDryRun',
     timeoutSeconds,
     admissionReviewVersions: ['v1'],

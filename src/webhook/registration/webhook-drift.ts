@@ -1,20 +1,15 @@
-/**
- * Finds the fields in which a stored object differs from its desired state, for the webhook configuration and other objects that lockwarden
- * owns.
- */
+/** Finds the fields in which an object that lockwarden owns differs from its desired state. */
 import type { KubeObject, WebhookConfiguration } from '../../kube-client/objects.ts';
 import { isObject } from '../../core/locks/json.ts';
 
-/** LIMIT: the most differing field paths that are reported. More would overload a log line, and mean that nearly all differ. */
+/** LIMIT: more paths would overload a log line, and mean that nearly all differ. */
 const pathsMax = 20;
 
 /**
- * The field paths at which the stored webhook configuration differs from the desired one, at most `pathsMax`; empty if it need not be
- * written.
+ * The differing field paths; empty if no write is needed.
  *
- * lockwarden owns all of `webhooks`. Additions count as drift too, because an extra webhook or selector could disable the checks. API
- * server defaults get no special treatment, because `desired` spells them out. In the metadata, only the desired labels are compared, so
- * other tools may add their own.
+ * lockwarden owns all of `webhooks`. Additions count as drift too, because an extra webhook or selector could disable the checks. `desired`
+ * spells out the API server's defaults. In the metadata, only the desired labels are compared, so other tools may add their own.
  */
 export function webhookDrift(
   actual: WebhookConfiguration | null | undefined,
@@ -26,10 +21,7 @@ export function webhookDrift(
 
 type WithSpec = KubeObject & { readonly spec?: object };
 
-/**
- * The paths of the `spec` fields and labels in which a stored object differs from the desired one. lockwarden owns the whole `spec`, so
- * `desired` must spell out all non-empty API server defaults.
- */
+/** Also compares labels. lockwarden owns the whole `spec`, so `desired` must spell out all non-empty API server defaults. */
 export function driftedSpecFieldPaths(
   actual: WithSpec | null | undefined,
   desired: WithSpec,
@@ -54,10 +46,7 @@ function* differences(actual: unknown, desired: unknown, path: string): Generato
   } else if (actual !== desired && !(isEmpty(actual) && isEmpty(desired))) yield path;
 }
 
-/**
- * Whether a value is null, an empty list or an empty object. These count as equal, because the API server omits an empty list, and may
- * return an empty object that was not sent.
- */
+/** Empty values count as equal, because the API server omits an empty list, and may return an empty object that was not sent. */
 function isEmpty(value: unknown): boolean {
   if (value == null) return true;
   return Array.isArray(value) ? value.length === 0 : isObject(value) && Object.keys(value).length === 0;

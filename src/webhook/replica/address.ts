@@ -1,20 +1,19 @@
-/** Computes the address at which API servers call the webhook, and the host names that the serving certificate needs for it. */
+/** The address at which API servers call the webhook, and the host names that its certificate needs. */
 import { admissionReviewUrlPath as path, type ServeConfig } from './config.ts';
 import type { WebhookAddress } from '../registration/webhook-configuration.ts';
 
 type Config = Pick<ServeConfig, 'namespace' | 'webhookUrl'>;
 
-/** Name of lockwarden's Service, and the port that it offers. */
 const serviceName = 'lockwarden';
 const servicePort = 443;
 
-/** Returns the Service reference or URL for the webhook's `clientConfig`. `port` is the one that is really listened on. */
+/** `port` is the one that is really listened on. */
 export function webhookAddress(config: Config & Pick<ServeConfig, 'port'>, port: number): WebhookAddress {
   if (config.webhookUrl === null) {
     return { kind: 'service', namespace: config.namespace, name: serviceName, port: servicePort, path };
   }
   const url = new URL(config.webhookUrl);
-  // With `--port 0` the operating system picks the port, so the port in the webhook URL is replaced by the actual one.
+  // With `--port 0` the operating system picks the port.
   if (config.port === 0) url.port = String(port);
   return { kind: 'url', url: url.href };
 }
@@ -24,10 +23,7 @@ export function webhookTlsServerName({ webhookUrl, namespace }: Config): string 
   return webhookUrl?.hostname.replace(/^\[(.*)\]$/, '$1') ?? `${serviceName}.${namespace}.svc`;
 }
 
-/**
- * The host names for the serving certificates that lockwarden issues. They include the Service's `.cluster.local` name, because replicas of
- * earlier lockwarden releases reject a certificate without it.
- */
+/** For the certificates that lockwarden issues. Replicas of earlier releases reject one without the `.cluster.local` name. */
 export function webhookCertificateHostnames(config: Config): readonly string[] {
   const host = webhookTlsServerName(config);
   return config.webhookUrl === null ? [host, `${host}.cluster.local`] : [host];

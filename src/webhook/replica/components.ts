@@ -2,30 +2,27 @@
 import type { Logger } from '../../runtime/ports.ts';
 import type { LeaderTask } from '../../election/leader-task.ts';
 
-/** The groups of a replica's components. They start in the listed order, and stop in the reverse order. */
+/** They start in this order, and stop in the reverse. */
 const groups = [
-  // The replica's ports open first, so that `/readyz` can explain a startup that hangs.
+  // First, so that `/readyz` can explain a startup that hangs.
   'ports',
   'client',
-  // Watches and background writers keep running until the last admission request is answered. Then they flush what they have not yet
-  // written.
+  // Watches and writers run until the last admission request is answered, and then flush.
   'background',
-  // The reporter of rejections stops before the background writers, so that the rejections that it has batched still reach Events and the
-  // summary ConfigMap.
+  // Stops before the background writers, so that batched rejections still reach Events and the summary.
   'reporting',
-  // The components that put the replica in service: the leader election, the heartbeat Lease that keeps the stand-in inactive, and the
-  // draining of the webhook.
+  // The leader election, the heartbeat, and the draining of the webhook.
   'service',
-  // The replica's self-checks stop first, because they would mistake the shutdown for a fault.
+  // Self-checks stop first, because they would mistake the shutdown for a fault.
   'checks',
 ] as const;
 
 type Group = (typeof groups)[number];
 
 export interface ReplicaComponent {
-  /** If starting the component returns a promise, the next component starts only after it has resolved. */
+  /** The next component waits for a returned promise. */
   start?(stopping: AbortSignal): unknown;
-  /** Stops the component, and is called even if it was never started. `hurry` aborts at a second SIGTERM or SIGINT. */
+  /** Called even if the component was never started. `hurry` aborts at a second SIGTERM or SIGINT. */
   stop?(hurry: AbortSignal): unknown;
 }
 
@@ -48,9 +45,8 @@ export class ComponentLifecycleManager {
   }
 
   /**
-   * Stops the groups of components in reverse order, and the components of each group concurrently. After `deadline`, the remaining groups
-   * are stopped without waiting for them.
-   * @throws the first error of any component, after all others have stopped. Each error is logged, and the process exits with 1
+   * Stops the components of each group concurrently. After `deadline`, the remaining groups are stopped without waiting.
+   * @throws the first error, after all other components have stopped. Each is logged, and the process exits with 1
    */
   async stop(hurry: AbortSignal, deadline: Promise<unknown>, logger: Logger): Promise<void> {
     const errors: unknown[] = [];

@@ -13,7 +13,7 @@ import { usageError, type LockwardenError } from '../../runtime/errors.ts';
 import { parseDurationFlagMs } from '../../policy/duration.ts';
 import { logLevels, type LogLevel } from '../log/log-level.ts';
 
-/** The timing of the leader election among lockwarden's own replicas. The fields mean the same as in client-go. */
+/** For the replicas' own election. The fields mean the same as in client-go. */
 export interface ElectionConfig {
   readonly leaseDurationMs: number;
   readonly renewDeadlineMs: number;
@@ -21,8 +21,8 @@ export interface ElectionConfig {
 }
 
 /**
- * The source of the serving certificate. Either lockwarden issues and rotates it, or the user supplies `tls.crt`, `tls.key` and `ca.crt` in
- * a folder or in a Secret in lockwarden's namespace.
+ * Either lockwarden issues and rotates the certificate, or the user supplies `tls.crt`, `tls.key` and `ca.crt` in a folder or in a Secret
+ * in lockwarden's namespace.
  */
 export type CertificateSource =
   | { readonly kind: 'own'; readonly lifetimes: CertificateLifetimes }
@@ -30,48 +30,47 @@ export type CertificateSource =
   | { readonly kind: 'folder'; readonly path: string; readonly publishDwellMs: number };
 
 export interface ServeConfig {
-  /** Path of a kubeconfig, or null for the usual chain ($KUBECONFIG, ~/.kube/config, in-cluster). */
+  /** Null for the usual chain ($KUBECONFIG, ~/.kube/config, in-cluster). */
   readonly kubeconfig: string | null;
   readonly context: string | null;
-  /** The namespace of lockwarden's Service. lockwarden does not check writes to locks in this namespace. */
+  /** That of lockwarden's Service. Writes to locks there are not checked. */
   readonly namespace: string;
-  /** The webhook's port: 1 to 65535, or 0 for any free port. */
+  /** 0 for any free port. */
   readonly port: number;
   readonly healthPort: number;
-  /** The port of the read API, which serves lists of locks and recent rejections. Null disables that API. */
+  /** Null disables the read API. */
   readonly readPort: number | null;
-  /** The address to listen on. `::` stands for all addresses, also on a machine without IPv6. */
+  /** `::` stands for all addresses, also on a machine without IPv6. */
   readonly bindAddress: string;
-  /** The file with the CAs that verify the webhook's callers. Null if callers need no client certificate. */
+  /** Null if the webhook's callers need no client certificate. */
   readonly clientCaFile: string | null;
-  /** The https URL at which API servers call this process. Null if they call it through lockwarden's Service. */
+  /** Null if API servers call this process through lockwarden's Service. */
   readonly webhookUrl: URL | null;
   /**
-   * The default response to a violation: Deny, Warn or Audit. A label on lockwarden's namespace overrides this setting. The flag is needed
-   * because Helm cannot label the namespace of its own release.
+   * The default, which a label on lockwarden's namespace overrides. The flag is needed because Helm cannot label the namespace of its own
+   * release.
    */
   readonly enforcement: Enforcement;
-  /** Whether API servers also send ordinary renewals to the webhook. If false, a match condition filters them out. */
+  /** Whether API servers also send ordinary renewals to the webhook. */
   readonly inspectRenewals: boolean;
-  /** Whether the stand-in is enabled, so that the API server itself rejects premature takeovers while lockwarden is down. */
   readonly standIn: boolean;
-  /** Whether the leading replica writes the stand-in's admission policies. False if users render and apply them themselves. */
+  /** Whether the leader writes the stand-in's admission policies. False if users render and apply them themselves. */
   readonly generatePolicies: boolean;
-  /** Whether the leading replica creates and updates the admission policy of each LockFence object. */
+  /** Whether the leader keeps an admission policy for each LockFence. */
   readonly fences: boolean;
-  /** Whether the webhook for lockwarden's dry-run self-tests has the failure policy `Ignore` instead of `Fail`. */
+  /** Whether the canary's webhook has the failure policy `Ignore` instead of `Fail`. */
   readonly canaryFailsOpen: boolean;
-  /** The timing of the leader election among lockwarden's replicas. Null if this process runs alone, without an election. */
+  /** Null if this process is standalone: it runs alone, without an election. */
   readonly election: ElectionConfig | null;
-  /** The name of this replica's pod, which identifies the replica in the election and in shared ConfigMaps. */
+  /** The pod's name, which identifies the replica in the election and in shared ConfigMaps. */
   readonly replicaName: string;
   readonly certificates: CertificateSource;
-  /** How long a stopping replica waits for the webhook's callers to disconnect, before it closes their connections. */
+  /** How long a stopping replica waits for callers to disconnect. */
   readonly shutdownGraceMs: number;
   readonly logLevel: LogLevel;
 }
 
-/** The unparsed flag values of `lockwarden serve`. An omitted flag that has no default is undefined. */
+/** An omitted flag without a default is undefined. */
 export interface RawServeFlags {
   readonly kubeconfig?: string;
   readonly context?: string;
@@ -133,20 +132,14 @@ export function parseServeConfig(options: RawServeFlags): ServeConfig {
   };
 }
 
-/**
- * LIMIT: by default, a stopping replica waits this long for API servers to disconnect. They keep idle connections for 90 s, so any later
- * call uses a new connection.
- */
+/** LIMIT: API servers keep idle connections for 90 s, so any later call uses a new connection. */
 const replicaGraceMs = 100_000;
-/**
- * LIMIT: the default shutdown wait of a standalone process (`--webhook-url`). It removes the webhook configuration, and then only calls in flight
- * remain, which take at most two seconds.
- */
+/** LIMIT: a standalone process removes the webhook configuration. Then only calls in flight remain, which take at most two seconds. */
 const standaloneGraceMs = 2_500;
 
 /**
- * LIMIT: a replica issues itself an emergency certificate only in the last ninth of the serving certificate's lifetime. That is a third of
- * the period in which the leader should renew it, which is the last third of the lifetime.
+ * LIMIT: the leader should renew a certificate in the last third of its lifetime. Only in the last third of that does a replica issue
+ * itself an emergency certificate.
  */
 const breakGlassPart = 1 / 9;
 
@@ -154,7 +147,7 @@ const leaseFlag = '--leader-elect-lease-duration';
 const renewFlag = '--leader-elect-renew-deadline';
 const retryFlag = '--leader-elect-retry-period';
 
-/** Null if the replicas' leader election is off. That is the default with `--webhook-url`, as such a process usually runs alone. */
+/** Null if the election is off. That is the default with `--webhook-url`, as such a process usually runs alone. */
 function electionOf(options: RawServeFlags): ElectionConfig | null {
   if (!(options.leaderElect ?? options.webhookUrl === undefined)) return null;
   const {
@@ -162,16 +155,15 @@ function electionOf(options: RawServeFlags): ElectionConfig | null {
     leaderElectRenewDeadline: deadline,
     leaderElectRetryPeriod: retry,
   } = options;
-  // LIMIT: the election timings default to those of client-go, which Kubernetes' own components also use.
+  // LIMIT: the defaults of client-go, which Kubernetes' own components also use.
   const leaseDurationMs = durationOf(leaseFlag, lease, 15_000);
   const renewDeadlineMs = durationOf(renewFlag, deadline, 10_000);
   const retryPeriodMs = durationOf(retryFlag, retry, 2_000);
 
-  // Common mistakes in the election flags are reported here, as usage errors. The elector validates the timings too, but its errors are
-  // reported as bugs in lockwarden.
+  // The elector validates the timings too, but its errors are reported as bugs in lockwarden.
   if (leaseDurationMs < 1_000 || leaseDurationMs % 1_000 !== 0)
     throw invalid(leaseFlag, lease ?? '', 'give whole seconds');
-  // When two timing flags conflict, the error names one that the user has set, because the other may have its default.
+  // The error names a flag that the user has set, because the other may have its default.
   if (leaseDurationMs <= renewDeadlineMs) {
     const less = `give less than the lease duration of ${formatTimeSpan(leaseDurationMs)}`;
     const more = `give more than the renew deadline of ${formatTimeSpan(renewDeadlineMs)}`;

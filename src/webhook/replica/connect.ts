@@ -1,4 +1,4 @@
-/** A replica's first requests to the API server at startup, before any watch starts. */
+/** A replica's first requests to the API server, before any watch starts. */
 import { isKubeErrorOfKind, isTransientError, KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
 import { heartbeatLeaseName } from '../heartbeat/heartbeat-record.ts';
 import { webhookConfigurationPlace } from '../registration/webhook-configuration.ts';
@@ -17,12 +17,11 @@ type Options = PickDependencies<
   'election' | 'namespace' | 'port' | 'replicaName' | 'webhookUrl'
 >;
 
-/** LIMIT: at startup, an administrator who has fixed the access to the API server should not wait longer than this for a retry. */
+/** LIMIT: an administrator who has fixed the access should not wait longer for a retry. */
 const retryCapMs = 10_000;
 
 /**
- * Checks that no other installation of lockwarden runs in the cluster. Then reads the cluster's identity, this process's user name and the
- * API server's time. Failed requests are retried until `signal` aborts.
+ * Reads the cluster's identity, this process's user name and the API server's time. Retries until `signal` aborts.
  * @throws LockwardenError `AlreadyGuarded` if another installation runs
  */
 export async function connectToApiServerAtStartup(options: Options, signal: AbortSignal): Promise<void> {
@@ -57,19 +56,18 @@ async function connectOnce(options: Options, signal: AbortSignal): Promise<void>
   await serverTime.sampleOnce(signal);
   identity.username = await readOwnUsername(client, signal).catch((error: unknown) => {
     if (isTransientError(error)) throw error;
-    // An old API server cannot tell lockwarden its own user name. If lockwarden then releases the lock of a dead holder, the webhook checks
-    // that write like a write by any other client.
+    // An old API server cannot tell the user name. lockwarden's own releases of locks are then checked like any other client's.
     return null;
   });
 }
 
-/** A standalone process (`--webhook-url`) is not installed from manifests, so it creates lockwarden's namespace itself. */
+/** A standalone process is not installed from manifests. */
 async function createNamespace({ config, client, logger }: Options, signal: AbortSignal): Promise<void> {
   try {
     await create(client, namespaces, { metadata: { name: config.namespace } }, { signal });
     logger.info({ namespace: config.namespace }, 'namespace created');
   } catch (error) {
-    // Forbidden is ignored, because the namespace may exist anyway. If it does not, the webhook's self-test reports that later.
+    // The namespace may exist although creating it is forbidden. If it does not, the canary reports that later.
     if (!isKubeErrorOfKind(error, 'already-exists') && !isKubeErrorOfKind(error, 'forbidden')) throw error;
   }
 }
@@ -77,28 +75,22 @@ async function createNamespace({ config, client, logger }: Options, signal: Abor
 /** SOURCE: https://kubernetes.io/docs/concepts/services-networking/service/#environment-variables (every pod has it) */
 const isInPod = (): boolean => process.env['KUBERNETES_SERVICE_HOST'] !== undefined;
 
-/**
- * Returns the webhook address of another lockwarden installation in this cluster, or null if there is none. Two installations would keep
- * overwriting each other's webhook configuration.
- */
+/** The webhook address of another installation, or null. Two would keep overwriting each other's webhook configuration. */
 async function otherInstallation({ config, client }: Options, signal: AbortSignal): Promise<string | null> {
   const { webhookUrl, namespace, port, election, replicaName } = config;
-  // Forbidden is ignored: a process that may not read the webhook configuration cannot write it either, and logs that later.
+  // A process that may not read the configuration cannot write it either, and logs that later.
   const configuration = await get(client, webhookConfigurationPlace, { signal }).catch(
     nullOnErrorKind('forbidden'),
   );
   const { service, url = '' } = configuration?.webhooks?.[0]?.clientConfig ?? {};
   if (service?.name) {
-    // The registered Service is this installation's own only if it is in this namespace, and this process runs in a pod.
     if (isInPod() && service.namespace === namespace) return null;
     return `the Service ${service.name} in namespace ${service.namespace ?? ''}`;
   }
-  // Replicas with a leader election never fight over the webhook configuration, because only the leader writes it. So a different URL, as
-  // during a rolling update, is no conflict.
+  // With an election, only the leader writes the configuration. So a different URL, as during a rolling update, is no conflict.
   if (election !== null || webhookUrl === null || url === '') return null;
   if (port !== 0 && url === webhookUrl.href) return null;
-  // A webhook configuration that a killed process has left behind may be replaced. To tell whether the other process is alive, check
-  // whether it still renews lockwarden's heartbeat Lease.
+  // What a killed process has left behind may be replaced. A living one still renews the heartbeat.
   const heartbeat = { ...leases, namespace, name: heartbeatLeaseName };
   const answer = await sendObjectRequest(client, heartbeat, { method: 'GET', signal })
     .catch(nullOnErrorKind('not-found'))

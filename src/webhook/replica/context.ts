@@ -1,7 +1,4 @@
-/**
- * The dependencies that all components of a replica share, such as the API client, clock and logger. Each component declares the ones that
- * it uses with `PickDependencies`. No shared dependency depends on a component.
- */
+/** What all components of a replica share. Each declares the parts that it uses with `PickDependencies`. No part depends on a component. */
 import { getHeapStatistics } from 'node:v8';
 import type { KubeClient } from '../../kube-client/client.ts';
 import type { EventRecorder } from '../../kube-client/event-recorder.ts';
@@ -24,9 +21,9 @@ export interface ReplicaDependencies {
   readonly logger: Log;
   readonly metrics: Metrics;
   readonly config: ServeConfig;
-  /** Whether this process runs alone, without an election. It then always leads, and unregisters the webhook when it stops. */
+  /** The process runs alone, without an election. It always leads, and unregisters the webhook when it stops. */
   readonly isStandalone: boolean;
-  /** Filled in at startup: the cluster's identity, this process's user name, and the webhook's port. Null means not known. */
+  /** Filled in at startup. Null means not known. */
   readonly identity: { cluster: string | null; username: string | null; port: number };
   readonly ownNamespace: string;
   /** An estimate of the API server's time, in Unix milliseconds. */
@@ -35,7 +32,7 @@ export interface ReplicaDependencies {
   readonly controls: {
     suspension: Suspension | null;
     isTurnedOff: boolean;
-    /** When a probe of the webhook last showed that lockwarden is not suspended, on the monotonic clock. */
+    /** When a probe last showed that lockwarden is not suspended, on the monotonic clock. */
     unsuspendedAt: number;
   };
   readonly readiness: Readiness;
@@ -47,10 +44,7 @@ export interface ReplicaDependencies {
 }
 
 type Part = Exclude<keyof ReplicaDependencies, 'config'>;
-/**
- * Picks what a component needs from the replica's shared dependencies: the fields named in `Parts`, and the `config` fields named in
- * `Settings`.
- */
+/** The fields named in `Parts`, and the `config` fields named in `Settings`. */
 export type PickDependencies<Parts extends Part, Settings extends keyof ServeConfig = never> = Pick<
   ReplicaDependencies,
   Parts
@@ -67,8 +61,8 @@ export function createReplicaDependencies(
   sleep = timerSleep,
 ): ReplicaDependencies {
   const isStandalone = config.election === null;
-  // With several replicas, readiness does not wait for the webhook configuration: a replica must be ready behind the Service before API
-  // servers start to call it.
+  // With an election, readiness does not wait for the webhook configuration: a replica must be ready behind the Service before API servers
+  // call it.
   const readiness = new Readiness(
     isStandalone ? ['certificate', 'caches', 'webhook', 'serving'] : ['certificate', 'caches', 'serving'],
   );
@@ -93,10 +87,7 @@ export function createReplicaDependencies(
   };
 }
 
-/**
- * Returns the heap size that the process may use: at most half of the container's memory limit. V8 has the same rule, but allows 280 MiB
- * even if the container has less.
- */
+/** At most half of the container's memory limit. V8 has the same rule, but allows 280 MiB even if the container has less. */
 export function heapBytesMax(): number {
   const containerBytes = process.constrainedMemory() || Infinity;
   return Math.min(getHeapStatistics().heap_size_limit, containerBytes / 2);

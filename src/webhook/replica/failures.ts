@@ -1,7 +1,4 @@
-/**
- * Tracks which background tasks of this replica are failing, and why, until each works again. CLI commands, status conditions and metrics
- * show these failures.
- */
+/** Tracks which tasks of this replica are failing, and why, until each works again. Commands, status conditions and metrics show that. */
 import type { KubeClient } from '../../kube-client/client.ts';
 import { isPermanentRejection } from '../../kube-client/errors.ts';
 import { withRequestOutcomeListener } from '../../kube-client/observed-client.ts';
@@ -18,7 +15,7 @@ import type { Metrics } from '../metrics/metrics.ts';
 import { printable } from '../../text/print/text.ts';
 import { classifyOwnObjectRequest, ownObjectRequestOutcomeOf } from './own-objects.ts';
 
-/** LIMIT: a transient error counts as a task failure only after this time. A retry after a lost request succeeds sooner. */
+/** LIMIT: a transient error counts only after this time. A retry after a lost request succeeds sooner. */
 const lastingMs = 4_000;
 /**
  * LIMIT: a reopened watch counts as working only after this time without an error. An API server that cannot serve a watch may accept it,
@@ -26,8 +23,8 @@ const lastingMs = 4_000;
  */
 const firstEventMs = 2_000;
 /**
- * LIMIT: how long to remember a background task's failure that another replica has reported in its response to a webhook probe. This time
- * covers ten rounds of probes. Each reaches a random replica, so all ten miss one of two replicas only once in a thousand times.
+ * LIMIT: how long a failure is remembered that a replica has reported in its answer to a probe. Each of these ten rounds reaches a random
+ * replica, so all miss one of two only once in a thousand times.
  */
 const overheardMs = 30_000;
 
@@ -36,7 +33,7 @@ type Config = Pick<ServeConfig, 'namespace' | 'replicaName' | 'standIn'>;
 interface Entry {
   readonly since: number;
   endsAt: number;
-  /** The task failure to report. Null while the error is so recent that it may be transient. */
+  /** Null while the error is so recent that it may be transient. */
   readonly failure: ReplicaTaskFailure | null;
 }
 
@@ -54,17 +51,14 @@ export class TaskFailureTracker {
       metrics.failing.follow(() => Number(this.current.some((each) => each.task === task)), { task });
   }
 
-  /** The failing background tasks of this replica. Each appears at most once, in the order of `replicaTaskNames`. */
+  /** Each task at most once, in the order of `replicaTaskNames`. */
   get current(): readonly ReplicaTaskFailure[] {
     const now = this.#clock.monotonicMs();
     const all = [...this.#entries.values()].map(({ failure, endsAt }) => (now < endsAt ? failure : null));
     return replicaTaskNames.flatMap((task) => all.find((each) => each?.task === task) ?? []);
   }
 
-  /**
-   * Returns the task failures that replicas have recently reported in their responses to webhook probes. The replicas named in `reporting`
-   * are left out, because they publish better reports themselves.
-   */
+  /** Recent failures from answers to probes. The replicas in `reporting` are left out, because they publish better reports themselves. */
   overheardExcept(reporting: readonly string[]): readonly ReplicaTaskFailure[] {
     const now = this.#clock.monotonicMs();
     for (const [replica, { endsAt }] of this.#overheard)
@@ -72,15 +66,15 @@ export class TaskFailureTracker {
     return [...this.#overheard.values()].flatMap(({ failures }) => failures);
   }
 
-  /** Records the task failures that a replica has listed in its response to a webhook probe. All belong to that replica. */
+  /** Takes the failures in one replica's answer to a probe. */
   overhear(failures: readonly ReplicaTaskFailure[]): void {
     const endsAt = this.#clock.monotonicMs() + overheardMs;
     if (failures[0] !== undefined) this.#overheard.set(failures[0].replica, { endsAt, failures });
   }
 
   /**
-   * Wraps an API client so that each request for one of lockwarden's own objects counts as a success or failure of the task that needs the
-   * object, whichever component sends the request.
+   * Each request of the returned client for one of lockwarden's own objects counts as a success or failure of the task that needs the
+   * object, whoever sends it.
    */
   observe(client: KubeClient): KubeClient {
     return withRequestOutcomeListener(client, (request, error) => {
@@ -97,10 +91,10 @@ export class TaskFailureTracker {
   }
 
   /**
-   * Records an error of a background task. A rejection by the API server is reported at once, and any other error only if it persists.
+   * A rejection by the API server is reported at once, and any other error only if it persists.
    *
-   * @param part names one of several things that the task needs, so that success with another does not hide this failure
-   * @param lastsMs the time after which the failure is forgotten, unless it is repeated
+   * @param part one of several things that the task needs, so that success with another does not hide this failure
+   * @param lastsMs the failure is then forgotten, unless it is repeated
    */
   failed(task: ReplicaTask, error: unknown, part = '', lastsMs = Infinity): void {
     const key = `${task} ${part}`;
@@ -117,7 +111,7 @@ export class TaskFailureTracker {
     if (counts && before === null) this.#onChange();
   }
 
-  /** Records that a task's watch has opened. The task's failure ends shortly afterwards, unless the watch breaks again at once. */
+  /** A task's watch has opened. The failure ends shortly afterwards, unless the watch breaks again at once. */
   connected(task: ReplicaTask, part = ''): void {
     const entry = this.#entries.get(`${task} ${part}`);
     if (entry?.endsAt === Infinity) entry.endsAt = this.#clock.monotonicMs() + firstEventMs;

@@ -8,10 +8,7 @@ import type { Sleep } from '../../runtime/ports.ts';
 import { lockKinds } from '../../core/lock.ts';
 import type { Readiness } from '../https/readiness.ts';
 
-/**
- * LIMIT: readiness waits at most this long for the first lists of locks, which usually take a second or two. If lockwarden may not list one
- * kind of lock, the other kinds must still be protected.
- */
+/** LIMIT: lists of locks usually take a second or two. If lockwarden may not list one kind, the others must still be protected. */
 const optionalTimeoutMs = 10_000;
 
 export class InitialSync {
@@ -28,7 +25,7 @@ export class InitialSync {
     this.#sleep = sleep;
   }
 
-  /** Whether all the first lists that readiness waits for have arrived. INVARIANT: once true, it stays true. */
+  /** INVARIANT: once true, it stays true. */
   get isDone(): boolean {
     return this.#required.size === 0 && (this.#optional.size === 0 || !this.#waitsForOptional);
   }
@@ -40,7 +37,7 @@ export class InitialSync {
     });
   }
 
-  /** Makes readiness also wait for the first list of the named resource, without a timeout. Call this before `start`. */
+  /** Readiness waits for this list without a timeout. Call it before `start`. */
   addRequired(name: string): void {
     this.#required.add(name);
   }
@@ -51,7 +48,7 @@ export class InitialSync {
     this.#report();
   }
 
-  /** Stops readiness from waiting for a resource, because its first list has arrived, or the resource does not exist. */
+  /** The first list has arrived, or the resource does not exist. */
   listed(name: string): void {
     this.#required.delete(name);
     this.#optional.delete(name);

@@ -1,7 +1,4 @@
-/**
- * Takes part in the leader election among lockwarden's replicas for as long as the replica runs. Losing the election's Lease only stops the
- * leader's background tasks: followers answer admission requests too.
- */
+/** Takes part in the replicas' own election. Losing it only stops the leader's tasks: followers answer admission requests too. */
 import { randomUUID } from 'node:crypto';
 import { Backoff } from '../../runtime/backoff.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
@@ -15,14 +12,14 @@ import { lockWithWatchCachedReads } from '../../election/watched-lock.ts';
 import { ownElectionLeaseName } from './names.ts';
 import type { CommonDependencyKeys, KubernetesEventSink, PickDependencies } from './context.ts';
 
-/** LIMIT: a replica that has lost the leadership rejoins after client-go's default retry period, so without extra delay. */
+/** LIMIT: client-go's default retry period, so a replica rejoins without extra delay. */
 const rejoinMs = 2_000;
 
 interface Options extends PickDependencies<
   CommonDependencyKeys | 'isStandalone' | 'metrics' | 'readiness',
   'election' | 'namespace' | 'replicaName'
 > {
-  /** A separate API client for the replicas' election, so that other traffic cannot starve its renewals. It is closed at the end. */
+  /** A separate client, so that other traffic cannot starve renewals. It is closed at the end. */
   readonly electionClient: KubeClient;
   readonly events: KubernetesEventSink;
 }
@@ -42,7 +39,7 @@ export class Leadership {
     return this.#elector?.isLeader ?? this.#options.isStandalone;
   }
 
-  /** Joins the election, and runs `tasks` whenever this replica leads. A process without an election leads from the start. */
+  /** Runs `tasks` whenever this replica leads. A process without an election leads from the start. */
   start(tasks: readonly LeaderTask[]): void {
     const { election } = this.#options.config;
     const { signal } = this.#resigning;
@@ -54,7 +51,7 @@ export class Leadership {
     for (const task of this.#tasks) task.wake();
   }
 
-  /** Stops the leader's tasks and releases the election's Lease, so that another replica can take over at once. */
+  /** Stops the tasks and releases the Lease, so that another replica can take over at once. */
   resign(): Promise<void> {
     this.#resigning.abort();
     return this.#running;
@@ -78,8 +75,7 @@ export class Leadership {
     while (!signal.aborted) {
       try {
         this.#elector = this.#createElector(election, identity, observed);
-        // The pause before rejoining the election is reset only after an ordinary loss of the Lease. A replica whose leader tasks keep
-        // failing waits longer each time, so that another replica gets the Lease.
+        // A replica whose leader tasks keep failing waits longer each time, so that another gets the Lease.
         if ((await this.#elector.run(signal)) === 'lost') backoff.reset();
       } catch (error) {
         logger.error({ err: error }, 'election failed');
@@ -98,15 +94,14 @@ export class Leadership {
       ...election,
       lock: lockWithWatchCachedReads(leaseLock({ ...lease, api, identity }), () => observed.object),
       onStartedLeading: (term) => {
-        // `/readyz` stops naming this replica as the leader as soon as the leadership term ends. `onStoppedLeading` would be too late: it
-        // waits for the leader's tasks, whose requests may hang for longer than the lease.
+        // `onStoppedLeading` would be too late: it waits for the leader's tasks, whose requests may hang for longer than the lease.
         term.signal.addEventListener('abort', forgetLeader);
         readiness.setDetail('election', true, 'this replica leads');
         return this.#lead(term);
       },
       onStoppedLeading: forgetLeader,
       onNewLeader: (leader) => {
-        // This replica's own identity is ignored here, because the election's Lease may still name it after it has lost the leadership.
+        // The Lease may still name this replica after it has stopped leading.
         if (leader !== identity)
           readiness.setDetail('election', leader !== null, `${leader ?? 'nobody'} leads`);
       },

@@ -1,6 +1,6 @@
 /**
- * Watches all locks in the cluster, and feeds them into the replica's in-memory lock state (`LockMemories`). There is one watch for each
- * kind of lock, and one for node Leases if a policy names them.
+ * Feeds all locks of the cluster into `LockMemories`. There is one watch for each kind of lock, and one for node Leases if a policy names
+ * them.
  *
  * ConfigMaps and Endpoints are watched as metadata only, so their data never reaches this process. Those without the leader annotation are
  * dropped while they are parsed.
@@ -19,7 +19,7 @@ import { readLock } from '../../core/locks/registry.ts';
 import { nodeLeaseNamespace } from '../../policy/built-in.ts';
 import type { CommonDependencyKeys, PickDependencies } from './context.ts';
 
-/** The name of a lock watch in logs and metrics: the kind of lock, or `NodeLease` for the separate watch on node Leases. */
+/** As in logs and metrics. */
 type WatchName = LockKind | 'NodeLease';
 
 const resources: Readonly<Record<WatchName, WatchedResource<LockObject>>> = {
@@ -34,7 +34,7 @@ const neighboursMax = 10;
 const limitAdvice =
   'the quietest locks are forgotten, and checked only with the times in their managedFields: a higher memory limit makes room for more (docs/performance.md)';
 
-/** Receives a watch event about a lock. If `isDeleted` is true, `state` is the lock's last state before the deletion. */
+/** After a deletion, `state` is the lock's last state. */
 type LockEventListener = (
   lock: LockRef,
   before: ObservedStoredLock | null,
@@ -50,7 +50,7 @@ type Options = PickDependencies<
 export class LockWatches {
   readonly #options: Options;
   readonly #watches = new Map<WatchName, Watch<LockObject>>();
-  /** The error message of each lock watch that is disconnected, for `/readyz`. */
+  /** Why each disconnected watch has failed, for `/readyz`. */
   readonly #problems = new Map<WatchName, string>();
   readonly #neighbours = new Set<string>();
   #onEvent: LockEventListener = () => undefined;
@@ -61,7 +61,7 @@ export class LockWatches {
     this.#options = options;
   }
 
-  /** Registers a listener that gets each watch event before the replica's lock state is updated. It gets no items of a list. */
+  /** The listener gets each event before the lock's memory does, and no items of a list. */
   onEvent(listener: LockEventListener): void {
     this.#onEvent = listener;
   }
@@ -73,7 +73,7 @@ export class LockWatches {
     }
   }
 
-  /** Starts watching node Leases. The watch runs until shutdown, because a policy that names them may come and go. */
+  /** The watch runs until shutdown, because a policy that names node Leases may come and go. */
   includeNodes(): void {
     if (this.#watches.has('NodeLease') || this.#isStopped) return;
     this.#options.sync.addOptional('NodeLease');
@@ -138,7 +138,7 @@ export class LockWatches {
         if (this.#problems.delete(watchName)) this.#reportProblems();
       },
       disconnected: (error, retryInMs) => {
-        // The watched lock state is stale only after a timeout. A watch whose connection was merely closed was current a moment ago.
+        // A watch whose connection was merely closed was current a moment ago.
         if (error.kind === 'timeout') memories.watched(watchName, false);
         metrics.watch.connected.set({ kind: watchName }, 0);
         failures.failed(`${kind}Watch`, error, watchName);

@@ -1,6 +1,6 @@
 /** Names by which replicas and commands find lockwarden's own objects. */
 
-/** The name of the leader election among lockwarden's own replicas, and of its Lease. */
+/** The Lease of the replicas' own election. */
 export const ownElectionLeaseName = 'lockwarden';
 
 /** The stand-in's admission policies and bindings: `locks` rejects thefts, and `heartbeat` protects the heartbeat. */
@@ -14,11 +14,11 @@ export const lockoutsConfigMapName = 'lockwarden-lockouts';
 export const webhookBypassesConfigMapName = 'lockwarden-bypasses';
 export const summaryConfigMapName = 'lockwarden-summary';
 
-/** The label selector for lockwarden's webhook pods. All lockwarden manifests put these labels on their pods. */
+/** All lockwarden manifests put these labels on the replicas' pods. */
 export const replicaSelector = 'app.kubernetes.io/name=lockwarden,app.kubernetes.io/component=webhook';
 
-/** The base path of the read-only HTTP API from which the CLI fetches a replica's recent rejections and other records. */
+/** The read API, from which commands fetch a replica's recent rejections and other records. */
 export const readApiRoot = '/apis/review/v1';
 
-/** The audience of tokens for lockwarden's read-only HTTP API. Other tokens are invalid there, and these are invalid elsewhere. */
+/** Tokens for another audience are invalid at the read API, and these are invalid elsewhere. */
 export const readApiAudience = 'lockwarden-review';

@@ -1,7 +1,4 @@
-/**
- * Maps a replica's API requests for lockwarden's own objects to the background tasks that make them, and decides from each response whether
- * the task works or fails. The code does no I/O.
- */
+/** Maps requests for lockwarden's own objects to the tasks that need them, and tells from each response whether the task works. Pure. */
 import type { KubeRequest } from '../../kube-client/client.ts';
 import { isPermanentRejection, type KubeError } from '../../kube-client/errors.ts';
 import { ownWebhookConfigurationName } from '../registration/webhook-configuration.ts';
@@ -20,15 +17,14 @@ import {
 import { replicasConfigMapName } from './presence.ts';
 
 /**
- * LIMIT: a task's failure stops being reported if it does not recur within this time, because another replica may have taken over the work.
- * Urgent writes time out after ten seconds, and are retried within five. Other requests are retried within a minute.
+ * LIMIT: a failure that does not recur within this time is forgotten, because another replica may have taken over the work. Urgent writes
+ * time out after ten seconds, and are retried within five. Other requests are retried within a minute.
  */
 const [urgentMs, patientMs] = [20_000, 70_000];
 
 /**
- * Maps each of lockwarden's own objects, by `resource/name` or by resource alone, to the background task that maintains it. The ConfigMaps
- * `lockwarden-facts-NN` and fences are not listed: the writer of those ConfigMaps reports its own failures, and fences report theirs in
- * status conditions.
+ * By `resource/name`, or by resource alone. Shared facts and fences are not listed: the writer of the facts reports its own failures, and
+ * fences report theirs in status conditions.
  */
 const objects = new Map<string, readonly [ReplicaTask, lastsMs: number]>([
   ['secrets', ['Certificates', urgentMs]],
@@ -49,15 +45,12 @@ const objects = new Map<string, readonly [ReplicaTask, lastsMs: number]>([
 
 interface OwnObjectRequest {
   readonly task: ReplicaTask;
-  /**
-   * The object and the kind of request, such as `leases/lockwarden write`. Failures are tracked separately for each, so that a read that
-   * works does not hide a write that fails.
-   */
+  /** Such as `leases/lockwarden write`, so that a read that works does not hide a write that fails. */
   readonly part: string;
   readonly lastsMs: number;
 }
 
-/** Finds the background task that an API request belongs to. Null unless the request is about one of lockwarden's own objects. */
+/** Null unless the request is about one of lockwarden's own objects. */
 export function classifyOwnObjectRequest(
   { method, path, query = {}, body }: KubeRequest,
   ownNamespace: string,
@@ -77,28 +70,23 @@ export function classifyOwnObjectRequest(
 
 const byOwnWebhook = /^[^"]*webhook "[^"]*\.lockwarden\.dev"/u;
 
-/** Whether an API error message says that an admission policy, or a webhook other than lockwarden's, has blocked the request. */
+/** Whether an admission policy, or a webhook other than lockwarden's, has blocked the request. */
 export function isRejectedByOtherAdmission(message: string): boolean {
   return /denied (?:the )?request|failed calling webhook/u.test(message) && !byOwnWebhook.test(message);
 }
 
-/**
- * Whether the response to an API request shows that the background task which sent it works or fails. `error` is null after a success. The
- * result is null if the error shows neither, as with a conflict.
- */
+/** `error` is null after a success. The result is null if the error shows neither, as with a conflict. */
 export function ownObjectRequestOutcomeOf(
   { method, path, query = {} }: KubeRequest,
   error: KubeError | null,
 ): 'worked' | 'failed' | null {
-  // A rejection by lockwarden's own webhook, or a failed call of it, does not count as a failure of the task. The dry runs that test the
-  // webhook report those separately.
+  // The canary reports rejections and failed calls of lockwarden's own webhook separately.
   if (error === null || byOwnWebhook.test(error.message)) return 'worked';
-  // The stand-in's rejection of a dry run is no failure if it quotes a renew time. That is how a replica asks which renew time the stand-in
-  // sees on the Lease that keeps it inactive (the heartbeat Lease).
+  // This rejection is the stand-in's answer when a replica asks which heartbeat it sees.
   if (heartbeatRenewTimeInRejection(error.message) !== null) return 'worked';
   if (error.kind === 'not-found' && method !== 'POST') return method === 'GET' ? 'worked' : null;
-  // Replicas deliberately lack the permission to create webhook configurations and admission policies, so that an administrator can turn
-  // lockwarden off by deleting those. A forbidden creation is therefore no failure.
+  // Replicas deliberately may not create webhook configurations and admission policies, so that an administrator can turn lockwarden off by
+  // deleting those.
   if (error.missing?.verb === 'create' && !path.includes('/namespaces/')) return null;
   if (isPermanentRejection(error) || isRejectedByOtherAdmission(error.message)) return 'failed';
   const isWrite = method !== 'GET' && !('dryRun' in query);

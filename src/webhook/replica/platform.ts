@@ -1,7 +1,4 @@
-/**
- * What a replica needs from the machine besides a clock and a log: API clients, listeners, timers and certificate issuing. The simulation
- * in the tests supplies its own implementations.
- */
+/** What a replica needs from the machine besides a clock and a log. The simulation in the tests supplies its own. */
 import type { Registry } from 'prom-client';
 import { createKubeClient, type KubeClient } from '../../kube-client/client.ts';
 import { loadKubeconfig } from '../../kube-client/login/kubeconfig.ts';
@@ -18,7 +15,7 @@ import type { Readiness } from '../https/readiness.ts';
 export type WebhookListener = Pick<HttpsListener, 'listen' | 'reload' | 'withhold' | 'drain'>;
 
 export interface Platform {
-  /** Creates a client for the API server, with connections of its own. */
+  /** Each client has connections of its own. */
   readonly createClient: () => KubeClient;
   readonly createWebhookListener: (app: AdmissionAppOptions, readiness: Readiness) => WebhookListener;
   readonly createHealthServer: (readiness: Readiness, registry: Registry) => HealthServer;

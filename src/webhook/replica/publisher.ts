@@ -1,6 +1,6 @@
 /**
- * The base class for loops that publish one replica's state in a ConfigMap that all replicas share. Each replica patches only the key with
- * its own name, so the writes never conflict.
+ * A loop that publishes one replica's state in a shared ConfigMap. Each replica patches only the key with its own name, so writes never
+ * conflict.
  */
 import { Loop, type LoopOptions } from '../../runtime/loop.ts';
 import type { ConfigMap } from '../../kube-client/objects.ts';
@@ -9,7 +9,7 @@ import { messageOf } from '../../runtime/errors.ts';
 import type { PickDependencies } from './context.ts';
 
 interface Topic extends Omit<ConfigMapRef, 'namespace'>, Omit<LoopOptions, 'sleep'> {
-  /** Returns the keys of the shared ConfigMap that are outdated, for this replica to delete. A killed replica cannot remove its own key. */
+  /** The keys to delete. A killed replica cannot remove its own. */
   readonly outdatedIn: (configMap: ConfigMap) => readonly string[];
 }
 
@@ -28,11 +28,7 @@ export class ConfigMapPublisher<Options extends ConfigMapPublisherOptions> exten
     this.#topic = topic;
   }
 
-  /**
-   * Stores `value` as JSON under this replica's key, or removes the key if `value` is null. Resolves to the ConfigMap as it was right after
-   * that write.
-   * @throws KubeError
-   */
+  /** Null removes this replica's key. Resolves to the ConfigMap right after the write. @throws KubeError */
   protected async write(value: object | null, signal: AbortSignal): Promise<ConfigMap> {
     const { client, config, logger } = this.options;
     const patch = (data: Record<string, string | null>) =>

@@ -1,6 +1,5 @@
 /**
- * Manages the webhook's serving certificate, and reports its state to readiness, the metrics and the other replicas. On the leading
- * replica, it also rotates the CA.
+ * Manages the serving certificate, and reports its state to readiness, the metrics and the roster. On the leader, it also rotates the CA.
  */
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import type { WebhookConfiguration } from '../../kube-client/objects.ts';
@@ -55,14 +54,14 @@ export class ReplicaCertificates implements LeaderTask {
   readonly #options: Options;
   readonly #version = ownVersion();
   readonly #view: TrustStateObserver;
-  /** Rotates the CA that lockwarden manages itself. Null if the user supplies the serving certificate. */
+  /** Null if the user supplies the certificate. */
   readonly #rotator: CertificateRotator | null;
   readonly #source: ServingCertificateSource;
   readonly #repair: CaBundleRepair;
   readonly #firstTrust: StartupCaPropagationWait;
-  /** The state of this replica's serving certificate, as reported to the other replicas. Null before the first check. */
+  /** Null before the first check. */
   #state: ReplicaState | null = null;
-  /** The next step of the certificate rotation, which this replica publishes while it leads. Null on a follower. */
+  /** Null on a follower. */
   #plan: ReportedCertRotationPlan | null = null;
 
   constructor(options: Options) {
@@ -119,8 +118,7 @@ export class ReplicaCertificates implements LeaderTask {
   }
 
   /**
-   * Reads the Secret with lockwarden's CA directly, because the watch on it may be behind. A Forbidden error is ignored: the CAs that are
-   * already in the `caBundle` then stay there anyway.
+   * Reads the CA's Secret directly, because its watch may be behind. If that is forbidden, the CAs in the `caBundle` stay there anyway.
    * @throws KubeError
    */
   async refresh(): Promise<void> {
@@ -130,8 +128,7 @@ export class ReplicaCertificates implements LeaderTask {
 
   observe(configuration: WebhookConfiguration | null): void {
     this.#view.observe(configuration);
-    // Only a process with a leader election stays unready until API servers have loaded the CA. A standalone process (`--webhook-url`) is
-    // called at its own URL, whether it is ready or not.
+    // A standalone process need not stay unready until API servers have loaded the CA, because it is called at its own URL anyway.
     if (!this.#options.isStandalone) this.#firstTrust.observe(configuration);
     this.#changed();
   }
@@ -172,11 +169,9 @@ export class ReplicaCertificates implements LeaderTask {
     const { expiry } = metrics.certificates;
     const isEarly = this.#firstTrust.isAwaited(served !== null, facts.nowMs);
     const why = problem ?? (isEarly ? 'API servers are given time to load its CA' : 'ok');
-    // The replica is ready if the `caBundle` of at least one webhook in the configuration trusts its certificate. One webhook with a wrong
-    // CA must not stop the calls to the other webhooks.
+    // One webhook that trusts the certificate is enough. Another with a wrong CA must not stop the calls to it.
     readiness.set('certificate', served !== null && works && !isEarly, why);
-    // A problem with the certificate's source is reported as a failing task only if the user supplies the certificate, because a person
-    // must fix it. The leader repairs lockwarden's own Secret.
+    // Only a user's certificate needs a person to fix it. The leader repairs lockwarden's own Secret.
     if (this.#rotator !== null || offer.problem === undefined) failures.worked('CertificateSource');
     else failures.failed('CertificateSource', offer.problem);
     const last = served && firstToExpireInChain(served, [...new Set(facts.bundles)].join('\n'), facts.nowMs);
@@ -194,14 +189,14 @@ export class ReplicaCertificates implements LeaderTask {
       version: this.#version,
     };
     this.#report();
-    // The leader does not patch the `caBundle` separately, because it writes the whole webhook configuration anyway.
+    // The leader writes the whole webhook configuration anyway.
     if (leadership.leads) this.#repair.check(null);
     else this.#follow(served, problem, offer, facts);
   }
 
   /**
-   * Lets a follower add the CA that it needs to the `caBundle`, or issue its own certificate, if no leader does so. During a rollout, the
-   * leader may use a different source of certificates than this replica.
+   * A follower adds the CA that it needs to the `caBundle`, or issues its own certificate, if no leader does so. During a rollout, the
+   * leader may use another source of certificates.
    */
   #follow(
     served: LeafCertificate | null,
@@ -214,8 +209,7 @@ export class ReplicaCertificates implements LeaderTask {
     this.#repair.check(isWaiting && !isCaInEveryBundle(facts.bundles, required) ? required : null);
     if (served !== null) return;
     const replicas = this.#options.roster.living();
-    // If a replica has a user-supplied certificate, and no replica has published a plan for rotating lockwarden's own CA, the leader does
-    // not manage that CA. This follower then takes the rotation steps itself.
+    // If a replica has an external certificate and none has a plan, the leader does not manage lockwarden's own CA.
     if (replicas.some(({ brought }) => brought) && !replicas.some(({ plan }) => plan))
       this.#rotator?.stepAsFollower();
   }
@@ -223,8 +217,7 @@ export class ReplicaCertificates implements LeaderTask {
   #planned(plan: RotationPlan | null): void {
     const { isStandalone, metrics, serverTime } = this.#options;
     metrics.certificates.nextStep.set((plan?.next.atMs ?? 0) / 1000);
-    // A standalone process (`--webhook-url`) does not publish its plan for the certificate rotation. Nobody else reads it, and publishing
-    // would only wake the process itself.
+    // Nobody would read the plan of a standalone process, and publishing would only wake the process itself.
     if (isStandalone) return;
     this.#plan = plan && certRotationPlanToReport(this.#plan, plan, serverTime.atLeastMs ?? 0);
     this.#report();

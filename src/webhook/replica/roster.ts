@@ -1,4 +1,4 @@
-/** Publishes this replica's state in a ConfigMap that lists all replicas (the roster), and watches the others' states there. */
+/** Publishes this replica's state in the roster, the ConfigMap that lists all replicas, and watches the others' states there. */
 import type { ConfigMap } from '../../kube-client/objects.ts';
 import { SingleObjectWatch } from '../../kube-client/single-object-watch.ts';
 import { configMaps } from '../../kube-client/resources.ts';
@@ -21,14 +21,11 @@ import {
   type ReplicaState,
 } from './presence.ts';
 
-/** LIMIT: five replicas that each rewrite their key in the ConfigMap this often make one small write a second. */
+/** LIMIT: five replicas make one small write a second. */
 const intervalMs = 5_000;
-/**
- * LIMIT: a replica that has stopped reporting stays listed for this long. So an administrator can see it until Kubernetes evicts the pods
- * of an unreachable node.
- */
+/** LIMIT: an administrator can see a silent replica until Kubernetes evicts the pods of an unreachable node. */
 const forgottenMs = 5 * 60_000;
-/** LIMIT: the timeout for removing a stopping replica from the ConfigMap of replicas. The whole shutdown has only a few seconds. */
+/** LIMIT: the whole shutdown has only a few seconds. */
 const removeTimeoutMs = 1_000;
 
 type Options = ConfigMapPublisherOptions &
@@ -36,19 +33,16 @@ type Options = ConfigMapPublisherOptions &
     readonly leadership: Pick<Leadership, 'wakeTasks' | 'leads'>;
   };
 
-/** The list of lockwarden's replicas and their states. A standalone process (`--webhook-url`) lists only itself, in memory. */
+/** A standalone process lists only itself, in memory. */
 export class ReplicaRoster extends ConfigMapPublisher<Options> {
   readonly #name: string;
   readonly #observed: SingleObjectWatch<ConfigMap>;
   #state: ReplicaState | null = null;
   #parsed: { readonly object: ConfigMap | null; readonly replicas: readonly ReplicaReport[] } | null = null;
-  /**
-   * The replicas that the ConfigMap listed before somebody deleted it, and that have not reappeared. A replica that is cut off from the API
-   * server cannot list itself again, but may still be running.
-   */
+  /** Listed before somebody deleted the roster, and not since. A replica that is cut off from the API server may still be running. */
   #lost: readonly ReplicaReport[] = [];
   #reports: LastReplicaReportAndOutage | null = null;
-  /** The latest periodic write of this replica's key in the ConfigMap of replicas. A shutdown waits for that write. */
+  /** The latest periodic write, for which a shutdown waits. */
   #reporting: Promise<unknown> = Promise.resolve();
   #isLeaving = false;
 
@@ -81,17 +75,14 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     this.#observed.start();
   }
 
-  /**
-   * Stops publishing this replica's state, and removes it from the ConfigMap that lists all replicas, so that the leader's certificate
-   * rotation does not wait for this replica.
-   */
+  /** Also removes this replica from the roster, so that a certificate rotation does not wait for it. */
   override async stop(): Promise<void> {
     if (this.options.isStandalone) return;
     await Promise.all([super.stop(), this.#observed.stop()]);
     await this.write(null, abortAfter(removeTimeoutMs, this.options.sleep)).catch(() => undefined);
   }
 
-  /** Sets the state that this replica publishes to the others. A change is written at once. */
+  /** A change is written at once. */
   report(state: ReplicaState): void {
     if (JSON.stringify(state) === JSON.stringify(this.#state)) return;
     this.#state = state;
@@ -99,7 +90,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     else this.wake();
   }
 
-  /** The states that all replicas have published in their shared ConfigMap, cached because they are read more often than they change. */
+  /** Cached, because reports are read more often than they change. */
   get #replicas(): readonly ReplicaReport[] {
     const { object } = this.#observed;
     if (this.#parsed?.object !== object) {
@@ -125,17 +116,14 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     return [...this.#failuresToReport(), ...others.flatMap(({ failures }) => failures ?? [])];
   }
 
-  /**
-   * Returns the task failures that this replica publishes in the ConfigMap of replicas. Besides its own, these are the failures of replicas
-   * that cannot write that ConfigMap, and have reported them in responses to webhook probes instead.
-   */
+  /** Includes the failures of replicas that cannot write the roster, and have reported them in answers to probes instead. */
   #failuresToReport(): readonly ReplicaTaskFailure[] {
     const punctual = this.living().filter(({ saidAtMs }) => this.#nowMs - saidAtMs < 1.5 * intervalMs);
     const reporting = [this.#name, ...punctual.map(({ name }) => name)];
     return [...this.options.failures.current, ...this.options.failures.overheardExcept(reporting)];
   }
 
-  /** Returns the replicas that have stopped reporting without announcing a shutdown, for `forgottenMs` after their last report. */
+  /** The replicas that have stopped reporting without announcing a shutdown, until they are forgotten. */
   unheard(): readonly ReplicaReport[] {
     const names = new Set(this.living().map(({ name }) => name));
     return [...this.#replicas, ...this.#lost].filter(
@@ -144,18 +132,17 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
   }
 
   /**
-   * Announces this replica's shutdown to the other replicas. Resolves to true if no remaining replica serves a TLS certificate, so that
-   * this is the last one. A replica that has a certificate counts even if it is unready for another reason. Never throws.
+   * Announces the shutdown. Resolves to true if this is the last replica: no other serves a certificate, whether ready or not. Never
+   * throws.
    */
   async leave(signal: AbortSignal): Promise<boolean> {
     if (this.options.isStandalone) return true;
     this.#isLeaving = true;
-    // A periodic ConfigMap write in flight must end first, or it could overwrite the announcement of the shutdown.
+    // A write in flight could overwrite the announcement.
     await Promise.race([this.#reporting.catch(() => undefined), untilAborted(signal)]);
     let list = this.#observed.object;
     try {
-      // The response to the patch has the list of replicas right after this write. So if several replicas shut down at once, the last
-      // writer sees that all the others are leaving.
+      // The response has the roster right after this write. So if several replicas leave at once, the last writer sees that.
       list = await this.write(this.#line(), signal);
     } catch (error) {
       this.options.logger.warn({ replica: this.#name, reason: messageOf(error) }, 'leave not told');
@@ -178,23 +165,22 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     return this.#nowMs - saidAtMs > forgottenMs;
   }
 
-  /** A lower bound on the API server's time. While that is unknown the value is 0, so that all listed replicas count as live. */
+  /** A lower bound on the API server's time; 0 while that is unknown, so that all listed replicas count as live. */
   get #nowMs(): number {
     return this.options.serverTime.atLeastMs ?? 0;
   }
 
   #changed(): void {
-    // If this replica's key in the ConfigMap of replicas was deleted, it is written again at once. Otherwise the leader would rotate the
-    // certificates without waiting for this replica.
+    // A deleted key is written again at once, or the leader would rotate certificates without waiting for this replica.
     if (!Object.hasOwn(this.#observed.object?.data ?? {}, this.#name)) this.wake();
     this.options.leadership.wakeTasks();
   }
 
-  /** The value for this replica's key in the ConfigMap. Null if there is nothing to report yet, or the server's time is unknown. */
+  /** Null if there is nothing to report yet, or the server's time is unknown. */
   #line(): object | null {
     const saidAtMs = this.options.serverTime.atLeastMs;
     const failures = this.#failuresToReport();
-    // A replica that cannot read its certificate has no certificate state, and must still publish its task failures.
+    // A replica that cannot read its certificate has no state, and must still publish its failures.
     const state = failures.length > 0 ? { ...this.#state, failures } : this.#state;
     if (state === null || saidAtMs === null) return null;
     const brought = describeExternal(this.options.config.certificates);

@@ -1,22 +1,19 @@
-/** The tasks of a lockwarden replica that can fail, and how each failure weakens the protection that lockwarden reports for locks. Pure. */
+/** The tasks of a replica that can fail, and how each failure weakens the protection that lockwarden reports. Pure. */
 import { lockKinds, type LockKind } from '../../core/lock.ts';
 import { printable } from '../../text/print/text.ts';
 
 interface TaskTraits {
-  /** The replica's task in words that can follow "cannot" in a message, such as "look up pods". */
+  /** Words that can follow "cannot", such as "look up pods". */
   readonly words: string;
-  /** The kinds of lock that can be stolen in two steps (such as delete, then create) while this task of a replica fails. */
+  /** The kinds of lock that can be stolen in two steps (such as delete, then create) while the task fails. */
   readonly opens?: readonly LockKind[];
-  /** Whether a replica at which this task fails may check writes against outdated policies. */
+  /** The replica may then check writes against outdated policies. */
   readonly outdatesSettings?: true;
-  /**
-   * What a failure of this task may prevent. `calls`: that API servers call the webhook. `proof`: that lockwarden's dry-run test can show
-   * that they do.
-   */
+  /** What a failure may prevent: that API servers call the webhook, or that the canary proves it. */
   readonly blocks?: 'calls' | 'proof';
 }
 
-/** The tasks of a replica that can fail. The keys are public API: JSON output, metric labels and stored reports use them. */
+/** The keys are public API: JSON output, metric labels and stored reports use them. */
 const tasks = {
   PodLookups: { words: 'look up pods', opens: lockKinds },
   FactWrites: { words: 'write shared facts', opens: lockKinds },
@@ -45,13 +42,13 @@ export const replicaTaskNames = Object.keys(tasks) as readonly ReplicaTask[];
 
 export interface ReplicaTaskFailure {
   readonly replica: string;
-  /** The name of the task that fails: a `ReplicaTask`, or a name that only a later lockwarden version knows. */
+  /** A `ReplicaTask`, or a name that only a later release knows. */
   readonly task: string;
-  /** The error message of the failed task, including the API server's own words. */
+  /** Includes the API server's own words. */
   readonly reason: string;
 }
 
-/** LIMIT: a failed task's error message is cut here. A rejection by a quota or an admission policy has about 250 characters. */
+/** LIMIT: a rejection by a quota or an admission policy has about 250 characters. */
 export const failureReasonLengthMax = 400;
 
 export function failedTaskTraitsOf({ task }: ReplicaTaskFailure): TaskTraits {
@@ -65,7 +62,7 @@ function failureWeakensProtection(failure: ReplicaTaskFailure): boolean {
   return opens !== undefined || outdatesSettings;
 }
 
-/** Of a replica's failing tasks, such as pod lookups, the one that weakens the protection of locks most; undefined if none does. */
+/** The failure that weakens the protection of locks most; undefined if none does. */
 export function worstFailureOf(failures: readonly ReplicaTaskFailure[]): ReplicaTaskFailure | undefined {
   return (
     failures.find((each) => failedTaskTraitsOf(each).outdatesSettings) ??
@@ -73,23 +70,21 @@ export function worstFailureOf(failures: readonly ReplicaTaskFailure[]): Replica
   );
 }
 
-/** Describes a replica's failed task as printable text, such as `cannot look up pods: …`. */
+/** Printable text, such as `cannot look up pods: …`. */
 export function describeFailure(failure: ReplicaTaskFailure): string {
   return `cannot ${failedTaskTraitsOf(failure).words}: ${printable(failure.reason, failureReasonLengthMax)}`;
 }
 
-/** Why some replica may be enforcing outdated policies; null if all replicas follow the stored ones. */
+/** Null if all replicas follow the stored policies. */
 export function whySettingsMayBeStale(failures: readonly ReplicaTaskFailure[] = []): string | null {
   const failure = failures.find((each) => failedTaskTraitsOf(each).outdatesSettings);
   return failure === undefined ? null : `a replica ${describeFailure(failure)}`;
 }
 
-/**
- * The text that is shown instead of a replica's name if a CLI command found the failure itself, by trying a replica's write as a dry run.
- */
+/** Shown instead of a replica's name if a command found the failure itself, by trying the replica's write as a dry run. */
 export const replicaNameForCommandDryRun = 'a dry run by this command';
 
-/** Describes a replica's failed task without its error message, such as `a replica cannot look up pods`. */
+/** Without the reason, such as `a replica cannot look up pods`. */
 export function failureHeadlineOf(failure: ReplicaTaskFailure): string {
   return `${failure.replica === replicaNameForCommandDryRun ? replicaNameForCommandDryRun : 'a replica'} cannot ${failedTaskTraitsOf(failure).words}`;
 }

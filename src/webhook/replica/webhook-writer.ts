@@ -1,7 +1,4 @@
-/**
- * Watches lockwarden's ValidatingWebhookConfiguration on every replica. The leading replica also writes the configuration, which it builds
- * from the policies and the CA bundle.
- */
+/** Watches lockwarden's ValidatingWebhookConfiguration on every replica. The leader also writes it, from the policies and the CA bundle. */
 import { get } from '../../kube-client/requests.ts';
 import type { WebhookConfiguration } from '../../kube-client/objects.ts';
 import { splitBundle } from '../../certificates/bundle.ts';
@@ -40,17 +37,14 @@ interface Options extends PickDependencies<
   };
 }
 
-/** LIMIT: changes to the webhook configuration that depend only on time are noticed this often. Others wake its writer at once. */
+/** LIMIT: for changes that depend only on time. Others wake the writer at once. */
 const tickMs = 1_000;
-/** LIMIT: a failing write of the webhook configuration succeeds within this time after its cause is fixed. */
+/** LIMIT: a failing write succeeds within this time after its cause is fixed. */
 const retryCapMs = 3_000;
 
 const missingReason = `the ValidatingWebhookConfiguration \`${ownWebhookConfigurationName}\` does not exist: repeat the command that installed lockwarden to have locks protected, or let it create one`;
 
-/**
- * Computes the part of the webhook configuration that depends on policies: for which locks and writes API servers call the webhook, and
- * with which failure policy.
- */
+/** The part of the configuration that depends on policies: which writes are sent, and with which failure policy. */
 function callsOf({ store, config: { namespace, inspectRenewals } }: Options) {
   const renewals = inspectRenewals ? 'inspect' : 'skip';
   return {
@@ -67,10 +61,10 @@ export class WebhookConfigurationWriter implements LeaderTask {
   readonly #calls: RateLimitedPolicyComputation<Calls>;
   readonly #observed: SingleObjectWatch<WebhookConfiguration>;
   readonly #registered = Promise.withResolvers<undefined>();
-  /** Resolves when lockwarden's webhook configuration is first known to be stored in the cluster. */
+  /** Resolves when the configuration is first known to be stored. */
   readonly registered = this.#registered.promise;
   #kept: ObjectReconciler<WebhookConfiguration>;
-  /** The loop that reconciles the webhook configuration. Null unless this replica leads. */
+  /** Null unless this replica leads. */
   #loop: Loop | null = null;
   #running = Promise.resolve();
   #built: {
@@ -78,9 +72,9 @@ export class WebhookConfigurationWriter implements LeaderTask {
     readonly calls: Calls;
     readonly configuration: WebhookConfiguration;
   } | null = null;
-  /** The `caBundle` that this replica has written last in its current leadership term. Null if it has written none yet. */
+  /** The last `caBundle` that this replica has written in its current term, or null. */
   #published: string | null = null;
-  /** Whether this replica has read the CA's Secret and the webhook configuration directly since it became the leader. */
+  /** Whether the CA's Secret and the configuration have been read directly in this term. */
   #isFresh = false;
   #isMissing = false;
 
@@ -115,21 +109,18 @@ export class WebhookConfigurationWriter implements LeaderTask {
     this.#loop?.wake();
   }
 
-  /** The ValidatingWebhookConfiguration as the watch last delivered it. Null if it does not exist, or has not been read yet. */
+  /** As last watched. Null if it does not exist, or has not been read yet. */
   get configuration(): WebhookConfiguration | null {
     return this.#observed.object;
   }
 
-  /** Confirms a deletion of the webhook configuration by a direct read, as the watch may have missed a new one. @throws KubeError */
+  /** Confirms a deletion by a direct read, as the watch may have missed a new configuration. @throws KubeError */
   async isDeleted(signal: AbortSignal): Promise<boolean> {
     if (!this.#observed.known || this.configuration !== null) return false;
     return (await get(this.#options.client, webhookConfigurationPlace, { signal })) === null;
   }
 
-  /**
-   * Makes the leader read the webhook configuration again, and restore it if it has drifted. Call this when the configuration may have been
-   * edited, or does not seem to be in effect.
-   */
+  /** Makes the leader read the configuration again and undo any drift: for when it may have been edited, or seems not to be in effect. */
   recheck(): void {
     this.#kept.invalidate();
     this.wake();
@@ -152,26 +143,24 @@ export class WebhookConfigurationWriter implements LeaderTask {
     this.#running = this.#loop.run(term.signal);
     await this.#running;
     this.#loop = null;
-    // After losing the leadership, the replica's `/readyz` reports whether the stored webhook configuration has webhooks, and not the last
-    // write error from its time as the leader.
+    // A former leader's `/readyz` must not keep its last write error.
     if (!this.#options.isStandalone && this.#observed.known) this.#setRegistered(this.#hasEntries);
   }
 
   /**
-   * Unregisters the webhook, after this process has stopped leading. It deletes the webhook configuration if this process created it, and
-   * otherwise empties its list of webhooks. A configuration that another lockwarden has written is left unchanged.
+   * For after this process has stopped leading. Deletes the configuration if this process created it, and otherwise empties its webhooks.
+   * One that another lockwarden has written stays unchanged.
    *
    * @throws KubeError; `aborted` if `signal` aborts
    */
   async remove(signal: AbortSignal): Promise<void> {
-    // The reconciliation loop must end first, or a write in flight could restore the webhook configuration after its removal.
+    // A write in flight could restore the configuration after its removal.
     await Promise.race([this.#running, untilAborted(signal)]);
     const ours = [this.#desired, this.#kept.applied].filter((each) => each !== null);
     if (ours.length === 0) return;
     const found = { isOurs: false };
     const isCreatedHere = (stored: WebhookConfiguration): boolean => {
-      // The stored configuration belongs to this process if its address and CA bundle match either the desired or the last applied version.
-      // Both are compared, because a write without a response may or may not have been stored.
+      // Both the desired and the last applied version count, because a write without a response may have been stored.
       found.isOurs = ours.some((each) =>
         webhookDrift(stored, each).every((path) => !path.includes('.clientConfig')),
       );
@@ -197,22 +186,19 @@ export class WebhookConfigurationWriter implements LeaderTask {
   #changed(): void {
     if (!this.#observed.known) return;
     this.#options.certificates.observe(this.#observed.object);
-    // A standalone process (`--webhook-url`) counts the webhook as registered only after its own write, because the stored configuration may be left
-    // over from a dead process.
+    // A standalone process waits for its own write, because the stored configuration may be left over from a dead process.
     if (!this.#options.isStandalone) this.#setRegistered(this.#hasEntries);
     this.recheck();
   }
 
   async #check(term: Term): Promise<number> {
     const { sync, certificates } = this.#options;
-    // A new leader first reads the CA's Secret and the webhook configuration directly. If it was cut off from the API server, its watches
-    // may be behind, and it would drop newer CAs from the `caBundle`.
+    // If a new leader was cut off from the API server, its watches may be behind, and it would drop newer CAs from the `caBundle`.
     if (!this.#isFresh) await Promise.all([certificates.refresh(), this.#observed.refresh()]);
     this.#isFresh = true;
     const caBundle = certificates.serving.caBundle();
     if (caBundle === null || !sync.isDone) return tickMs;
-    // The webhook is first registered only once this replica serves a certificate. An existing registration is updated without waiting for
-    // that, because API servers are already calling the webhook.
+    // The first registration waits for a certificate. An update does not, because API servers are already calling the webhook.
     if (!certificates.isServing && !this.#hasEntries) return tickMs;
     const desired = this.#configurationFor(caBundle, this.#calls.read().value);
     const result = await this.#kept.keep(desired, { ...leaderOnlyWriteOptions(term), mayCreate: true });
@@ -221,8 +207,8 @@ export class WebhookConfigurationWriter implements LeaderTask {
   }
 
   /**
-   * Builds the desired webhook configuration, and caches it. The leader reconciles every second, and in a large cluster the configuration
-   * takes milliseconds to build and to compare.
+   * Cached, because the leader reconciles every second, and in a large cluster the configuration takes milliseconds to build and to
+   * compare.
    */
   #configurationFor(caBundle: string, calls: Calls): WebhookConfiguration {
     if (this.#built?.caBundle === caBundle && this.#built.calls === calls) return this.#built.configuration;
