@@ -1,6 +1,6 @@
 /**
- * The content of lockwarden's CA Secret, which holds every key and certificate of a CA rotation. Each rotation step is therefore a single
- * write, and a leader that dies between two steps leaves nothing half done.
+ * The content of the CA Secret. It holds every key and certificate of a rotation, so each step is a single write, and a leader that dies
+ * between two steps leaves nothing half done.
  */
 import { distinctCertificates } from './bundle.ts';
 import {
@@ -13,46 +13,46 @@ import {
 import { unusableCertificateSource, type CertificateSourceContent } from './source.ts';
 
 export interface PreparedNextAuthority extends CertificateWithKey {
-  /** The next CA's public key, cross-signed by the current CA. Null if there was no valid current CA to sign it. */
+  /** Its public key, signed by the current CA. Null if no valid CA could sign it. */
   readonly cross: Certificate | null;
   readonly preparedAtMs: number;
 }
 
 /**
- * The CAs, the serving certificate and the rotation progress that the CA Secret stores. Times are by the API server's clock.
+ * Times are by the API server's clock.
  *
- * INVARIANT: the current CA and the serving certificate exist together or not at all. While they do not exist, a next CA does.
+ * INVARIANT: `current` and `leaf` exist together or not at all. While they do not exist, `next` does.
  */
 export interface CaSecretState {
   readonly createdAtMs: number;
-  /** The ID of the cluster that the CA was created for, to detect a copied Secret. Null if the ID was unknown. */
+  /** The cluster that the CA was created for, to detect a copied Secret. Null if it was unknown. */
   readonly cluster: string | null;
   readonly current: CertificateWithKey | null;
   readonly next: PreparedNextAuthority | null;
-  /** The CAs that rotations have replaced, latest first. Their keys are deleted, but they stay in the `caBundle` for a while. */
+  /** Replaced CAs, latest first. Their keys are deleted, but they stay in the `caBundle` for a while. */
   readonly retired: readonly { readonly certificate: Certificate; readonly retiredAtMs: number }[];
   readonly leaf: LeafCertificate | null;
-  /** When the current CA began to sign the serving certificate; null before the first CA is in use. */
+  /** When the current CA began to sign the leaf; null before the first CA is in use. */
   readonly switchedAtMs: number | null;
-  /** When every live replica was seen serving a certificate signed by the current CA; null until then. */
+  /** When every live replica was seen serving a leaf of the current CA; null until then. */
   readonly confirmedAtMs: number | null;
-  /** The token of the last manual rotation request that was carried out, so that the request is not repeated. */
+  /** The token of the last manual request that was carried out, so that it is not repeated. */
   readonly rotatedFor: string | null;
 }
 
-/** The result of parsing lockwarden's CA Secret. A Secret whose CA has expired does not count as broken. */
+/** A Secret whose CA has expired is not broken. */
 export type CaSecretReadResult =
   | { readonly kind: 'missing' }
   | { readonly kind: 'broken'; readonly why: string }
   | { readonly kind: 'state'; readonly state: CaSecretState };
 
 /**
- * LIMIT: a manually requested CA rotation waits while this many replaced CAs are still trusted. A scheduled rotation needs no limit,
- * because earlier CAs have long expired by then.
+ * LIMIT: a manual rotation waits while this many replaced CAs are still trusted. A scheduled one needs no limit, because earlier CAs have
+ * long expired by then.
  */
 export const retiredAuthoritiesMax = 8;
 
-/** Computes the value of each data key of the CA Secret. A key with an empty value is left out. */
+/** A key with an empty value is left out. */
 const encoders = {
   'ca.crt': ({ current }) => current?.certificate.pem,
   'ca.key': ({ current }) => current?.keyPem,
@@ -68,7 +68,7 @@ const encoders = {
 export type CaSecretDataKey = keyof typeof encoders;
 export const caSecretDataKeys = Object.keys(encoders) as readonly CaSecretDataKey[];
 
-/** Encodes the CAs and certificates as the CA Secret's `data`. Keys that other writers have added are copied from `before`. */
+/** Keys that other writers have added are copied from `before`. */
 export function encodeCaSecretData(state: CaSecretState, before: object = {}): Record<string, string> {
   const data = new Map<string, string>(Object.entries(before));
   for (const key of caSecretDataKeys) {
@@ -93,7 +93,7 @@ function stateJson(state: CaSecretState): object {
   };
 }
 
-/** The unexpired current, next and retired CAs, as a PEM bundle for API servers to trust. Empty if all have expired. */
+/** The unexpired current, next and retired CAs, in PEM. Empty if all have expired. */
 export function caBundleOfSecretState({ current, next, retired }: CaSecretState, nowMs: number): string {
   const all = [current, next, ...retired].flatMap((each) => each?.certificate ?? []);
   return pemOf(distinctCertificates(all).filter((each) => !each.isExpiredAt(nowMs)));

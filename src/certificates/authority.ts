@@ -12,25 +12,25 @@ import { readCertificate, type Certificate, type CertificateWithKey } from './ce
 
 const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 
-/** The period in which a certificate is valid, in Unix milliseconds. Certificates round both ends down to whole seconds. */
+/** Certificates round both ends down to whole seconds. */
 export type ValidityPeriod = Pick<Certificate, 'notBeforeMs' | 'notAfterMs'>;
 
-/** The subject or the issuer of a certificate: a distinguished name with its key pair. */
+/** The subject or the issuer of a certificate. */
 export interface DistinguishedNameAndKeyPair {
   readonly name: x509.Name | string;
   readonly publicKey: x509.PublicKey | webcrypto.CryptoKey;
   readonly privateKey: webcrypto.CryptoKey;
-  /** The private key, as PEM text in PKCS #8 format. */
+  /** PKCS #8. */
   readonly keyPem: string;
 }
 
 const caExtensions = [
-  // The CA has no path length limit, because a limit of 0 would keep it from cross-signing its successor.
+  // No path length limit, because a limit of 0 would keep the CA from cross-signing its successor.
   new x509.BasicConstraintsExtension(true, undefined, true),
   new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign, true),
 ];
 
-/** Generates a P-256 key pair for a distinguished name such as `CN=lockwarden`. */
+/** @param name a distinguished name, such as `CN=lockwarden` */
 export async function generateKeyPairForDistinguishedName(
   name: string,
 ): Promise<DistinguishedNameAndKeyPair> {
@@ -39,11 +39,7 @@ export async function generateKeyPairForDistinguishedName(
   return { ...keys, name, keyPem };
 }
 
-/**
- * Loads a CA's certificate and private key from PEM, so that the CA can sign certificates.
- *
- * @throws if the certificate cannot be parsed, or the key is not a P-256 key in PKCS #8
- */
+/** @throws if the certificate cannot be parsed, or the key is not a P-256 key in PKCS #8 */
 export async function loadAuthority(certPem: string, keyPem: string): Promise<DistinguishedNameAndKeyPair> {
   const { subjectName: name, publicKey } = new x509.X509Certificate(certPem);
   const der = x509.PemConverter.decodeFirst(keyPem);
@@ -59,10 +55,7 @@ export async function createAuthority(name: string, validity: ValidityPeriod): P
   };
 }
 
-/**
- * Signs the next CA's name and public key with the current CA. With the resulting intermediate certificate, clients that trust only the
- * current CA also accept certificates that the next CA issues.
- */
+/** Makes an intermediate with which clients that trust only `current` also accept what `next` issues. */
 export async function crossSign(next: CertificateWithKey, current: CertificateWithKey): Promise<Certificate> {
   const subject = await loadAuthority(next.certificate.pem, next.keyPem);
   const issuer = await loadAuthority(current.certificate.pem, current.keyPem);

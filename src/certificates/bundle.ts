@@ -17,8 +17,7 @@ const extraAuthoritiesMax = 16;
 const blocksMax = 1024;
 
 /**
- * The `caBundle` that the leader writes to every webhook: its own CAs, plus the already published CAs that a live replica still needs. Null
- * if the leader has no valid CA.
+ * The leader's own CAs, plus the published ones that a live replica still needs. Null if the leader has no valid CA.
  *
  * INVARIANT: only this function removes a CA from the bundle. Two writers that both remove CAs would erase each other's.
  */
@@ -37,12 +36,12 @@ export function bundleToPublish(offer: CertificateSourceContent, facts: Observed
   );
 }
 
-/** The fingerprints of the CAs that the live replicas need. Null if that is unknown, so that every published CA must stay. */
+/** Fingerprints of CAs. Null if they are unknown, so that every published CA must stay. */
 function neededByReplicas(
   { leaf, isUnconfirmed }: CertificateSourceContent,
   { replicas }: ObservedTrustState,
 ): string[] | null {
-  // Replicas of earlier lockwarden releases report only the certificate that they serve, not the CAs that they need.
+  // Replicas of earlier releases report only their leaf, not the CAs that they need.
   const silent = replicas.filter(({ needs }) => needs === undefined);
   if (
     leaf === null ||
@@ -61,12 +60,12 @@ export function replicasNotServingLeaf(
   return replicas.filter((each) => each.servesLeaf !== leaf?.certificate.fingerprint).map(({ name }) => name);
 }
 
-/** Adds the CAs of `caPem` to `bundle`. No CA is removed, so any replica may write the result, not only the leader. */
+/** Removes no CA, so any replica may write the result, not only the leader. */
 export function bundleWithAddedAuthorities(bundle: string, caPem: string): string {
   return pemOf(splitBundle(`${bundle}\n${caPem}`));
 }
 
-/** The unexpired CAs that are in some webhook's `caBundle`, but not among the CAs of `caPem`. */
+/** The unexpired CAs that are in some webhook's `caBundle`, but not in `caPem`. */
 export function publishedAuthoritiesExcept(
   caPem: string,
   { bundles, nowMs }: Published,
@@ -88,7 +87,7 @@ export function authoritiesMissingFrom(bundle: string, caPem: string): readonly 
   return splitBundle(caPem).filter(({ fingerprint }) => !trusted.has(fingerprint));
 }
 
-/** Parses a PEM bundle into its distinct certificates. Unparsable ones are skipped, as API servers skip them. */
+/** Skips duplicates, and unparsable certificates as API servers do. */
 export function splitBundle(pem: string): readonly Certificate[] {
   return distinctCertificates(parsePemCertificates(pem, blocksMax).filter((each) => each !== null));
 }

@@ -1,6 +1,6 @@
 /**
- * Lets a replica that is not the leader add its own CA to the webhooks' `caBundle`, for when there is no leader or the leader uses another
- * CA. Adding a CA is safe for any replica, because no other CA is removed.
+ * Lets a follower add its own CA to the `caBundle`, for when there is no leader or the leader uses another CA. This is safe for any
+ * replica, because no CA is removed.
  */
 import { splitBundle, bundleWithAddedAuthorities } from './bundle.ts';
 import { messageOf } from '../runtime/errors.ts';
@@ -19,10 +19,7 @@ interface CaBundleRepairOptions {
   readonly place: ObjectApiLocation<WebhookConfiguration>;
 }
 
-/**
- * LIMIT: a replica adds its CA to the `caBundle` itself once the CA has been missing for this long. A working leader would have restored
- * the CA within a second.
- */
+/** LIMIT: how long a CA must be missing. A working leader would have restored it within a second. */
 const delayMs = 2_000;
 
 export class CaBundleRepair {
@@ -35,7 +32,7 @@ export class CaBundleRepair {
   }
 
   /**
-   * Adds CAs to the `caBundle` once they have been missing for `delayMs`. Call about once a second.
+   * Call about once a second.
    *
    * @param missing the CAs that this replica needs, in PEM, if the `caBundle` lacks any of them; otherwise null
    */
@@ -53,7 +50,6 @@ export class CaBundleRepair {
     });
   }
 
-  /** Waits for a write of the `caBundle` that is in flight, if there is one. */
   async stop(): Promise<void> {
     await this.#writing;
   }
@@ -72,7 +68,7 @@ export class CaBundleRepair {
       await update(client, place, { ...stored, webhooks }, { query: { fieldManager: 'lockwarden' } });
       logger.warn({ authorities: splitBundle(needed).length }, 'trust widened in the place of a leader');
     } catch (error) {
-      // A concurrent change or deletion of the webhook configuration is no error: the watch will deliver it.
+      // The watch will deliver a concurrent change or deletion.
       if (isKubeErrorOfKind(error, 'conflict') || isKubeErrorOfKind(error, 'not-found')) return;
       logger.warn({ reason: messageOf(error) }, 'trust not widened');
     }

@@ -1,4 +1,4 @@
-/** Carries out one step of a certificate rotation: creates keys, signs certificates, and returns the new content of the CA Secret. */
+/** Carries out one step of a rotation: creates keys, signs certificates, and returns the new content of the CA Secret. */
 import { randomBytes } from 'node:crypto';
 import { LockwardenError } from '../runtime/errors.ts';
 import type { CaSecretState, PreparedNextAuthority } from './authority-state.ts';
@@ -11,8 +11,6 @@ import type { CaSecretWriteAction } from './plan.ts';
 type Changes = Partial<CaSecretState>;
 
 /**
- * Applies a rotation step to the content of the CA Secret, and returns the new content to write.
- *
  * @param before the content that the step was planned from; null if the Secret is missing or broken
  * @throws LockwardenError `CertificateInvalid` if that content does not allow the step
  */
@@ -53,7 +51,7 @@ async function changesFor(
       return { confirmedAtMs: options.nowMs };
     case 'retire': {
       const retired = action.keep ?? [];
-      // Cross-signed intermediates are for API servers that trust only an old CA, so drop them with the last retired CA.
+      // Intermediates are for API servers that trust only an old CA, so drop them with the last retired CA.
       return { retired, leaf: leaf !== null && retired.length === 0 ? { ...leaf, intermediates: [] } : leaf };
     }
   }
@@ -78,7 +76,7 @@ async function nextAuthority(
   options: IssueLeafOptions,
 ): Promise<PreparedNextAuthority> {
   const { nowMs, lifetimes } = options;
-  // Each CA has a unique name, so that a verifier that looks up the issuer by name finds the right one first.
+  // Unique, so that a verifier that looks up the issuer by name finds the right one first.
   const name = `lockwarden ${new Date(nowMs).toISOString().slice(0, 10)} ${randomBytes(4).toString('hex')}`;
   const next = await createAuthority(name, backdatedValidityPeriod(nowMs, lifetimes.caValidityMs));
   const cross = current?.certificate.isValidAt(nowMs) ? await crossSign(next, current) : null;

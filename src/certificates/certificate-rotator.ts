@@ -1,6 +1,6 @@
 /**
- * The leader's control loop for certificate rotation: plans the next step, and writes its result to the CA Secret. Each step is one write,
- * so the leader may change between any two steps.
+ * The leader's loop that plans the next rotation step and writes its result to the CA Secret. Each step is one write, so the leader may
+ * change between any two.
  */
 import { isKubeErrorOfKind, KubeError } from '../kube-client/errors.ts';
 import { Loop } from '../runtime/loop.ts';
@@ -29,18 +29,15 @@ interface CertificateRotatorOptions {
   readonly sleep: Sleep;
 }
 
-/**
- * LIMIT: the leader checks this often whether a rotation step is due. Scheduled steps have days of slack, but tests use certificates that
- * live for seconds.
- */
+/** LIMIT: scheduled steps have days of slack, but tests use certificates that live for seconds. */
 const tickMs = 1_000;
-/** LIMIT: the longest backoff after a failed rotation step, so that the step succeeds within three seconds after the cause is fixed. */
+/** LIMIT: a failed step succeeds within three seconds after the cause is fixed. */
 const retryCapMs = 3_000;
 
 export class CertificateRotator implements LeaderTask {
   readonly #options: CertificateRotatorOptions;
   #loop: Loop | null = null;
-  /** Whether to read the CA Secret directly before the next step, because the watch may not show another writer's change yet. */
+  /** Set when the watch may not show another writer's change of the Secret yet. */
   #mustRead = true;
   #stepping: Promise<unknown> | null = null;
 
@@ -64,8 +61,8 @@ export class CertificateRotator implements LeaderTask {
   }
 
   /**
-   * Carries out a due rotation step on a replica that is not the leader, for when the leader uses an external certificate. Concurrent
-   * writers are safe, because each write of the CA Secret is conditional on the resourceVersion that was read.
+   * For when the leader uses an external certificate. Concurrent writers are safe, because each write is conditional on the resourceVersion
+   * that was read.
    */
   stepAsFollower(): void {
     const fence = Math.max(0, leaseTransitionsAnnotatedOn(this.#options.store.secret ?? null));
@@ -74,7 +71,7 @@ export class CertificateRotator implements LeaderTask {
       .finally(() => (this.#stepping = null));
   }
 
-  /** Waits for a running rotation step that this replica has started without being the leader. */
+  /** Waits for a running `stepAsFollower`. */
   async stop(): Promise<void> {
     await this.#stepping;
   }
@@ -84,8 +81,8 @@ export class CertificateRotator implements LeaderTask {
     if (this.#mustRead) await store.refresh();
     this.#mustRead = false;
 
-    // INVARIANT: no `await` comes between taking the cached Secret and planning the step, so the write is conditional on exactly the
-    // version of the Secret that the plan used.
+    // INVARIANT: no `await` comes between taking the cached Secret and planning, so the write is conditional on exactly the version that
+    // the plan used.
     const { secret, cluster } = store;
     const facts = view.facts();
     if (secret === undefined || facts === null) return tickMs;
@@ -100,7 +97,7 @@ export class CertificateRotator implements LeaderTask {
       await store.write(await issuer.carryOut(action, before, { ...facts, cluster }), secret, term);
     } catch (error) {
       this.#mustRead = true;
-      // A concurrent write of the CA Secret, such as a rotation request, is no failure: the next round plans the step again.
+      // A concurrent write, such as a rotation request, is no failure: the next round plans again.
       if (isKubeErrorOfKind(error, 'conflict') || isKubeErrorOfKind(error, 'already-exists')) return tickMs;
       throw error;
     }
@@ -111,7 +108,7 @@ export class CertificateRotator implements LeaderTask {
 
   #failed(error: unknown, retryInMs: number): void {
     const { logger, onFailure } = this.#options;
-    // Only an unexpected error is logged with its stack trace. API errors and the loss of leadership are expected.
+    // Only an unexpected error is logged with its stack trace.
     const defect = error instanceof KubeError || error instanceof NotLeading ? {} : { err: error };
     logger.warn({ reason: messageOf(error), ...defect, retryInMs }, 'a step of the leader failed');
     onFailure();

@@ -4,20 +4,17 @@ import { createSecureContext } from 'node:tls';
 import { messageOf } from '../runtime/errors.ts';
 import { certificateDetailsOf, type CertificateDetails } from './details.ts';
 
-/** LIMIT: a PEM block longer than this is not parsed. Even a certificate with an RSA key of 8192 bits takes only 3 KB. */
+/** LIMIT: a longer PEM block is not parsed. Even a certificate with an RSA key of 8192 bits takes only 3 KB. */
 const pemMax = 16 * 1024;
-/**
- * LIMIT: at most this many results of parsing a certificate or checking a signature are cached. They take a few megabytes at most, and only
- * a few certificates are in use.
- */
+/** LIMIT: this many results take a few megabytes at most, and only a few certificates are in use. */
 const cacheMax = 1024;
-/** LIMIT: this many parsed PEM chains and bundles are cached. A replica reads only a handful of them, again and again. */
+/** LIMIT: a replica reads only a handful of chains and bundles, again and again. */
 const recentMax = 32;
 const blockPattern = /-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]*-----END CERTIFICATE-----/g;
 
 export class Certificate {
   readonly x509: X509Certificate;
-  /** The certificate as one normalised PEM block with a final line feed, so that equal certificates have equal text. */
+  /** Normalised, with a final line feed, so that equal certificates have equal text. */
   readonly pem: string;
   readonly fingerprint: string;
   readonly notBeforeMs: number;
@@ -25,7 +22,7 @@ export class Certificate {
   readonly key: AsymmetricKeyDetails & { readonly type: string };
   readonly details: CertificateDetails;
 
-  /** @throws if `pem` is not a certificate that can be parsed */
+  /** @throws if `pem` cannot be parsed */
   constructor(pem: string) {
     this.x509 = new X509Certificate(pem);
     this.pem = this.x509.toString();
@@ -45,7 +42,7 @@ export class Certificate {
     return this.notAfterMs <= nowMs;
   }
 
-  /** Whether `issuer` has signed this certificate. Nothing else is checked. False if OpenSSL does not support the key type. */
+  /** Checks only the signature. False if OpenSSL does not support the key type. */
   isSignedBy({ x509: issuer, fingerprint }: Certificate): boolean {
     const verify = (): boolean => this.x509.verify(issuer.publicKey);
     return cached(`signature ${this.fingerprint} ${fingerprint}`, verify) === true;
@@ -61,12 +58,12 @@ function keyOf(x509: X509Certificate): Certificate['key'] {
   try {
     return { ...x509.publicKey.asymmetricKeyDetails, type: x509.publicKey.asymmetricKeyType ?? 'unknown' };
   } catch {
-    // Do not fail on a key type that OpenSSL does not know: the certificate may be an unused member of a bundle.
+    // A certificate with a key type that OpenSSL does not know may be an unused member of a bundle.
     return { type: 'unknown' };
   }
 }
 
-/** The common name (CN) of a certificate's subject, or the whole subject if it has no common name. */
+/** The whole subject if it has no common name. */
 export function commonNameOf({ x509 }: Certificate): string {
   // Node 22 returns undefined for an empty subject, although the property is declared as a string.
   const parts = (x509.subject as string | undefined)?.split('\n') ?? [];
@@ -79,8 +76,7 @@ export interface CertificateWithKey {
 }
 
 /**
- * A serving certificate with its private key and intermediate certificates. If lockwarden's own CA issued it, the intermediates are
- * cross-signatures by earlier CAs.
+ * A leaf is the certificate that a replica serves. If lockwarden's own CA issued it, the intermediates are cross-signatures by earlier CAs.
  */
 export interface LeafCertificate extends CertificateWithKey {
   readonly intermediates: readonly Certificate[];
@@ -96,7 +92,7 @@ export function pemOf(certificates: readonly Certificate[]): string {
 
 const recentBlocks = new Map<string, readonly (Certificate | null)[]>();
 
-/** Parses the first `max` certificates in a PEM text. A certificate that cannot be parsed appears as null in the result. */
+/** A certificate that cannot be parsed appears as null. */
 export function parsePemCertificates(pem: string, max = Infinity): readonly (Certificate | null)[] {
   const known = recentBlocks.get(pem);
   if (known !== undefined) return known.slice(0, max);
@@ -105,7 +101,7 @@ export function parsePemCertificates(pem: string, max = Infinity): readonly (Cer
     const parsed = block.length > pemMax ? null : cached(block, () => new Certificate(block));
     return parsed instanceof Certificate ? parsed : null;
   });
-  // Cache the PEM text only if it is nothing but certificates, because any other text may contain a private key.
+  // Cache the text only if it is nothing but certificates, because anything else may contain a private key.
   if (pem.length <= pemMax && pem === certificates.map((each) => each?.pem).join('')) {
     if (recentBlocks.size >= recentMax) recentBlocks.clear();
     recentBlocks.set(pem, certificates);
@@ -113,20 +109,19 @@ export function parsePemCertificates(pem: string, max = Infinity): readonly (Cer
   return certificates;
 }
 
-/** Parses a PEM certificate chain. Null if the text has no certificate, or if any of its certificates cannot be parsed. */
+/** Null if the text has no certificate, or one that cannot be parsed. */
 export function parseCertificateChain(pem: string): readonly [Certificate, ...Certificate[]] | null {
   const [first, ...rest] = parsePemCertificates(pem);
   return first != null && rest.every((each) => each !== null) ? [first, ...rest] : null;
 }
 
-/** Parses one PEM certificate that lockwarden has just issued. Throws if that fails, which would be a bug. */
 export function readCertificate(pem: string): Certificate {
   const [certificate] = parsePemCertificates(pem);
   if (certificate == null) throw new Error('a certificate that was just issued cannot be read');
   return certificate;
 }
 
-/** OpenSSL's error on loading a serving certificate, for example for a key that is too short. Null if loading works. */
+/** OpenSSL's error on loading the leaf, for example for a key that is too short. */
 export function whyOpenSslRejectsLeaf(leaf: LeafCertificate): string | null {
   const cert = chainPemOfLeaf(leaf);
   const error = cached(`context ${cert} ${leaf.keyPem}`, () => {
@@ -136,14 +131,14 @@ export function whyOpenSslRejectsLeaf(leaf: LeafCertificate): string | null {
   return error?.message ?? null;
 }
 
-/** The SHA-256 fingerprint of a certificate, as 64 lower-case hexadecimal digits. */
+/** SHA-256, as 64 lower-case hexadecimal digits. */
 export function fingerprintOf(x509: X509Certificate): string {
   return x509.fingerprint256.replaceAll(':', '').toLowerCase();
 }
 
 const cache = new Map<string, unknown>();
 
-/** Memoizes the result or error message of `compute`. The cache key is a hash, because `input` may contain a private key. */
+/** Also caches an error's message. The key is a hash, because `input` may contain a private key. */
 function cached<T>(input: string, compute: () => T): T | { readonly message: string } {
   const key = hash('sha256', input);
   if (!cache.has(key)) {

@@ -1,9 +1,9 @@
 /**
- * Chooses the TLS certificate that a replica serves. The replica switches to the certificate in its Secret or folder as soon as the
- * `caBundle` of every webhook trusts that certificate.
+ * Chooses the leaf that a replica serves. It switches to the *offered* leaf, the one in its Secret or folder, as soon as every webhook's
+ * `caBundle` trusts it.
  *
- * INVARIANT: a replica never switches to a certificate that has expired or that no webhook's `caBundle` trusts. A certificate that only
- * some webhooks trust is a last resort. A replica stops serving a certificate shortly before its expiry.
+ * INVARIANT: a replica never switches to a leaf that has expired or that no `caBundle` trusts. One that only some trust is a last resort. A
+ * replica stops serving a leaf shortly before its expiry.
  */
 import { chainPemOfLeaf, pemOf, type CertificateWithKey, type LeafCertificate } from './certificate.ts';
 import type { ObservedTrustState } from './observed-bundle.ts';
@@ -11,19 +11,19 @@ import type { CertificateSourceContent } from './source.ts';
 import { fingerprintsOfVerifyingCas, whyLeafWouldBeRejected } from './verify.ts';
 
 export interface LeafTrustStatus {
-  /** Why API servers would reject the serving certificate for at least one webhook; null if they accept it for all webhooks. */
+  /** Why API servers would reject the leaf for at least one webhook. */
   readonly problem: string | null;
-  /** Whether API servers would accept the serving certificate for at least one of lockwarden's webhooks. */
+  /** Whether they would accept it for at least one webhook. */
   readonly works: boolean;
 }
 
 interface ServingCertificateChoice extends LeafTrustStatus {
-  /** The best existing certificate for the replica to serve; null if the replica should serve none. */
+  /** The best existing leaf; null to serve none. */
   readonly leaf: LeafCertificate | null;
   readonly why: string;
   /**
-   * The CA with which the replica should issue a serving certificate for itself, because no existing certificate is good enough. Null if
-   * that is not needed or not possible. If issuing fails, the replica serves `leaf`.
+   * The CA with which the replica should issue its own leaf, because no existing one is good enough. Null if that is not needed or not
+   * possible. If issuing fails, the replica serves `leaf`.
    */
   readonly issuer: CertificateWithKey | null;
 }
@@ -34,8 +34,8 @@ interface Candidate extends LeafTrustStatus {
 }
 
 /**
- * LIMIT: a replica stops serving a certificate this long before its expiry. The margin has one second for each of three things: the error
- * in the estimate of the API server's time, the interval between checks of the certificate, and a busy process.
+ * LIMIT: a leaf is dropped this long before its expiry: a second each for the error in the estimate of the API server's time, the interval
+ * between checks, and a busy process.
  */
 const expiryMarginMs = 3_000;
 
@@ -57,12 +57,12 @@ export function chooseServingCertificate(
   const why = offer.problem ?? offered?.problem ?? 'the leaf in the Secret is near its end';
   if (served !== null && isGood(served)) return { ...served, why, issuer: null };
 
-  // INVARIANT: a replica issues its own certificate only if that would expire later than the usable ones it has. Otherwise the replica
-  // would issue another one at every check.
+  // INVARIANT: a replica issues its own leaf only if that would outlast the usable ones it has. Otherwise it would issue another at every
+  // check.
   const usableMs = [offered, served].map((each) => (each?.problem === null ? each.leftMs : expiryMarginMs));
   const issuer = usableIssuer(offer, Math.max(...usableMs) + 1000, facts);
   if (offered?.works && isBetter(offered, served)) return { ...offered, why, issuer };
-  // Keep the current certificate even if no `caBundle` trusts it: an API server with an older configuration may accept it.
+  // Keep the served leaf even if no `caBundle` trusts it: an API server with an older configuration may accept it.
   if (served !== null && served.leftMs > expiryMarginMs) return { ...served, why, issuer };
   return { leaf: null, problem: served?.problem ?? why, works: false, why, issuer };
 }
@@ -79,10 +79,7 @@ function assess(leaf: LeafCertificate, facts: ObservedTrustState): Candidate {
   return { leaf, leftMs: leaf.certificate.notAfterMs - facts.nowMs, problem, works: problems.includes(null) };
 }
 
-/**
- * Whether the certificate in the Secret or folder is better than the one being served. A certificate that every webhook's `caBundle` trusts
- * wins; in a tie, the later expiry wins.
- */
+/** A leaf that every `caBundle` trusts wins; in a tie, the later expiry wins. */
 function isBetter(offered: Candidate, served: Candidate | null): boolean {
   if (!served?.works) return true;
   const isTie = (offered.problem === null) === (served.problem === null);
@@ -90,9 +87,7 @@ function isBetter(offered: Candidate, served: Candidate | null): boolean {
 }
 
 /**
- * Whether the replica must keep its current certificate, because some API server might not trust the new one yet. No wait is needed if
- * every CA that verifies the current certificate also verifies the new one. Otherwise API servers get a fixed time to load the latest
- * `caBundle`.
+ * API servers get a fixed time to load the latest `caBundle`, unless every CA that verifies the served leaf also verifies the offered one.
  */
 function mustWait(served: LeafCertificate, offered: LeafCertificate, facts: ObservedTrustState): boolean {
   const { bundles, bundleSinceMs, nowMs, lifetimes } = facts;
@@ -105,10 +100,7 @@ function mustWait(served: LeafCertificate, offered: LeafCertificate, facts: Obse
   });
 }
 
-/**
- * The CA with which a replica can issue its own serving certificate. Null unless lockwarden has the CA's key, the new certificate would be
- * valid for `minimumMs`, and every webhook's `caBundle` would trust it.
- */
+/** Null unless the replica has the CA's key, a new leaf would be valid for `minimumMs`, and every `caBundle` would trust it. */
 function usableIssuer(
   { issuer, leaf }: CertificateSourceContent,
   minimumMs: number,
@@ -118,7 +110,7 @@ function usableIssuer(
   if (!issuer?.certificate.isValidAt(nowMs)) return null;
   if (Math.min(lifetimes.leafValidityMs, issuer.certificate.notAfterMs - nowMs) < minimumMs) return null;
   const intermediates = leaf?.intermediates ?? [];
-  // A `caBundle` may contain the issuing CA itself, or only an earlier CA that has cross-signed it. Try both chains.
+  // A `caBundle` may contain the issuing CA itself, or only an earlier CA that has cross-signed it.
   const chains = [issuer.certificate, ...intermediates]
     .filter(({ details }) => details.publicKey === issuer.certificate.details.publicKey)
     .map((each) => pemOf([each, ...intermediates]));

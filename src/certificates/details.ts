@@ -10,43 +10,34 @@ import * as asn from '@peculiar/asn1-x509';
 import { altNamesAndConstraintsOf, type AltNamesAndConstraints } from './name-constraints.ts';
 
 export interface CertificateDetails {
-  /** The subject, issuer and public key are raw bytes in hexadecimal, because Go compares them byte for byte. */
+  /** These three are raw bytes in hexadecimal, because Go compares them byte for byte. */
   readonly subject: string;
   readonly issuer: string;
   readonly publicKey: string;
-  /**
-   * Whether the certificate is X.509 version 3. A version 1 certificate has no extension that marks a CA, so it counts as a CA only if it
-   * is itself in the trusted bundle.
-   */
+  /** Version 1 has no extension that marks a CA, so such a certificate counts as a CA only if it is itself in the bundle. */
   readonly isVersion3: boolean;
-  /** How many intermediate CAs may be below this CA certificate in a chain; Infinity if there is no constraint. */
+  /** How many intermediates may be below this CA; Infinity if there is no constraint. */
   readonly pathLength: number;
   readonly names: AltNamesAndConstraints;
-  /**
-   * The reasons why Go would reject the certificate, by kind of check. Each is a phrase for an error message, such as `has a negative
-   * serial number`, or null if that check passes.
-   */
+  /** Why Go would reject the certificate: for each check, a phrase such as `has a negative serial number`, or null. */
   readonly flaws: Readonly<Record<'parsing' | 'extension' | 'signature' | 'asIssuer', string | null>>;
 }
 
 export const sha1SignatureMessage = 'is signed with SHA-1, which API servers reject';
 
-/** The elliptic curves that Go supports, as DER-encoded OIDs: P-224, P-256, P-384 and P-521. */
+/** The curves that Go supports, as DER-encoded OIDs: P-224, P-256, P-384 and P-521. */
 const namedCurves = ['06052b81040021', '06082a8648ce3d030107', '06052b81040022', '06052b81040023'];
 const ecKey = '1.2.840.10045.2.1';
-/** Matches the OIDs of signature algorithms that Go accepts: RSA and ECDSA with SHA-256, SHA-384 or SHA-512, and Ed25519. */
+/** The algorithms that Go accepts: RSA and ECDSA with SHA-256, SHA-384 or SHA-512, and Ed25519. */
 const goodSignature = /^1\.2\.840\.(113549\.1\.1\.1[123]|10045\.4\.3\.[234])$|^1\.3\.101\.112$/;
 const sha1Signatures = ['1.2.840.113549.1.1.5', '1.2.840.10045.4.1', '1.3.14.3.2.29'];
 const pssSignature = '1.2.840.113549.1.1.10';
 /**
- * Matches the DER-encoded RSA-PSS parameters that Go accepts: SHA-256, SHA-384 or SHA-512 for both the message and the mask, and a salt as
- * long as that hash.
+ * The RSA-PSS parameters that Go accepts, in DER: SHA-256, SHA-384 or SHA-512 for both the message and the mask, and a salt as long as that
+ * hash.
  */
 const goodPss = /(03040201.*03040201.*020120|03040202.*03040202.*020130|03040203.*03040203.*020140)$/;
-/**
- * The OIDs of the X.509 extensions that Go understands, and so accepts as critical: key usages, alternative names, constraints, revocation
- * lists and policies.
- */
+/** The extensions that Go understands: key usages, alternative names, constraints, revocation lists and policies. */
 const mayBeCritical = [15, 17, 19, 30, 31, 32, 33, 36, 37, 54].map((number) => `2.5.29.${number}`);
 const mustNotBeCritical = [
   asn.id_ce_subjectKeyIdentifier,
@@ -55,8 +46,7 @@ const mustNotBeCritical = [
 ];
 
 /**
- * Parses a certificate's ASN.1 for the fields that node:crypto does not expose. Avoids @peculiar/x509, whose load time would slow down CLI
- * commands.
+ * Avoids @peculiar/x509, whose load time would slow down commands.
  *
  * @throws if the certificate cannot be parsed
  */

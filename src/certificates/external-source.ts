@@ -1,6 +1,6 @@
 /**
- * Reads a serving certificate that an external issuer such as cert-manager provides, from a Secret or a folder. The issuer may replace the
- * certificate and its CA in one write. Replicas then keep serving the old certificate until API servers have had time to load the new CA.
+ * Reads a leaf that an external issuer such as cert-manager provides, from a Secret or a folder. The issuer may replace the leaf and its CA
+ * in one write. Replicas then keep serving the old leaf until API servers have had time to load the new CA.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -21,19 +21,18 @@ import {
 } from './source.ts';
 
 /**
- * LIMIT: a folder with certificate files is read this often. That takes a millisecond, and a few seconds of delay do not matter, because a
- * kubelet takes a minute or two to update a mounted Secret. Polling is used because the kubelet swaps a parent symlink, which file systems
- * report in different ways.
+ * LIMIT: reading the folder takes a millisecond, and a kubelet takes a minute or two to update a mounted Secret anyway. It is polled
+ * because the kubelet swaps a parent symlink, which file systems report in different ways.
  */
 const pollMs = 2_000;
 
 interface Reporting {
   readonly logger: Logger;
-  /** Called once for each new problem that makes the externally issued certificate unusable. */
+  /** Called once for each new problem that makes the certificate unusable. */
   readonly onRejected?: () => void;
 }
 
-/** Watches the Secret of an externally issued certificate. A mounted Secret would show changes up to two minutes later. */
+/** Watches the Secret, because a mounted one would show changes up to two minutes later. */
 export function certificateSourceFromSecret(
   name: string,
   options: SecretWatchOptions & Reporting,
@@ -45,7 +44,7 @@ export function certificateSourceFromSecret(
     const files: ExternalCertificateFiles = {};
     for (const key of externalCertificateFileNames) {
       const value = secret.object.data?.[key] ?? '';
-      // An empty value counts as a missing file: cert-manager leaves a value empty if its issuer does not provide that part.
+      // cert-manager leaves a value empty if its issuer does not provide that part.
       if (value !== '') files[key] = Buffer.from(value, 'base64');
     }
     return parseExternalCertificate(files, facts);
@@ -95,10 +94,7 @@ async function readFolder(path: string): Promise<ExternalCertificateFiles> {
   return files;
 }
 
-/**
- * Wraps a reader of external certificates. While the files are invalid, the wrapper returns the last valid certificate and CAs, and logs
- * each problem once.
- */
+/** While the files are invalid, returns the last valid leaf and CAs, and logs each problem once. */
 function externalSource(
   watch: Pick<ServingCertificateSource, 'start' | 'stop'>,
   { logger, onRejected }: Reporting,

@@ -22,7 +22,7 @@ import type { ObservedTrustState } from './observed-bundle.ts';
 
 export type IssueLeafOptions = Pick<ObservedTrustState, 'nowMs' | 'hosts' | 'lifetimes'>;
 
-/** Issues a serving certificate with the configured lifetime. Its chain gets those `intermediates` that have not expired. */
+/** Leaves out the `intermediates` that have expired. */
 export async function issueLeafWithIntermediates(
   authority: CertificateWithKey,
   intermediates: readonly Certificate[],
@@ -38,19 +38,15 @@ export async function issueLeafWithIntermediates(
   return { certificate: readCertificate(certPem), keyPem, intermediates: unexpired };
 }
 
-/**
- * Generates a key and a serving certificate for `hosts`, and returns both as PEM.
- *
- * @throws LockwardenError `CertificateInvalid` if `hosts` is empty
- */
+/** @throws LockwardenError `CertificateInvalid` if `hosts` is empty */
 export async function issueLeafPem(
   issuer: DistinguishedNameAndKeyPair,
   hosts: readonly string[],
   validity: ValidityPeriod,
 ): Promise<{ readonly certPem: string; readonly keyPem: string }> {
   if (hosts.length === 0) throw new LockwardenError('CertificateInvalid', 'a certificate needs a host name');
-  // The common name is a constant, not a host name: clients match hosts only against the subject alternative names, and a common name over
-  // 64 characters would be invalid.
+  // The common name is not a host name: clients match hosts only against the alternative names, and a common name over 64 characters would
+  // be invalid.
   const subject = await generateKeyPairForDistinguishedName('CN=lockwarden-webhook');
   const names = hosts.map((value) => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value }) as const);
   const { pem } = await signCertificate(subject, issuer, validity, [

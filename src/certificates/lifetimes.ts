@@ -1,6 +1,5 @@
 /**
- * How long certificates are valid, and how long a CA rotation waits. These durations may be as short as seconds, so that tests can run many
- * rotations.
+ * How long certificates are valid, and how long a rotation waits. These may be as short as seconds, so that tests can run many rotations.
  */
 import { formatTimeSpan } from '../core/span.ts';
 import type { ValidityPeriod } from './authority.ts';
@@ -8,11 +7,11 @@ import type { ValidityPeriod } from './authority.ts';
 export interface CertificateLifetimes {
   readonly caValidityMs: number;
   readonly leafValidityMs: number;
-  /** How long a new CA must have been in every webhook's `caBundle` before replicas serve a certificate that depends on it. */
+  /** How long a new CA must have been in every `caBundle` before replicas serve a leaf that depends on it. */
   readonly publishDwellMs: number;
-  /** How long a replaced CA stays in the `caBundle` after every replica was seen serving a certificate of the new CA. */
+  /** How long a replaced CA stays in the `caBundle` after every replica was seen serving a leaf of the new one. */
   readonly retireAfterMs: number;
-  /** If no leader has renewed the serving certificate by this long before its expiry, each replica issues one for itself. */
+  /** If no leader has renewed the leaf by this long before its expiry, each replica issues its own. */
   readonly breakGlassMs: number;
 }
 
@@ -24,59 +23,47 @@ export const defaultLifetimes: CertificateLifetimes = {
   caValidityMs: 365 * dayMs,
   // LIMIT: a short life limits the use of a stolen key. Renewal is due ten days before the expiry, which outlasts a holiday.
   leafValidityMs: 30 * dayMs,
-  // LIMIT: replicas wait this long for API servers to load a new `caBundle`. API servers get it through a watch, within a second unless the
-  // watch is reconnecting.
+  // LIMIT: API servers get a new `caBundle` through a watch, within a second unless the watch is reconnecting.
   publishDwellMs: 30_000,
   retireAfterMs: dayMs,
-  // LIMIT: replicas issue their own serving certificates a day before the shared one expires. By then the leader has failed to renew it for
-  // nine days, and a day is left to investigate.
+  // LIMIT: by then the leader has failed to renew the leaf for nine days, and a day is left to investigate.
   breakGlassMs: dayMs,
 };
 
 /** A certificate is renewed when this fraction of its lifetime is left. */
 const renewFraction = 1 / 3;
 /**
- * LIMIT: new certificates are backdated by up to this much, for API servers whose clocks are behind. Only broken clocks have been seen
- * hours off in a cluster. Comparable projects use 2 minutes to an hour.
+ * LIMIT: for API servers whose clocks are behind. Only broken clocks have been seen hours off in a cluster. Comparable projects use 2
+ * minutes to an hour.
  */
 const backdateMs = hourMs;
 
-/**
- * The timing settings for an externally issued certificate. Replicas lack its CA's key, so they cannot issue a replacement when it is about
- * to expire.
- */
+/** Replicas lack the key of an external CA, so they cannot issue their own leaves. */
 export function lifetimesForExternalCertificate(publishDwellMs: number): CertificateLifetimes {
   return { ...defaultLifetimes, publishDwellMs, breakGlassMs: 0 };
 }
 
-/** An error message if the configured certificate lifetimes and rotation waits do not fit together; otherwise null. */
 export function whyLifetimesAreInvalid(lifetimes: CertificateLifetimes): string | null {
   const { caValidityMs, leafValidityMs, publishDwellMs, retireAfterMs, breakGlassMs } = lifetimes;
   // LIMIT: fifty years keep every date within the four-digit year of X.509.
   if (Math.max(caValidityMs, retireAfterMs) > 50 * 365 * dayMs)
     return '--ca-validity and --retire-after must be at most 50 years';
-  // LIMIT: a serving certificate must be valid for at least ten seconds. X.509 times are whole seconds, so rounding would distort a shorter
-  // lifetime.
+  // LIMIT: X.509 times are whole seconds, so rounding would distort a shorter lifetime.
   if (leafValidityMs < 10_000) return '--certificate-validity must be at least 10 seconds';
   if (caValidityMs < leafValidityMs) return '--ca-validity must not be shorter than --certificate-validity';
   if (caValidityMs * renewFraction <= 2 * publishDwellMs)
     return `the last third of --ca-validity must be longer than twice --publish-dwell (${formatTimeSpan(publishDwellMs)})`;
-  // INVARIANT: the leader has time to renew the serving certificate, and API servers to load a new CA, before replicas fall back to issuing
-  // their own certificates.
+  // INVARIANT: the leader has time to renew the leaf, and API servers to load a new CA, before replicas issue their own leaves.
   if (leafValidityMs * renewFraction <= publishDwellMs + breakGlassMs)
     return `the last third of --certificate-validity must be longer than --publish-dwell (${formatTimeSpan(publishDwellMs)}) plus a reserve of ${formatTimeSpan(breakGlassMs)}`;
   return null;
 }
 
-/** The validity period for a certificate issued now. Its start is backdated, for API servers whose clocks are behind. */
 export function backdatedValidityPeriod(nowMs: number, lifetimeMs: number): ValidityPeriod {
   return { notBeforeMs: nowMs - Math.min(backdateMs, lifetimeMs / 2), notAfterMs: nowMs + lifetimeMs };
 }
 
-/**
- * The Unix time in milliseconds at which a certificate is due for renewal: when a third of its lifetime is left. The lifetime is capped at
- * the configured `lifetimeMs`, so that backdating does not count.
- */
+/** The lifetime is capped at the configured `lifetimeMs`, so that backdating does not count. */
 export function certificateRenewalDueAtMs(
   { notBeforeMs, notAfterMs }: ValidityPeriod,
   lifetimeMs: number,

@@ -12,11 +12,11 @@ interface Name {
   readonly value: string;
 }
 
-/** A certificate's subject alternative names, and the names that its name constraints permit or exclude for the certificates below it. */
+/** A certificate's own alternative names, and those that it permits or excludes for the certificates below it. */
 export interface AltNamesAndConstraints extends Readonly<
   Record<'own' | 'permitted' | 'excluded', readonly Name[]>
 > {
-  /** Whether the certificate constrains a kind of name that Go's verifier does not check, such as directory names. */
+  /** Whether it constrains a kind of name that Go does not check, such as directory names. */
   readonly hasOtherConstraints: boolean;
 }
 
@@ -55,7 +55,7 @@ export function firstNameViolatingConstraints(
   return names.find(isForbidden)?.value ?? null;
 }
 
-/** Whether a wildcard DNS name could match a name that a CA's constraints exclude. Such a wildcard is forbidden too. */
+/** A wildcard that could match an excluded name is forbidden too. */
 function mayMatch(name: Name, { type, value }: Name): boolean {
   return type === 'dns' && name.value.toLowerCase() === value.toLowerCase().replace(/^[^.]*\./, '*.');
 }
@@ -68,11 +68,11 @@ function contains(subtree: Name, name: Name): boolean {
   const named =
     name.type === 'uri' ? (URL.parse(name.value)?.hostname ?? '') : name.value.replace(/^.*@/, '');
   const host = named.toLowerCase();
-  // A name constraint with a leading dot matches only subdomains. Without the dot, it also matches the domain itself.
+  // With a leading dot, a constraint matches only subdomains. Without it, also the domain itself.
   return domain === '' || host === domain || host.endsWith(domain.startsWith('.') ? domain : `.${domain}`);
 }
 
-/** @param network a network in CIDR notation, such as `10.0.0.0/8` */
+/** @param network such as `10.0.0.0/8` */
 function isInNetwork(address: string, network: string): boolean {
   const [base = '', prefix] = network.split('/');
   const family = (ip: string): 'ipv4' | 'ipv6' => (isIPv6(ip) ? 'ipv6' : 'ipv4');

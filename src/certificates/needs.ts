@@ -1,6 +1,6 @@
 /**
- * Computes the CAs that one replica needs in the webhooks' `caBundle`. Replicas may get their certificates from different sources, so each
- * replica reports its CAs to the leader, which writes the bundle.
+ * The CAs that one replica needs in the `caBundle`. Replicas may get their leaves from different sources, so each reports its CAs to the
+ * leader, which writes the bundle.
  */
 import { splitBundle } from './bundle.ts';
 import { chainPemOfLeaf, type Certificate, type LeafCertificate } from './certificate.ts';
@@ -8,10 +8,7 @@ import type { ObservedTrustState } from './observed-bundle.ts';
 import type { CertificateSourceContent } from './source.ts';
 import { fingerprintsOfVerifyingCas } from './verify.ts';
 
-/**
- * The CAs that must be in the `caBundle` for a replica's certificate source. With lockwarden's own CA, these are all CAs in the Secret. An
- * external `ca.crt` may hold hundreds of CAs, so only those that verify the serving certificate count.
- */
+/** All CAs in lockwarden's own Secret. An external `ca.crt` may hold hundreds, so only those that verify the leaf count. */
 export function authoritiesNeededByCertificateSource(
   { leaf, caPem, issuer }: CertificateSourceContent,
   nowMs: number,
@@ -21,10 +18,7 @@ export function authoritiesNeededByCertificateSource(
   return splitBundle(caPem).filter(({ fingerprint }) => anchors.includes(fingerprint));
 }
 
-/**
- * The fingerprints of the CAs that a replica needs in the `caBundle`: for the latest certificate in its Secret or folder, and for an older
- * certificate that it still serves.
- */
+/** For the leaf in the replica's Secret or folder, and for an older one that it still serves. */
 export function caFingerprintsNeededByReplica(
   offer: CertificateSourceContent,
   served: LeafCertificate | null,

@@ -1,29 +1,28 @@
 /**
- * Tracks the cluster state that certificate decisions need, above all each webhook's `caBundle` and how long it has been unchanged. API
- * servers do not report which webhook configuration they have loaded, so a CA rotation waits a fixed time after each change.
+ * Tracks the cluster state that decisions about certificates need, above all each `caBundle` and how long it has been unchanged. API
+ * servers do not report which configuration they have loaded, so a rotation waits a fixed time after each change.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Webhook, WebhookConfiguration } from '../kube-client/objects.ts';
 import type { MonotonicClock } from '../runtime/ports.ts';
 import type { CertificateLifetimes } from './lifetimes.ts';
 
-/** The cluster state that decisions about certificates depend on, besides the certificates themselves. */
 export interface ObservedTrustState {
   /** The API server's time, in Unix milliseconds. */
   readonly nowMs: number;
-  /** The `caBundle` of each of lockwarden's webhooks, in PEM. Empty if there are no webhooks, so that no calls arrive. */
+  /** The `caBundle` of each webhook, in PEM. Empty if there are no webhooks, so that no calls arrive. */
   readonly bundles: readonly string[];
-  /** The time since which this replica has seen no change of any webhook's `caBundle`, in Unix milliseconds. */
+  /** Since when this replica has seen no change of `bundles`, in Unix milliseconds. */
   readonly bundleSinceMs: number;
-  /** The live replicas, each with the fingerprints of its serving certificate and of the CAs that it needs in the `caBundle`. */
+  /** The live replicas, with the fingerprints of their leaves and of the CAs that they need. */
   readonly replicas: readonly {
     readonly name: string;
     readonly servesLeaf: string | null;
     readonly needs?: readonly string[] | undefined;
   }[];
-  /** The replicas that have stopped reporting without announcing a shutdown. They may be dead, or only cut off. */
+  /** Replicas that have stopped reporting without announcing a shutdown. They may be dead, or only cut off. */
   readonly unheard?: ObservedTrustState['replicas'];
-  /** The DNS names and IP addresses at which API servers call the webhook. The serving certificate must name them all. */
+  /** The DNS names and IP addresses at which API servers call the webhook. The leaf must name them all. */
   readonly hosts: readonly string[];
   readonly lifetimes: CertificateLifetimes;
 }
@@ -47,27 +46,26 @@ export class TrustStateObserver {
     return this.#observed?.bundles ?? [];
   }
 
-  /** Records the CA bundles of the webhook configuration, and when they changed. Null means that it does not exist. */
+  /** Null means that the configuration does not exist. */
   observe(configuration: WebhookConfiguration | null): void {
     const bundles = caBundlesInConfiguration(configuration) ?? [];
     if (isDeepStrictEqual(bundles, this.#observed?.bundles)) return;
     this.#observed = { bundles, at: this.#options.clock.monotonicMs() };
   }
 
-  /** Returns null until the webhook configuration and the API server's time are known. */
+  /** Null until the configuration and the API server's time are known. */
   facts(): ObservedTrustState | null {
     const { clock, replicas, unheard, hosts, lifetimes } = this.#options;
     const nowMs = this.#options.nowMs();
     if (nowMs === null || this.#observed === null) return null;
-    // The age of the `caBundle` is measured with the monotonic clock, so that setting a clock back does not extend a CA rotation's wait for
-    // API servers.
+    // The age is measured on the monotonic clock, so that setting a clock back does not extend a rotation's wait.
     const bundleSinceMs = nowMs - (clock.monotonicMs() - this.#observed.at);
     const roster = { replicas: replicas(), unheard: unheard?.() ?? [] };
     return { nowMs, bundles: this.bundles, bundleSinceMs, ...roster, hosts, lifetimes };
   }
 }
 
-/** The `caBundle` of each webhook, in PEM. Null if the configuration is missing or has no webhooks. */
+/** In PEM. Null if the configuration is missing or has no webhooks. */
 export function caBundlesInConfiguration(
   configuration: WebhookConfiguration | null,
 ): readonly string[] | null {

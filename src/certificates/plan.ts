@@ -1,12 +1,12 @@
 /**
- * Plans the next step of a certificate rotation from the CA Secret and the observed cluster alone. The planner keeps no state, so a new
- * leader continues where the previous one stopped.
+ * Plans the next step of a rotation from the CA Secret and the observed cluster alone. The planner keeps no state, so a new leader
+ * continues where the previous one stopped.
  *
  * A CA rotation has these steps:
  * - `prepare`: store the next CA in the Secret.
- * - `publish`: add the next CA to every webhook's `caBundle`, and wait for API servers to load it.
- * - `switch`: make the next CA the current one, and issue a new serving certificate.
- * - `confirm`: record that every live replica serves the new certificate.
+ * - `publish`: add it to every webhook's `caBundle`, and wait for API servers to load it.
+ * - `switch`: make it the current CA, and issue a new leaf (the serving certificate).
+ * - `confirm`: record that every live replica serves the new leaf.
  * - `retire`: remove the old CA from the Secret.
  * - `narrow`: remove the old CA from every `caBundle`.
  */
@@ -28,7 +28,6 @@ import { certificateRenewalDueAtMs } from './lifetimes.ts';
 import type { ObservedTrustState } from './observed-bundle.ts';
 import { hostsMissingFromCertificate } from './verify.ts';
 
-/** The phases of a CA rotation, each with an explanation for users. */
 export const rotationPhases = {
   Missing: 'there is no authority',
   Broken: 'the Secret cannot be used',
@@ -42,7 +41,7 @@ export const rotationPhases = {
 
 export type RotationPhase = keyof typeof rotationPhases;
 
-/** A user's request to rotate the serving certificate or the CA. Each token is carried out only once. */
+/** A user's request. Each token is carried out only once. */
 export interface RotationRequest {
   readonly what: 'leaf' | 'authority';
   readonly token: string;
@@ -53,22 +52,19 @@ export interface RotationPlanInput extends ObservedTrustState {
   readonly request: RotationRequest | null;
 }
 
-/** A due rotation step that writes the CA Secret. `carryOutRotationStep` computes the Secret's new content from it. */
 export interface CaSecretWriteAction {
   readonly writes: 'secret';
   readonly kind: 'create' | 'replaceBroken' | 'prepare' | 'switch' | 'renewLeaf' | 'confirm' | 'retire';
   readonly why: string;
-  /** The token of the manual rotation request that this step fulfils, if any. The same write stores it, to mark it as done. */
+  /** The request that this step fulfils. The same write stores the token, to mark it as done. */
   readonly token?: string | null;
-  /**
-   * For the rotation steps `create` and `replaceBroken`: whether to use the new CA at once, without first publishing it in the `caBundle`.
-   */
+  /** For `create` and `replaceBroken`: use the new CA without publishing it first. */
   readonly serveAtOnce?: boolean;
   /** For `retire`: the replaced CAs that stay in the Secret. By default, all are removed. */
   readonly keep?: CaSecretState['retired'];
 }
 
-/** A rotation step that changes the `caBundle`. It is planned only for reporting; `WebhookConfigurationWriter` writes it. */
+/** Planned only for reporting; `WebhookConfigurationWriter` writes it. */
 interface BundleAction {
   readonly writes: 'bundle';
   readonly kind: 'publish' | 'narrow';
@@ -80,22 +76,22 @@ export type RotationAction = CaSecretWriteAction | BundleAction;
 
 interface PendingRotationStep {
   readonly what: string;
-  /** When the rotation step becomes due, in Unix milliseconds; null if it waits for a condition and not for a time. */
+  /** Unix milliseconds; null if the step waits for a condition and not for a time. */
   readonly atMs: number | null;
   readonly why: string;
 }
 
 export interface RotationPlan {
   readonly phase: RotationPhase;
-  /** The rotation steps that are due: at most one write of the CA Secret and one of the webhook configuration, in any order. */
+  /** The due steps: at most one write of the Secret and one of the webhook configuration, in any order. */
   readonly actions: readonly RotationAction[];
   readonly next: PendingRotationStep;
 }
 
-/** The plan for one kind of rotation step: a write that is due, what the step waits for, or null if it does not apply. */
+/** Null if the step does not apply. */
 type RotationStep = CaSecretWriteAction | PendingRotationStep | null;
 
-/** The rotation steps by priority: those that keep webhook calls working come before those that prepare or clean up. */
+/** By priority: steps that keep webhook calls working come before those that prepare or clean up. */
 const allSteps = [switchStep, renewStep, prepareStep, confirmStep, retireStep, narrowStep];
 
 export function planRotation(facts: RotationPlanInput): RotationPlan {
@@ -128,8 +124,8 @@ export function rotationPhaseOf(
 }
 
 /**
- * Picks the pending rotation step to show in the status. A step of a running CA rotation comes first, then a step that waits for a
- * condition (an operator may be able to help), then the step that is due soonest.
+ * A step of a running CA rotation comes first, then one that waits for a condition (an operator may be able to help), then the one that is
+ * due soonest.
  */
 function waitToReport(waits: readonly PendingRotationStep[]): PendingRotationStep {
   const running = waits.find(({ what }) => what === 'switch' || what === 'confirm');
@@ -157,8 +153,7 @@ function createStep(facts: RotationPlanInput): CaSecretWriteAction {
     authority.kind === 'broken'
       ? due('replaceBroken', `the authority cannot be used: ${authority.why}`, request?.token)
       : due('create', 'there is no authority yet', request?.token);
-  // INVARIANT: if the CA Secret was lost while replicas still serve certificates of its CA, they keep those certificates until API servers
-  // trust the new CA.
+  // INVARIANT: if the Secret was lost while replicas still serve leaves of its CA, they keep those until API servers trust the new CA.
   const isServing = replicas.some(({ servesLeaf }) => servesLeaf !== null);
   return { ...action, serveAtOnce: !isServing || publishedAuthoritiesExcept('', facts).length === 0 };
 }
@@ -178,7 +173,7 @@ function switchStep(state: CaSecretState, facts: RotationPlanInput): RotationSte
   )
     return waiting('switch', atMs, 'API servers are given time to hear of the next authority');
   const why = skipReason ?? 'every webhook entry has trusted the next authority for long enough';
-  // Switching to the next CA also issues a new serving certificate, so it fulfils a user's pending request to rotate that certificate.
+  // A switch also issues a new leaf, so it fulfils a pending request for one.
   return due('switch', why, pendingToken('leaf', state, facts));
 }
 
@@ -205,8 +200,7 @@ function renewStep(state: CaSecretState, facts: RotationPlanInput): RotationStep
   if (missing.length > 0) return due('renewLeaf', `the leaf does not name ${missing.join(', ')}`);
   const atMs = certificateRenewalDueAtMs(leaf, lifetimes.leafValidityMs);
   if (nowMs < atMs) return waiting('renewLeaf', atMs, 'the leaf is renewed before it comes near its end');
-  // INVARIANT: do not renew a serving certificate that already expires together with its CA. The new certificate would expire no later, and
-  // be renewed again in an endless loop.
+  // INVARIANT: do not renew a leaf that already expires with its CA. The new one would expire no later, and be renewed in an endless loop.
   if (Math.min(nowMs + lifetimes.leafValidityMs, current.notAfterMs) < leaf.notAfterMs + 1000) return null;
   return due('renewLeaf', leaf.isExpiredAt(nowMs) ? 'the leaf has expired' : 'the leaf is near its end');
 }
@@ -234,9 +228,8 @@ function confirmStep(state: CaSecretState, facts: RotationPlanInput): RotationSt
 }
 
 /**
- * Delays the completion of a rotation for replicas that have gone silent, if the previous CA was lost with its Secret. Unlike a retired CA,
- * a lost CA leaves the `caBundle` right after the `confirm` step. A replica that was only cut off would then return with a certificate that
- * API servers reject.
+ * Waits for silent replicas if the previous CA was lost with its Secret. Unlike a retired CA, a lost one leaves the `caBundle` right after
+ * `confirm`. A replica that was only cut off would then return with a leaf that API servers reject.
  */
 function waitForUnheard(state: CaSecretState, facts: ObservedTrustState): PendingRotationStep | null {
   const { unheard = [], bundleSinceMs, nowMs, lifetimes } = facts;
@@ -276,22 +269,19 @@ function retireStep(state: CaSecretState, facts: RotationPlanInput): RotationSte
   return waiting('retire', Math.min(atMs, ...retired.map(({ certificate }) => certificate.notAfterMs)), why);
 }
 
-/**
- * Reports that the removal of old CAs from the `caBundle` is waiting for replicas that may still need them. `bundleAction` plans the
- * removal itself.
- */
+/** Only reports the wait for replicas that may still need old CAs. `bundleAction` plans the removal. */
 function narrowStep(state: CaSecretState, facts: RotationPlanInput): RotationStep {
   const extra = publishedAuthoritiesExcept(caBundleOfSecretState(state, facts.nowMs), facts);
   return extra.length === 0 ? null : waitForReplicas('narrow', state, facts);
 }
 
-/** Describes a rotation step's wait for replicas to serve the certificate in the CA Secret. Null once all live ones do. */
+/** Null once all live replicas serve the leaf in the Secret. */
 function waitForReplicas(
   what: RotationAction['kind'],
   state: CaSecretState,
   facts: ObservedTrustState,
 ): PendingRotationStep | null {
-  // INVARIANT: an empty list of replicas does not prove that all replicas serve the new certificate, so the rotation waits.
+  // INVARIANT: an empty list does not prove that all replicas serve the new leaf.
   if (facts.replicas.length === 0) return waiting(what, null, 'no live replica was seen yet');
   const names = replicasNotServingLeaf(state.leaf, facts.replicas);
   if (names.length === 0) return null;

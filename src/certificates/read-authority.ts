@@ -1,6 +1,6 @@
 /**
- * Parses and fully validates lockwarden's CA Secret, because people edit Secrets, restore them from backups and copy them between clusters.
- * If the Secret is invalid in any way, the leader reports why and creates a new CA.
+ * Parses and fully validates the CA Secret, because people edit Secrets, restore them from backups and copy them between clusters. If it is
+ * invalid in any way, the leader reports why and creates a new CA.
  */
 import { createPrivateKey } from 'node:crypto';
 import { isObject, parseJson, textAt, type JsonObject } from '../core/locks/json.ts';
@@ -18,28 +18,21 @@ import {
   type LeafCertificate,
 } from './certificate.ts';
 
-/**
- * LIMIT: the maximum length of a value in the CA Secret. The longest real value, a chain with a cross-signature for each retired CA, takes
- * 8 KB.
- */
+/** LIMIT: the longest real value, a chain with a cross-signature for each retired CA, takes 8 KB. */
 const valueMax = 64 * 1024;
-/** LIMIT: the cluster ID and the rotation token in the CA Secret may be as long as a Kubernetes object name. */
+/** LIMIT: the cluster ID and the rotation token may be as long as an object's name. */
 const nameMax = 253;
-/** LIMIT: a timestamp in the CA Secret may be this far in the future. API servers of one cluster differ only by seconds. */
+/** LIMIT: how far in the future a timestamp may be. API servers of one cluster differ only by seconds. */
 const aheadMaxMs = 5 * 60_000;
-/**
- * The most retired CAs or intermediate certificates in a valid CA Secret: the number at which manual CA rotations must wait, plus two for
- * scheduled rotations.
- */
+/** The most retired CAs or intermediates: the limit of manual rotations, plus two for scheduled ones. */
 const listMax = retiredAuthoritiesMax + 2;
 const keyPattern = /-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]+-----END [A-Z ]*PRIVATE KEY-----/;
 
 /**
- * Parses the `data` of the CA Secret, and never throws. A Secret with none of lockwarden's data keys counts as missing, because somebody
- * created it for lockwarden to fill.
+ * Never throws. A Secret with none of lockwarden's data keys counts as missing, because somebody created it for lockwarden to fill.
  *
- * @param cluster the ID of this cluster, if known. A Secret made for another cluster counts as broken, because whoever can read its private
- * keys there must not be trusted here.
+ * @param cluster this cluster's ID, if known. A Secret made for another cluster is broken, because whoever can read its private keys there
+ * must not be trusted here.
  */
 export function parseCaSecret(
   data: JsonObject,
@@ -96,7 +89,7 @@ class SecretReader {
     const certificate = this.#certificate(`${name}.crt`);
     check(certificate.x509.ca, `${name}.crt`, 'is not an authority');
     const keyPem = this.#key(name, certificate);
-    // OpenSSL parses other CA keys too, but lockwarden's signing code loads only P-256 keys in PKCS #8.
+    // OpenSSL parses other keys too, but `loadAuthority` does not.
     const isP256 = createPrivateKey(keyPem).asymmetricKeyDetails?.namedCurve === 'prime256v1';
     const isPkcs8 = keyPem.includes('-----BEGIN PRIVATE KEY-----');
     check(isP256 && isPkcs8, `${name}.key`, 'is not a P-256 key in PKCS #8');

@@ -9,15 +9,13 @@ import { untrustedCertificateMessage, whyLeafWouldBeRejected, type HandshakeHost
 
 export const externalCertificateFileNames = ['tls.crt', 'tls.key', 'ca.crt'] as const;
 
-/** The contents of an external certificate's files, in PEM or DER. A missing file has no property. */
+/** In PEM or DER. A missing file has no property. */
 export type ExternalCertificateFiles = Partial<Record<(typeof externalCertificateFileNames)[number], Buffer>>;
 
-/**
- * LIMIT: the maximum size of each file of an external certificate. Chains and CA bundles take a few kilobytes, even those of public CAs.
- */
+/** LIMIT: chains and CA bundles take a few kilobytes, even those of public CAs. */
 const certificateFileLengthMax = 256 * 1024;
 
-/** Parses an external certificate, and checks that its files belong together, cover the webhook's hosts and are valid now. */
+/** Checks that the files belong together, cover the webhook's hosts and are valid now. */
 export function parseExternalCertificate(
   files: ExternalCertificateFiles,
   handshake: HandshakeHostsAndTime,
@@ -37,12 +35,12 @@ export function parseExternalCertificate(
     );
   const problemOfKey = keyProblem(keyPem);
   if (problemOfKey !== null) return unusableCertificateSource(`\`tls.key\` ${problemOfKey}`);
-  // Find the serving certificate by its private key, because people put the certificates of a chain in any order.
+  // Find the leaf by its key, because people put the certificates of a chain in any order.
   const certificate = chain.find((each) => each.hasKey(keyPem));
   if (certificate === undefined) return unusableCertificateSource('`tls.key` is not the key of `tls.crt`');
   const leaf = { certificate, keyPem, intermediates: chain.filter((each) => each !== certificate) };
 
-  // Skip unparsable certificates in `ca.crt` instead of rejecting the file, as API servers do with a `caBundle`.
+  // Skips unparsable certificates, as API servers do in a `caBundle`.
   const authorities = splitBundle(ca);
   if (authorities.length === 0)
     return unusableCertificateSource(
@@ -66,9 +64,9 @@ function missingFiles(files: ExternalCertificateFiles): string {
     : `${list} missing`;
 }
 
-/** Converts a certificate or key file from PEM or DER to PEM text. Other content is left for the parser to reject. */
+/** Content that is neither PEM nor DER is left for the parser to reject. */
 function toPem(bytes: Buffer): string {
-  // A DER file begins with the byte 0x30, the tag of an ASN.1 SEQUENCE, which is the character `0` in text.
+  // DER begins with 0x30, the tag of an ASN.1 SEQUENCE, which is the character `0` in text.
   const types = bytes[0] === 0x30 ? (['x509', 'pkcs8', 'pkcs1', 'sec1'] as const) : (['text'] as const);
   for (const type of types) {
     try {
@@ -98,7 +96,7 @@ function keyProblem(keyPem: string): string | null {
   }
 }
 
-/** A suffix for an error message that says what a file contains instead of the `wanted` PEM block. Empty if that is unknown. */
+/** Says what a file contains instead of the `wanted` PEM block. Empty if that is unknown. */
 function hint(wanted: string, text: string): string {
   const labels = [...text.matchAll(/^-----BEGIN ([A-Z0-9 ]{1,40})-----/gm)].map(([, label]) => label ?? '');
   if (labels.some((label) => label.endsWith(wanted))) return '';

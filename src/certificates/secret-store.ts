@@ -18,15 +18,9 @@ import { parseCaSecret } from './read-authority.ts';
 import type { CertificateSourceContent, ServingCertificateSource } from './source.ts';
 
 export const caSecretName = 'lockwarden-certs';
-/**
- * The annotation on the CA Secret with which users request a rotation. Its value is `leaf:TOKEN` for the serving certificate or
- * `authority:TOKEN` for the CA, with a new token for each request.
- */
+/** Its value is `leaf:TOKEN` or `authority:TOKEN`, with a new token for each request. */
 export const rotationRequestAnnotation = 'lockwarden.dev/rotate';
-/**
- * The annotation on the CA Secret that records the `leaseTransitions` of the leader that wrote it last. Replicas of lockwarden 0.1 check
- * this number as a fencing token.
- */
+/** The `leaseTransitions` of the leader that wrote last. Replicas of lockwarden 0.1 check it as a fencing token. */
 const fenceAnnotation = 'lockwarden.dev/fence';
 const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'authority' };
 
@@ -43,10 +37,10 @@ interface StoreOptions extends SecretWatchOptions {
 
 export class CaSecretStore implements ServingCertificateSource {
   readonly #options: StoreOptions;
-  /** The watch of the CA Secret. Null if lockwarden runs standalone, and keeps the Secret only in memory. */
+  /** Null if lockwarden runs standalone, and keeps the Secret only in memory. */
   readonly #observed: SingleObjectWatch<Secret> | null;
   #inMemory: Secret | null = null;
-  /** The last valid parse result of the CA Secret, which is consulted several times a second and is costly to parse. */
+  /** The Secret is consulted several times a second, and is costly to parse. */
   #lastValid: {
     readonly secret: Secret | null | undefined;
     readonly cluster: string | null;
@@ -63,7 +57,7 @@ export class CaSecretStore implements ServingCertificateSource {
     return this.#options.identity.cluster;
   }
 
-  /** The CA Secret as this replica last saw or wrote it. Null if the Secret does not exist; undefined until it has been read. */
+  /** As last seen or written. Null if it does not exist; undefined until it has been read. */
   get secret(): Secret | null | undefined {
     if (this.#observed === null) return this.#inMemory;
     return this.#observed.known ? this.#observed.object : undefined;
@@ -77,11 +71,7 @@ export class CaSecretStore implements ServingCertificateSource {
     await this.#observed?.stop();
   }
 
-  /**
-   * Reads the CA Secret directly from the API server, because the watch may lag.
-   *
-   * @throws KubeError if the request fails
-   */
+  /** Reads from the API server, because the watch may lag. @throws KubeError */
   async refresh(): Promise<void> {
     await this.#observed?.refresh();
   }
@@ -89,8 +79,7 @@ export class CaSecretStore implements ServingCertificateSource {
   authority(nowMs: number): CaSecretReadResult {
     const { secret, cluster } = this;
     const last = this.#lastValid;
-    // Reuse the last parse result of an unchanged CA Secret. Time alone cannot make a valid Secret invalid, because an expired CA is not a
-    // parse error.
+    // Time alone cannot make a valid Secret invalid, because an expired CA is not a parse error.
     if (last !== null && last.secret === secret && last.cluster === cluster && last.nowMs <= nowMs)
       return last.reading;
     const reading = parseCaSecret(secret?.data ?? {}, nowMs, cluster);
@@ -103,7 +92,7 @@ export class CaSecretStore implements ServingCertificateSource {
   }
 
   /**
-   * Writes the CA Secret, provided that this replica is certainly still the leader and the stored Secret still has the version `before`.
+   * Writes only if this replica certainly still leads, and the stored Secret still has the version `before`.
    *
    * @throws KubeError `conflict` or `already-exists` after a concurrent write
    */
@@ -129,8 +118,7 @@ function secretFor(state: CaSecretState, before: Secret | null, fence: number): 
   return {
     apiVersion: 'v1',
     kind: 'Secret',
-    // The CA Secret is not of type `kubernetes.io/tls`, which requires a serving certificate from the first write on. An existing Secret
-    // keeps its type, which is immutable.
+    // Not `kubernetes.io/tls`, which requires a leaf from the first write on. An existing Secret keeps its type, which is immutable.
     type: 'Opaque',
     ...before,
     data: encodeCaSecretData(state, before?.data),
@@ -143,7 +131,7 @@ function secretFor(state: CaSecretState, before: Secret | null, fence: number): 
   };
 }
 
-/** The `leaseTransitions` that the last writer recorded on the CA Secret; -1 if the annotation is missing or invalid. */
+/** -1 if the annotation is missing or invalid. */
 export function leaseTransitionsAnnotatedOn(secret: Secret | null): number {
   const text = asText(secret?.metadata?.annotations?.[fenceAnnotation]);
   return /^\d{1,15}$/.test(text) ? Number(text) : -1;

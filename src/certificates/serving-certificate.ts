@@ -1,6 +1,6 @@
 /**
- * Keeps this replica's TLS serving certificate up to date. The certificate is chosen again whenever its source or the webhook configuration
- * changes, and as time passes. Replacing the certificate drops no connection.
+ * Keeps this replica's leaf up to date. It is chosen again whenever its source or the webhook configuration changes, and as time passes.
+ * Replacing it drops no connection.
  */
 import { Loop } from '../runtime/loop.ts';
 import type { Logger, Sleep } from '../runtime/ports.ts';
@@ -14,11 +14,7 @@ import type { CertificateSourceContent, ServingCertificateSource } from './sourc
 import { firstToExpireInChain } from './verify.ts';
 
 export interface ReloadableTlsServer {
-  /**
-   * Makes the TLS server use this certificate from the next handshake on.
-   *
-   * @throws if the server cannot load the certificate
-   */
+  /** Takes effect with the next handshake. @throws if the certificate cannot be loaded */
   reload(certificate: { readonly certPem: string; readonly keyPem: string }): void;
   withhold(): void;
 }
@@ -41,13 +37,10 @@ interface ServingCertificateOptions {
   readonly sleep: Sleep;
 }
 
-/**
- * LIMIT: a replica checks this often which certificate to serve. The interval must be shorter than the margin before expiry at which the
- * replica stops serving a certificate.
- */
+/** LIMIT: must be shorter than `expiryMarginMs` in choose-leaf.ts. */
 const tickMs = 1_000;
 
-/** The loop that loads the best certificate into this replica's TLS servers. When it stops, they keep the last one. */
+/** When the loop stops, the servers keep the last leaf. */
 export class ServingCertificateReloader extends Loop {
   readonly #options: ServingCertificateOptions;
   #served: LeafCertificate | null = null;
@@ -71,17 +64,16 @@ export class ServingCertificateReloader extends Loop {
     return this.#served?.certificate ?? null;
   }
 
-  /** The `caBundle` that this replica, as leader, should write to every webhook; null if the right bundle is unknown. */
+  /** What this replica, as leader, should write to every webhook; null if that is unknown. */
   caBundle(): string | null {
     const { source, view, isStandalone } = this.#options;
     const facts = view.facts();
     const offer = facts && source.read(facts);
     const bundle = facts && offer && bundleToPublish(offer, facts);
-    // A lockwarden that runs standalone (one process, without leader election) keeps its CA in memory. It never reuses a published
-    // `caBundle`, which would be left over from another process.
+    // A standalone process keeps its CA in memory, so a published `caBundle` would be left over from another process.
     if (bundle !== null || isStandalone) return bundle;
-    // A leader without a usable CA must still update the webhook configuration for policies, so it reuses the published `caBundle`. If the
-    // webhooks have different bundles, it reuses none, because any of them could be a manual edit.
+    // A leader without a usable CA must still update the configuration for policies, so it reuses the published bundle. If the webhooks'
+    // bundles differ, it reuses none, because any could be a manual edit.
     const [published = null, ...others] = new Set(view.bundles);
     return others.length > 0 ? null : published;
   }

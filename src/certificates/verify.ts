@@ -1,8 +1,8 @@
 /**
- * Predicts whether an API server would accept a serving certificate in a TLS handshake, and until when.
+ * Predicts whether an API server would accept a leaf in a TLS handshake, and until when.
  *
- * The rules are those of Go's crypto/x509 and crypto/tls, and a test compares this code with Go. At least one chain from the serving
- * certificate to a certificate in the `caBundle` must be valid.
+ * The rules are those of Go's crypto/x509 and crypto/tls, and a test compares this code with Go. At least one path from the leaf to a
+ * certificate in the `caBundle` must be valid.
  * LIMIT: a CA's `requireExplicitPolicy` constraint is not checked.
  */
 import { isIP } from 'node:net';
@@ -21,27 +21,21 @@ import type { ObservedTrustState } from './observed-bundle.ts';
 
 export type HandshakeHostsAndTime = Pick<ObservedTrustState, 'hosts' | 'nowMs'>;
 
-/** A certification path: the serving certificate first, and each certificate followed by its issuer. */
+/** The leaf first, and each certificate followed by its issuer. */
 type Path = readonly [Certificate, ...Certificate[]];
 
 export const untrustedCertificateMessage =
   'no authority that the webhook configuration trusts vouches for the certificate';
 
-/** LIMIT: the search for a certificate chain gives up after this many signature checks, as Go's verifier does. */
+/** LIMIT: the search for a path gives up after this many signature checks, as Go's does. */
 const signaturesMax = 100;
-/**
- * LIMIT: the RSA key sizes that Go accepts. Go rejects a shorter key anywhere in a chain, and a longer key in a certificate that the server
- * sends.
- */
+/** LIMIT: Go rejects a shorter key anywhere in a chain, and a longer one in a certificate that the server sends. */
 const [rsaBitsMin, rsaBitsMax] = [1024, 8192];
 const unusableKey = 'has a key of a type or size that API servers reject';
 const serverAuth = '1.3.6.1.5.5.7.3.1';
 const anyUsage = '2.5.29.37.0';
 
-/**
- * Why an API server that trusts the CAs in `bundle` would reject a serving certificate; null if it would accept the certificate. If
- * `bundle` is null, the chain to a CA is not checked.
- */
+/** If `bundle` is null, the path to a CA is not checked. */
 export function whyLeafWouldBeRejected(
   leaf: LeafCertificate,
   bundle: string | null,
@@ -62,12 +56,12 @@ export function whyLeafWouldBeRejected(
   return rejection === null ? null : `it cannot be served: ${rejection}`;
 }
 
-/** The certificate that expires first in the best chain from `leaf` to `bundle`: the serving certificate, or one of its CAs. */
+/** In the best path from `leaf` to `bundle`, including the leaf itself. */
 export function firstToExpireInChain(leaf: LeafCertificate, bundle: string, nowMs: number): Certificate {
   return earliestOf(bestPath(leaf, bundle, nowMs) ?? [leaf.certificate]);
 }
 
-/** The fingerprints of the CAs in `bundle` to which a valid chain leads from the first certificate of `chainPem`. */
+/** The fingerprints of the CAs in `bundle` to which a valid path leads from the first certificate of `chainPem`. */
 export function fingerprintsOfVerifyingCas(
   chainPem: string,
   bundle: string,
@@ -90,10 +84,7 @@ export function hostsMissingFromCertificate(
   });
 }
 
-/**
- * The valid chain from a serving certificate to `bundle` that expires last. If no chain is valid, returns the invalid chain that expires
- * last, so that the caller can report its problem.
- */
+/** The valid path that expires last. If none is valid, the invalid one that expires last, so that its problem can be reported. */
 function bestPath(leaf: LeafCertificate, bundle: string, nowMs: number): Path | undefined {
   const endMs = (path: Path): number => earliestOf(path).notAfterMs;
   const paths = pathsOf(chainPemOfLeaf(leaf), bundle).toSorted((one, other) => endMs(other) - endMs(one));
@@ -104,7 +95,7 @@ function earliestOf(path: Path): Certificate {
   return path.reduce((earliest, each) => (each.notAfterMs < earliest.notAfterMs ? each : earliest));
 }
 
-/** Every chain of signatures from the first certificate of `chainPem` to a certificate in `bundle`, valid or not. */
+/** Every path from the first certificate of `chainPem` to `bundle`, valid or not. */
 function pathsOf(chainPem: string, bundle: string): readonly Path[] {
   const [leaf, ...intermediates] = parseCertificateChain(chainPem) ?? [];
   if (leaf === undefined) return [];
@@ -131,10 +122,7 @@ function isSameEntity({ details: one, x509 }: Certificate, other: Certificate): 
   return one.subject === subject && one.publicKey === publicKey && hasSameNames;
 }
 
-/**
- * Why a TLS handshake with Go's client would fail even before the chain is verified, or null. The client parses every certificate that the
- * server sends, including unneeded ones.
- */
+/** Why Go's client would fail before it verifies the chain. It parses every certificate that the server sends, even unneeded ones. */
 function handshakeProblem({ certificate: leaf, intermediates }: LeafCertificate): string | null {
   for (const each of [leaf, ...intermediates]) {
     const isTooLong = (each.key.modulusLength ?? 0) > rsaBitsMax;
@@ -154,7 +142,7 @@ function pathProblem(path: Path, nowMs: number): string | null {
     const isAnchor = index === path.length - 1;
     const flaw =
       flawAt(each, nowMs) ??
-      // The signature algorithm of a chain's root does not matter, because a verifier does not check the root's signature.
+      // A verifier does not check the root's signature.
       (isAnchor ? null : each.details.flaws.signature) ??
       (index === 0 ? null : flawAsIssuer(each, index - 1, isAnchor));
     if (flaw !== null) return `${describeCertificate(each, path[0])} ${flaw}`;
@@ -165,7 +153,7 @@ function pathProblem(path: Path, nowMs: number): string | null {
   return null;
 }
 
-/** Why a certificate is unusable at any position in a chain, such as its expiry or a weak key; null if it is usable. */
+/** The flaws that count at any position in a path. */
 function flawAt({ x509, key, details, notBeforeMs, notAfterMs }: Certificate, nowMs: number): string | null {
   const flaw = details.flaws.parsing ?? details.flaws.extension;
   if (flaw !== null) return flaw;
@@ -187,8 +175,7 @@ function flawAsIssuer({ details }: Certificate, intermediatesBelow: number, isAn
 }
 
 export function describeCertificate(certificate: Certificate, leaf: Certificate): string {
-  // LIMIT: a CA's name is cut at 64 characters, the maximum for a common name. A CA without a common name is shown by its subject, which
-  // may be very long.
+  // LIMIT: 64 characters are the maximum for a common name. A CA without one is shown by its subject, which may be very long.
   return certificate === leaf
     ? 'the certificate'
     : `the authority \`${commonNameOf(certificate).slice(0, 64)}\``;
