@@ -1,8 +1,8 @@
 /**
  * The HTTP client for the API server, which sends raw JSON over node:https with its own keep-alive agent.
  *
- * The library @kubernetes/client-node provides only the types of objects and the kubeconfig's credentials. Its generated clients keep no
- * connection alive, so every renewal of a Lease would cost a TLS handshake.
+ * @kubernetes/client-node provides only the types of objects and the kubeconfig's credentials. Its generated clients keep no connection
+ * alive, so every renewal would cost a TLS handshake.
  */
 import * as http from 'node:http';
 import * as https from 'node:https';
@@ -17,70 +17,66 @@ import { parseJson } from '../core/locks/json.ts';
 import { hostAndPortOfUrl } from './proxy.ts';
 import { retryThrottled } from './throttling.ts';
 
-/** An HTTP request to the API server. `path` starts with a slash and is percent-encoded; `body` is sent as JSON. */
+/** `path` starts with a slash and is percent-encoded; `body` is sent as JSON. */
 export interface KubeRequest {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   readonly path: string;
   readonly query?: Readonly<Record<string, string>>;
-  /** The request's Accept header. Default: `application/json`. */
+  /** Default: `application/json`. */
   readonly accept?: string;
   readonly body?: unknown;
-  /** The request's Content-Type header. Default: `application/json`; a PATCH needs one of the patch types. */
+  /** Default: `application/json`; a PATCH needs one of the patch types. */
   readonly contentType?: string;
   readonly signal?: AbortSignal | undefined;
-  /** The timeout for the whole response; for a stream, only for the response headers. Default: `defaultRequestTimeoutMs`. */
+  /** For the whole response; for a stream, only for the headers. Default: `defaultRequestTimeoutMs`. */
   readonly timeoutMs?: number;
-  /** The largest response body that the client reads; a larger body fails the request. Default: `responseBytesMax`. */
+  /** A larger response fails the request. Default: `responseBytesMax`. */
   readonly bytesMax?: number;
-  /** Whether the client retries the request after a 429 (Too Many Requests). Default: true. */
+  /** Whether the request is retried after a 429. Default: true. */
   readonly isRepeated?: boolean;
 }
 
-/** A successful (2xx) response of the API server. */
+/** A 2xx response. */
 export interface KubeResponse {
   readonly status: number;
   readonly body: unknown;
-  /** The response's `Date` header in Unix milliseconds, accurate to whole seconds. Null if it is missing or invalid. */
+  /** The `Date` header, accurate to whole seconds. Null if it is missing or invalid. */
   readonly dateMs: number | null;
-  /** The texts of the response's `Warning` headers, which kubectl would print. */
+  /** The texts of the `Warning` headers. */
   readonly warnings: readonly string[];
 }
 
 export interface KubeStream {
-  /** The response body as it arrives. Iterating throws a KubeError when the connection breaks. */
+  /** Iterating throws a KubeError when the connection breaks. */
   readonly chunks: AsyncIterable<Buffer>;
-  /** Closes the stream; reading it then throws a KubeError of the kind `aborted`. Safe to call more than once. */
+  /** Reading then throws a KubeError `aborted`. Safe to call more than once. */
   close(): void;
 }
 
-/** The HTTP client for the API server. Every failure of its methods is a KubeError. */
+/** Every failure of its methods is a KubeError. */
 export interface KubeClient {
-  /** The URL of the API server, for error messages. */
+  /** The URL, for error messages. */
   readonly server: string;
   request(request: KubeRequest): Promise<KubeResponse>;
   stream(request: KubeRequest): Promise<KubeStream>;
-  /** Closes the client's connections. To cancel a single request, use that request's abort signal instead. */
+  /** Closes all connections. To cancel a single request, use its signal. */
   close(): void;
   /**
-   * Creates a second client with the same credentials but separate connections, so that a load balancer may choose a different API server.
-   * Consecutive requests of the new client share one connection, until it breaks or a request times out. If `address` (`HOST:PORT`) is
-   * given, the new client connects directly to that API server.
-   */
-  another?(address?: string): KubeClient;
-  /**
-   * The number of connections that the client has opened so far. While that number is unchanged, the client still talks to the same API
+   * A client with the same credentials but its own connections, so that a load balancer may choose another API server. Its consecutive
+   * requests share one connection, until that breaks or a request times out. With `address` (`HOST:PORT`), it connects directly to that API
    * server.
    */
+  another?(address?: string): KubeClient;
+  /** The connections opened so far. While the number is unchanged, the client talks to the same API server. */
   opened?(): number;
-  /** Aborts all open streams, such as watches, with the error `why`. Later requests and streams use new connections. */
+  /** Aborts all open streams with the error `why`. Later requests use new connections. */
   reconnect?(why: KubeError): void;
 }
 
-/** LIMIT: the default request timeout is below client-go's 32 s, and well above the second that a slow response usually takes. */
+/** LIMIT: below client-go's 32 s, and well above the second that a slow response usually takes. */
 export const defaultRequestTimeoutMs = 10_000;
 /**
- * LIMIT: the default size limit of a response fits any single object. etcd accepts 1.5 MiB per object, and JSON needs at most six
- * characters per byte (`\u003c`), which stays below 10 MiB.
+ * LIMIT: fits any single object. etcd accepts 1.5 MiB per object, and JSON needs at most six characters per byte (`\u003c`).
  * SOURCE: https://etcd.io/docs/v3.6/dev-guide/limit/
  */
 export const responseBytesMax = 10 * 1024 * 1024;
@@ -88,41 +84,36 @@ export const responseBytesMax = 10 * 1024 * 1024;
 interface Impersonation {
   readonly user: string;
   readonly uid?: string;
-  /**
-   * The groups to impersonate. Leave it empty for a ServiceAccount: the API server adds its groups, and naming them would need the
-   * permission to impersonate groups.
-   */
+  /** Empty for a ServiceAccount: the API server adds its groups, and naming them would need the permission to impersonate groups. */
   readonly groups: readonly string[];
   readonly extra?: Readonly<Record<string, string | readonly string[]>>;
 }
 
-/** The methods of client-node's KubeConfig that the API server client needs. They are the same in client-node 1 and 2. */
+/** The part of client-node's KubeConfig that the client needs. It is the same in client-node 1 and 2. */
 export interface KubeConnectionConfig {
   getCurrentCluster(): { readonly server: string; readonly proxyUrl?: string | undefined } | null;
   getCurrentUser(): { readonly name: string } | null;
   applyToHTTPSOptions(options: https.RequestOptions): Promise<void>;
   /** The longest wait for an interactive login, which does not count against a request's timeout. Undefined if none can occur. */
   readonly loginMs?: number | undefined;
-  /** Called after a 401 for a request that was sent at `sentMs`. Returns true if a retry may get new credentials. */
+  /** Called after a 401 for a request sent at `sentMs`. True if a retry may get new credentials. */
   renewCredentials?(sentMs: number): boolean;
 }
 
 interface KubeClientOptions {
   readonly userAgent?: string;
-  /** The user to impersonate in every request. The kubeconfig's user needs the permission to impersonate. */
   readonly impersonate?: Impersonation;
 }
 
-/** Creates an API server client for the kubeconfig's current context, with its own connections. */
 export function createKubeClient(config: KubeConnectionConfig, options: KubeClientOptions = {}): KubeClient {
   return withRetryOnThrottling(createTransport(config, options), {
     clock: { monotonicMs: () => monotonicMs(performance.now()) },
-    // Unlike `timerSleep`, this timer keeps the event loop alive, so that a CLI command does not exit while it waits to retry.
+    // Unlike `timerSleep`, this keeps the event loop alive, so that a command does not exit while it waits to retry.
     sleep: (ms, signal) => delay(ms, undefined, { signal }).catch(() => undefined),
   });
 }
 
-/** Wraps a client so that it retries a request after a 429, as `Retry-After` says and as far as the request's timeout allows. */
+/** Retries after a 429, as `Retry-After` says and as far as the request's timeout allows. */
 export function withRetryOnThrottling(
   client: KubeClient,
   time: { readonly clock: MonotonicClock; readonly sleep: Sleep },
@@ -154,7 +145,7 @@ function createTransport(
   const connections = new ConnectionPool(base, address);
   const asKubeError = (error: unknown) => kubeErrorFromNetworkError(error, server, proxyUrl);
 
-  /** Sends a request, and resolves once the headers of a 2xx response have arrived. Any other status throws a KubeError. */
+  /** Resolves once the headers of a 2xx response have arrived. Any other status throws a KubeError. */
   async function open(
     request: KubeRequest,
     deadline: RequestDeadline,
@@ -243,8 +234,8 @@ async function* chunksOf(
 }
 
 /**
- * Gets the user's current auth headers and TLS options for one request, because tokens and certificates rotate, and then starts the
- * response timeout. The time spent on credentials counts against that timeout, unless an interactive login is possible.
+ * Runs for each request, because tokens and certificates rotate, and then starts the response timeout. The time spent here counts against
+ * it, unless an interactive login is possible.
  */
 async function credentialsOf(
   config: KubeConnectionConfig,
@@ -286,10 +277,7 @@ function headersOf(
   };
 }
 
-/**
- * Builds the `Impersonate-*` request headers.
- * SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/authentication/#user-impersonation
- */
+/** SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/authentication/#user-impersonation */
 export function impersonationHeaders(impersonation: Impersonation): http.OutgoingHttpHeaders {
   const { user, uid = '', groups, extra = {} } = impersonation;
   const headers: http.OutgoingHttpHeaders = { 'impersonate-user': user, 'impersonate-group': [...groups] };
@@ -299,7 +287,7 @@ export function impersonationHeaders(impersonation: Impersonation): http.Outgoin
   return headers;
 }
 
-/** Trims header values. A token file usually ends in a line feed, which is not allowed in a header. */
+/** A token file usually ends in a line feed, which is not allowed in a header. */
 export function trimHeaderValues(headers: http.RequestOptions['headers']): http.OutgoingHttpHeaders {
   if (headers === undefined || Array.isArray(headers)) return {};
   return Object.fromEntries(
@@ -311,7 +299,7 @@ function transportOf(server: URL): typeof http | typeof https {
   return server.protocol === 'http:' ? http : https;
 }
 
-/** Sends one request. If `signal` aborts, the request or the body of its response fails with the signal's reason. */
+/** If `signal` aborts, the request or the body of its response fails with the signal's reason. */
 function send(
   server: URL,
   options: https.RequestOptions,
@@ -322,10 +310,10 @@ function send(
     signal.throwIfAborted();
     const request = transportOf(server).request(server.origin, options);
     let response: http.IncomingMessage | null = null;
-    // Once the response has begun, abort it instead of the request: destroying the request would end the body without an error.
+    // Once the response has begun, destroying the request would end the body without an error.
     signal.addEventListener('abort', () => (response ?? request).destroy(signal.reason as KubeError));
     request.once('response', (incoming) => {
-      // Without an error listener, a connection error between two reads of the response body would crash the process.
+      // Without a listener, a connection error between two reads of the body would crash the process.
       response = incoming.on('error', () => undefined);
       resolve(response);
     });
@@ -373,8 +361,8 @@ function retryAfterMsOf({ headers }: http.IncomingMessage): number {
 }
 
 /**
- * Extracts the texts from an HTTP `Warning` header of the form `299 - "text"`, in which quotes and backslashes are escaped. A proxy may add
- * a date, and join several warnings with commas. Node decodes headers as Latin-1, but the API server sends warnings in UTF-8.
+ * A `Warning` header has the form `299 - "text"`, with quotes and backslashes escaped. A proxy may add a date, and join several warnings
+ * with commas. Node decodes headers as Latin-1, but the API server sends UTF-8.
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/util/net/http.go (ParseWarningHeaders)
  */
 function warningsIn(header: string): readonly string[] {

@@ -7,12 +7,9 @@ import { nullOnErrorKind } from './errors.ts';
 import { listWithoutPaging } from './list.ts';
 import { namespaces } from './resources.ts';
 
-/**
- * Reads the uid of the `kube-system` namespace, which identifies the cluster. Null if the namespace does not exist yet, or listing it is
- * forbidden. @throws KubeError
- */
+/** Null if the namespace does not exist yet, or listing it is forbidden. @throws KubeError */
 export async function readClusterUid(client: KubeClient, signal: AbortSignal): Promise<string | null> {
-  // The namespace is listed instead of read with a get, because the namespace watch needs the `list` permission anyway.
+  // A list instead of a get, because the namespace watch needs that permission anyway.
   const resource = { ...namespaces, fieldSelector: 'metadata.name=kube-system' };
   const found = await listWithoutPaging(client, resource, { signal }).catch(nullOnErrorKind('forbidden'));
   return found?.[0]?.metadata?.uid ?? null;

@@ -9,11 +9,11 @@ import type { RequestDeadline } from './deadline.ts';
 import type { KubeError } from './errors.ts';
 import { hostAndPortOfUrl } from './proxy.ts';
 
-/** LIMIT: idle connections are closed before the API server's idle timeout of 90 s, which could cut off a new request. */
+/** LIMIT: below the API server's idle timeout of 90 s, which could cut off a new request. */
 const idleConnectionMs = 60_000;
 /**
- * LIMIT: TCP keep-alive starts after 30 s, as in client-go, because some load balancers drop a connection that is silent for 60 s. Node
- * then sends ten keep-alive packets, one a second, so a dead peer is noticed after 40 s.
+ * LIMIT: as in client-go, because some load balancers drop a connection that is silent for 60 s. Node then sends ten packets, one a second,
+ * so a dead peer is noticed after 40 s.
  * SOURCE: https://nodejs.org/api/net.html#socketsetkeepaliveenable-initialdelay
  */
 const tcpKeepAliveMs = 30_000;
@@ -36,17 +36,14 @@ export class ConnectionPool {
     return this.#agent;
   }
 
-  /** Registers an open stream, so that replacing the pool's connections aborts it. Disposing of `deadline` unregisters it. */
+  /** Lets `replace` abort the stream, until `deadline` is disposed of. */
   trackStream(deadline: RequestDeadline): RequestDeadline {
     this.#streams.add(deadline);
     deadline.onDispose = () => this.#streams.delete(deadline);
     return deadline;
   }
 
-  /**
-   * Replaces the pool's connections with new ones, and aborts all open streams. Other requests in flight may finish, because the result of
-   * an aborted write would be unknown.
-   */
+  /** Aborts all open streams. Other requests may finish, because the result of an aborted write would be unknown. */
   replace(why: KubeError): void {
     const old = this.#agent;
     this.#agent = this.#createAgent();

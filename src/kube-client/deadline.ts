@@ -15,10 +15,7 @@ export class RequestDeadline extends AbortController {
     if (caller?.aborted === true) this.#onAbort();
   }
 
-  /**
-   * Sets the request's timeout, replacing any earlier one. `spentMs` of the timeout have passed already. `failure` starts the error
-   * message, as in "the API server did not answer".
-   */
+  /** Replaces any earlier timeout. `failure` starts the error message, as in "the API server did not answer". */
   setTimeout(failure: string, timeoutMs: number, spentMs = 0): void {
     this.clearTimeout();
     const expire = (): void => this.abort(new KubeError('timeout', `${failure} within ${timeoutMs} ms`));
@@ -29,7 +26,7 @@ export class RequestDeadline extends AbortController {
     clearTimeout(this.#timer);
   }
 
-  /** Waits for a promise that cannot be aborted, but rejects as soon as the request times out or is aborted. */
+  /** Rejects as soon as the request times out or is aborted, although `work` goes on. */
   race<T>(work: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       work.then(resolve, reject);

@@ -3,8 +3,8 @@ import { LockwardenError, messageOf, systemErrorCodeOf } from '../runtime/errors
 import { stringFieldsOf, asUnchecked } from '../core/locks/json.ts';
 
 /**
- * The ways in which a request to the API server can fail. `gone`: the resource version is too old to watch or list from. `malformed`: the
- * response is not what an API server sends. `too-large`: the response exceeds the caller's size limit.
+ * `gone`: the resource version is too old to watch or list from. `malformed`: the response is not what an API server sends. `too-large`: it
+ * exceeds the caller's size limit.
  */
 type KubeErrorKind =
   | 'unreachable'
@@ -22,10 +22,7 @@ type KubeErrorKind =
   | 'too-large'
   | 'malformed';
 
-/**
- * A permission that RBAC does not grant. `resource` may include a subresource, as in `pods/log`; `namespace` is null for a cluster-wide
- * permission.
- */
+/** `resource` may include a subresource, as in `pods/log`; `namespace` is null for the whole cluster. */
 export interface MissingPermission {
   readonly user: string;
   readonly verb: string;
@@ -38,17 +35,16 @@ type KubeErrorDetails = Partial<
   Pick<KubeError, 'status' | 'reason' | 'missing' | 'retryAfterMs' | 'warnings' | 'cause'>
 >;
 
-/** The error of a failed request to the API server. Its message is one line, in lower case and without a full stop. */
+/** Its message is in lower case and has no full stop. */
 export class KubeError extends Error {
   override readonly name = 'KubeError';
   readonly kind: KubeErrorKind;
-  /** The HTTP status code of the error response, or null if no response arrived. */
+  /** The HTTP status; null if no response arrived. */
   readonly status: number | null;
-  /** The `reason` in the API server's Status response, such as `NotFound` or `Expired`; empty if there is none. */
+  /** The `reason` of the Status, such as `NotFound` or `Expired`; empty if there is none. */
   readonly reason: string;
-  /** The missing RBAC permission, if the API server named one. */
   readonly missing: MissingPermission | null;
-  /** The delay that the API server asks for before a retry (`Retry-After`); 0 if it names none. */
+  /** From `Retry-After`; 0 if there is none. */
   readonly retryAfterMs: number;
   readonly warnings: readonly string[];
 
@@ -67,7 +63,7 @@ export function isKubeErrorOfKind(error: unknown, kind: KubeErrorKind): error is
   return error instanceof KubeError && error.kind === kind;
 }
 
-/** Makes a `catch` handler that returns null for a KubeError of the given kind, and rethrows any other error. */
+/** A `catch` handler that rethrows any other error. */
 export function nullOnErrorKind(kind: KubeErrorKind): (error: unknown) => null {
   return (error) => {
     if (isKubeErrorOfKind(error, kind)) return null;
@@ -75,22 +71,18 @@ export function nullOnErrorKind(kind: KubeErrorKind): (error: unknown) => null {
   };
 }
 
-/**
- * The API server's messages for a URL path that it does not serve, such as that of a missing CRD. Only the message tells these errors from
- * a missing object.
- */
+/** The messages for a path that is not served, such as that of a missing CRD. Only they tell it from a missing object. */
 const unservedMessages = [
-  // SOURCE: apimachinery's generic message for a 404, https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/api/errors/errors.go
+  // SOURCE: the generic message for a 404, https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/api/errors/errors.go
   // (NewGenericServerResponse)
   'the server could not find the requested resource',
-  // SOURCE: the API server's message for an unknown path,
+  // SOURCE: the message for an unknown path,
   // https://github.com/kubernetes/apiserver/blob/v0.38.0-rc.0/pkg/util/notfoundhandler/not_found_handler.go
   '404 page not found',
 ];
 
 /**
- * Whether a 404 means that the API server does not serve the URL path at all, rather than that an object is missing. Such a 404 has a
- * Status that names no object, or is plain text: from a proxy, or for an unknown group or version before Kubernetes 1.38.
+ * Such a 404 has a Status that names no object, or is plain text: from a proxy, or for an unknown group or version before Kubernetes 1.38.
  */
 export function isPathNotServedError(error: unknown): boolean {
   return (
@@ -98,12 +90,12 @@ export function isPathNotServedError(error: unknown): boolean {
   );
 }
 
-/** Whether the API server says that the object, or its namespace, does not exist. */
+/** Also true if the object's namespace does not exist. */
 export function isObjectNotFoundError(error: unknown): boolean {
   return isKubeErrorOfKind(error, 'not-found') && error.reason === 'NotFound' && !isPathNotServedError(error);
 }
 
-/** Converts an error response to a KubeError. `body` is usually a Status, but may be anything. */
+/** `body` is usually a Status, but may be anything. */
 export function kubeErrorFromStatus(
   status: number,
   body: unknown,
@@ -120,7 +112,7 @@ export function kubeErrorFromStatus(
   return new KubeError(kind, message, { status, reason, missing, retryAfterMs, warnings });
 }
 
-/** Converts a network or TLS error to a KubeError, and returns a KubeError unchanged. `proxy` is the proxy's URL, if any. */
+/** Also takes TLS errors, and returns a KubeError unchanged. */
 export function kubeErrorFromNetworkError(error: unknown, server: string, proxy?: string): KubeError {
   if (error instanceof KubeError) return error;
   const route = proxy === undefined ? '' : ` through the proxy \`${redactUrlCredentials(proxy)}\``;
@@ -129,12 +121,11 @@ export function kubeErrorFromNetworkError(error: unknown, server: string, proxy?
   return new KubeError('unreachable', message, { cause: error });
 }
 
-/** Hides the user and password of a URL. Also works on a URL that is invalid because its password has an unescaped `#` or `/`. */
+/** Also works on a URL that is invalid because its password has an unescaped `#` or `/`. */
 export function redactUrlCredentials(url: string): string {
   return url.replace(/^(\w+:\/\/)?.*@/s, '$1…@');
 }
 
-/** Converts the Status in a watch's `ERROR` event to a KubeError. */
 export function kubeErrorFromWatchEvent(status: unknown): KubeError {
   const { code, details } = asUnchecked<{ code: number; details: { retryAfterSeconds: number } }>(status);
   const retryAfterSeconds = details?.retryAfterSeconds;
@@ -142,7 +133,7 @@ export function kubeErrorFromWatchEvent(status: unknown): KubeError {
   return kubeErrorFromStatus(typeof code === 'number' ? code : 500, status, retryAfterMs);
 }
 
-/** Converts a KubeError to a LockwardenError, which a CLI command prints as one sentence without a stack trace. */
+/** Commands print a LockwardenError as one sentence, without a stack trace. */
 export function asLockwardenError(error: KubeError): LockwardenError {
   const denied = error.kind === 'forbidden' || error.kind === 'unauthorized';
   return new LockwardenError(denied ? 'PermissionMissing' : 'ClusterUnreachable', error.message, {
@@ -183,10 +174,7 @@ function sentenceOf(kind: KubeErrorKind, status: number, serverMessage: string):
   return detail === '' ? `${sentence} (status ${status})` : `${sentence}: ${detail}`;
 }
 
-/**
- * Builds the message that tells the user which RBAC permission to grant. `secret` names the requested Secret, if any, so that the advice
- * does not open all Secrets of the namespace.
- */
+/** `secret` names the requested Secret, if any, so that the advice does not open all Secrets of the namespace. */
 export function describeMissingPermission(missing: MissingPermission, secret?: string): string {
   const { user, verb, resource, apiGroup, namespace } = missing;
   const where = namespace === null ? 'in the whole cluster' : `in the namespace \`${namespace}\``;
@@ -194,12 +182,11 @@ export function describeMissingPermission(missing: MissingPermission, secret?: s
   const rejection = `\`${user}\` may not ${verb} ${resource} ${where}`;
   if (secret === undefined)
     return `${rejection}; grant it the verb \`${verb}\` on \`${resource}\` of ${group}`;
-  // lockwarden lists a single Secret only to start a watch, so the advice for a missing `list` permission includes `watch`.
+  // lockwarden lists a single Secret only to start a watch.
   const verbs = verb === 'list' ? '`list` and `watch`' : `\`${verb}\``;
   return `${rejection}; grant it ${verbs} on \`secrets\` with \`resourceNames: [${secret}]\``;
 }
 
-// Matches the API server's message for a request that RBAC forbids.
 // SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/endpoints/handlers/responsewriters/errors.go (forbiddenMessage)
 const forbiddenForm =
   /User "(?<user>.*?)" cannot (?<verb>\S+) resource "(?<resource>[^"]+)" in API group "(?<group>[^"]*)"(?: in the namespace "(?<namespace>[^"]*)")?/u;
@@ -208,8 +195,8 @@ function parseForbidden(message: string, impersonated?: string): MissingPermissi
   const groups = forbiddenForm.exec(message)?.groups;
   if (groups === undefined) return null;
   const { user = '', verb = '', resource = '', group = '', namespace } = groups;
-  // When impersonation is forbidden, newer API servers name a verb of constrained impersonation, such as
-  // `impersonate-on:serviceaccount:patch`. Granting only that verb is not enough, so the advice names the plain verb `impersonate`.
+  // Newer API servers name a verb of constrained impersonation, such as `impersonate-on:serviceaccount:patch`. Granting only that is not
+  // enough, so the advice names `impersonate`.
   if (impersonated === undefined || !/^impersonate[-:]/u.test(verb))
     return { user, verb, resource, apiGroup: group, namespace: namespace ?? null };
   const [, home = null] = /^system:serviceaccount:([^:]+):/u.exec(impersonated) ?? [];
@@ -235,19 +222,18 @@ const transportSentences: Readonly<Partial<Record<string, string>>> = {
   ERR_TLS_CERT_ALTNAME_INVALID: 'its certificate is for another host name',
 };
 
-/** Whether a request failed with a network error, a timeout or a 5xx status, so that a write may still have been stored. */
+/** After such an error, a write may still have been stored. */
 export function isOutcomeUnknownError(error: unknown): error is KubeError {
   return error instanceof KubeError && ['unreachable', 'timeout', 'server-error'].includes(error.kind);
 }
 
-/** Whether the API server will keep rejecting a request until somebody changes a role, quota, admission rule or namespace. */
+/** The request will keep failing until somebody changes a role, quota, admission rule or namespace. */
 export function isPermanentRejection(error: unknown): boolean {
   return (
     error instanceof KubeError && ['forbidden', 'unauthorized', 'invalid', 'not-found'].includes(error.kind)
   );
 }
 
-/** Whether an error is temporary, so that the same request may succeed later. */
 export function isTransientError(error: unknown): error is KubeError {
   return isOutcomeUnknownError(error) || isKubeErrorOfKind(error, 'throttled');
 }

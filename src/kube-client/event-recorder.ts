@@ -1,6 +1,6 @@
 /**
- * Writes Events in the background, one request at a time; `record` returns at once. Events that do not fit into the queue or cannot be
- * written are dropped and counted. An event that repeats soon increases the count of the existing Event.
+ * Writes Events in the background, one request at a time. Those that do not fit into the queue or cannot be written are dropped and
+ * counted. An Event that repeats soon increases the count of the existing one.
  */
 import { randomBytes } from 'node:crypto';
 import { Backoff } from '../runtime/backoff.ts';
@@ -22,18 +22,15 @@ import type { Logger, MonotonicClock, Sleep } from '../runtime/ports.ts';
 interface EventRecorderOptions {
   readonly instance: string;
   readonly clock: MonotonicClock;
-  /** Returns the time for Event timestamps, in Unix milliseconds. It should be the API server's time, if that is known. */
+  /** Unix milliseconds, by the API server's clock if that is known. */
   readonly nowMs: () => number;
   readonly logger: Logger;
-  /** Called for each Event that is dropped because the queue was full or closed, or because the write failed. */
+  /** `noRoom`: the queue was full or closed. */
   readonly onDrop?: (why: 'noRoom' | 'notWritten') => void;
   readonly sleep: Sleep;
 }
 
-/**
- * LIMIT: the queue holds this many Event series, of about 1 KiB each. Elections and certificate rotations come one at a time, so only a
- * flood of Events fills the queue.
- */
+/** LIMIT: a series takes about 1 KiB. Elections and rotations come one at a time, so only a flood of Events fills the queue. */
 const seriesMax = 256;
 /** The Events of a deleted namespace go with it, so one that comes too late is no loss. */
 const deletedNamespace = /because it is being terminated|namespaces "[^"]+" not found/;
@@ -42,9 +39,9 @@ const deletedNamespace = /because it is being terminated|namespaces "[^"]+" not 
  * SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/events/event_broadcaster.go (finishTime)
  */
 const seriesWindowMs = 360_000;
-/** LIMIT: the count of a repeating Event is updated only this often, so that an event storm costs few requests. */
+/** LIMIT: a series' count is updated only this often, so that a flood costs few requests. */
 const recountMs = 30_000;
-/** LIMIT: a failed write of an Event is retried only briefly. Other components report longer outages of the API server. */
+/** LIMIT: few attempts, because other components report longer outages of the API server. */
 const attemptsMax = 4;
 const timeoutMs = 5_000;
 /** LIMIT: flushing the last Events must not delay shutdown noticeably. */
@@ -53,7 +50,7 @@ const flushMs = 1_000;
 interface QueuedSeries extends EventSeries {
   count: number;
   lastMs: number;
-  /** How many occurrences of the Event have been written or dropped. 0 if the Event object has not been created yet. */
+  /** The occurrences that have been written or dropped. 0 until the Event object is created. */
   handled: number;
   /** When the Event last occurred, and when its next write is due, on the monotonic clock. */
   seenAt: number;
@@ -64,13 +61,13 @@ export class EventRecorder {
   readonly #client: KubeClient;
   readonly #options: EventRecorderOptions;
   readonly #sleep: Sleep;
-  /** The queued and recently written Event series by key, from the least to the most recently seen. */
+  /** Queued and recently written series, from the least to the most recently seen. */
   readonly #queue = new Map<string, QueuedSeries>();
   readonly #loop: Loop;
-  /** Resolves when the recorder has been stopped and has no Events left to write. */
+  /** Resolves after `stop`, once nothing is left to write. */
   readonly #flushed = Promise.withResolvers<undefined>();
   #closed = false;
-  /** Whether a failed write of an Event has been logged since the last success, so that an outage is logged only once. */
+  /** So that an outage is logged only once. */
   #isFailing = false;
 
   constructor(client: KubeClient, options: EventRecorderOptions) {
@@ -84,7 +81,6 @@ export class EventRecorder {
     });
   }
 
-  /** Queues an Event for writing in the background. `times` is the number of occurrences to add to its count. */
   record(content: EventContent, times = 1): void {
     const [now, nowMs] = [this.#options.clock.monotonicMs(), this.#options.nowMs()];
     const key = eventSeriesKey(content);
@@ -115,7 +111,6 @@ export class EventRecorder {
     this.#loop.wake();
   }
 
-  /** Stops accepting Events, and waits up to `flushMs` for the queued Events to be written. */
   async stop(): Promise<void> {
     this.#closed = true;
     this.#loop.start();
@@ -127,8 +122,8 @@ export class EventRecorder {
   }
 
   /**
-   * Makes room in the Event queue by evicting series with nothing left to write: those that have not repeated recently, and the oldest if
-   * the queue is full. Returns false if the queue is still full.
+   * Evicts series with nothing left to write: those that have not repeated recently, and the oldest if the queue is full. False if it is
+   * still full.
    */
   #makeRoom(now: number): boolean {
     for (const [key, { seenAt, handled, count }] of this.#queue) {
@@ -139,7 +134,7 @@ export class EventRecorder {
     return this.#queue.size < seriesMax;
   }
 
-  /** Writes the next Event series if it is due. Resolves to the milliseconds to wait before the next call. */
+  /** Resolves to the milliseconds to wait before the next call. */
   async #writeNext(signal: AbortSignal): Promise<number> {
     const { clock } = this.#options;
     const pending = [...this.#queue.values()].filter(({ handled, count }) => handled < count);
@@ -151,7 +146,7 @@ export class EventRecorder {
     const waitMs = this.#closed ? 0 : series.dueAt - clock.monotonicMs();
     if (waitMs > 0) return waitMs;
 
-    // The write uses a copy of the series, because the count may grow while the request is in flight.
+    // A copy, because the count may grow while the request is in flight.
     const sent = { ...series };
     const isWritten = await this.#writeWithRetries(sent, signal);
     if (!isWritten) this.#drop('notWritten', sent.count - sent.handled);
@@ -162,7 +157,6 @@ export class EventRecorder {
     return 0;
   }
 
-  /** Writes an Event series, and retries after transient errors. Resolves to whether the write succeeded. */
   async #writeWithRetries(series: QueuedSeries, signal: AbortSignal): Promise<boolean> {
     const backoff = new Backoff();
     for (let attempt = 1; ; attempt += 1) {
@@ -193,12 +187,12 @@ export class EventRecorder {
         buildEventSeriesPatch(series),
         common,
       );
-      // The Event to patch may have expired after an hour, or been deleted sooner. It is then created again.
+      // The Event may have expired after an hour, or been deleted. It is then created again.
       const patched = await repeated.catch(nullOnErrorKind('not-found'));
       if (patched !== null) return;
     }
     const body = buildEventObject(series, this.#options.instance);
-    // AlreadyExists counts as success, because an earlier attempt to create the Event may have been stored without a response.
+    // An earlier attempt may have been stored without a response.
     await create(this.#client, events, body, common).catch(nullOnErrorKind('already-exists'));
   }
 

@@ -7,9 +7,9 @@ import type { ResourceCollection } from './paths.ts';
 import { events } from './resources.ts';
 import { formatMicroTime } from '../core/locks/recorded-time.ts';
 
-/** The caller-supplied content of a Kubernetes Event. Callers must escape untrusted text first. */
+/** Callers must escape untrusted text first. */
 export interface EventContent {
-  /** The object that the Event is about. `namespace` is empty for a cluster-scoped object; `uid` is optional. */
+  /** `namespace` is empty for a cluster-scoped object. */
   readonly regarding: {
     readonly apiVersion: string;
     readonly kind: string;
@@ -18,20 +18,20 @@ export interface EventContent {
     readonly uid?: string;
   };
   readonly type: 'Normal' | 'Warning';
-  /** The Event's `reason`, in CamelCase, such as `LeaderElected`. */
+  /** In CamelCase, such as `LeaderElected`. */
   readonly reason: string;
-  /** The Event's `action`, which says what was done, in CamelCase, such as `Elect`. */
+  /** In CamelCase, such as `Elect`. */
   readonly action: string;
   readonly note: string;
   /**
-   * The sixteen-character suffix of the Event's name; random by default. A fixed suffix prevents duplicates, because the API server stores
-   * only the first Event with a given name.
+   * The sixteen-character suffix of the name; random by default. A fixed one prevents duplicates, because only the first Event with a name
+   * is stored.
    */
   readonly id?: string;
   readonly annotations?: Readonly<Record<string, string>>;
 }
 
-/** A Kubernetes Event that occurred `count` times. `firstMs` and `lastMs` are its first and last occurrence, in Unix milliseconds. */
+/** Times are in Unix milliseconds. */
 export interface EventSeries {
   readonly content: EventContent;
   readonly name: string;
@@ -41,7 +41,7 @@ export interface EventSeries {
 }
 
 /**
- * The API server's length limits for an Event's note, and for its reason, action and reporting instance.
+ * The limits for the note, and for the reason, action and reporting instance.
  * SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/apis/core/validation/events.go (NoteLengthLimit)
  */
 const noteBytesMax = 1024;
@@ -49,20 +49,19 @@ const wordLengthMax = 128;
 /** LIMIT: an Event's name may have 253 characters, of which the unique suffix and its dot take seventeen. */
 const nameLengthMax = 236;
 
-/** Builds a key from an Event's content. Events with the same key are merged into one series with a count. */
+/** Events with the same key are merged into one series. */
 export function eventSeriesKey({ regarding, type, reason, action, note, id = '' }: EventContent): string {
   const { apiVersion, kind, namespace, name, uid = '' } = regarding;
   return JSON.stringify([apiVersion, kind, namespace, name, uid, type, reason, action, note, id]);
 }
 
-/** The collection in which an Event is created: that of its object's namespace, or of `default` for a cluster-scoped object. */
 export function eventCollectionFor({ regarding }: EventContent): ResourceCollection<EventsApiEvent> {
   return { ...events, namespace: namespaceOf(regarding.namespace) };
 }
 
-/** Builds an Event's name from the name of the object that it is about, and a unique `suffix` of sixteen characters. */
+/** `suffix` is unique, and has sixteen characters. */
 export function eventName({ regarding: { name } }: EventContent, suffix: string): string {
-  // The object's name is sanitized, because the names of RBAC objects may contain characters that Event names may not.
+  // The names of RBAC objects may contain characters that Event names may not.
   const allowed = name
     .toLowerCase()
     .replaceAll(/[^a-z0-9.-]/gu, '-')
@@ -73,7 +72,7 @@ export function eventName({ regarding: { name } }: EventContent, suffix: string)
   return `${about === '' ? 'lockwarden' : about}.${suffix}`;
 }
 
-/** Builds the Event object to create. `instance` names the reporting replica. */
+/** `instance` names the reporting replica. */
 export function buildEventObject(series: EventSeries, instance: string): EventsApiEvent {
   const { name, count, firstMs } = series;
   const { regarding, type, reason, action, note, annotations } = series.content;
@@ -93,7 +92,6 @@ export function buildEventObject(series: EventSeries, instance: string): EventsA
   };
 }
 
-/** The merge patch that updates an Event when it repeats. */
 export function buildEventSeriesPatch({ count, lastMs }: EventSeries): EventsApiEvent {
   return { series: { count, lastObservedTime: formatMicroTime(lastMs) } };
 }
@@ -102,10 +100,7 @@ function namespaceOf(namespace: string): string {
   return namespace === '' ? 'default' : namespace;
 }
 
-/**
- * Truncates an Event's `note` to its byte limit, and marks the cut with an ellipsis. The suffix `end` is appended to the note, and is never
- * cut.
- */
+/** `end` is appended to the note, and is never cut. */
 export function truncateEventNote(note: string, end = ''): string {
   const bytes = Buffer.from(note, 'utf8');
   if (bytes.length + Buffer.byteLength(end) <= noteBytesMax) return note + end;

@@ -11,13 +11,13 @@ interface ApiServerAddressAndTime extends ServerTimeSample {
   readonly name: string;
 }
 
-/** LIMIT: the API server answers `/api` from memory, and a slower response would be too imprecise as a sample of its clock. */
+/** LIMIT: `/api` is answered from memory, and a slower response would be too imprecise as a sample of the clock. */
 const timeoutMs = 2_000;
-/** LIMIT: an API server's advertised address is cut to this length, which fits a host name and a port. */
+/** LIMIT: fits a host name and a port. */
 const nameMax = 260;
 
 /**
- * Reads an API server's advertised address and its `Date` header from `/api`, which every user may read and which does not involve etcd.
+ * Every user may read `/api`, and it does not involve etcd.
  * SOURCE: test/integration/api-servers.test.ts shows that each API server names itself there.
  *
  * @throws KubeError

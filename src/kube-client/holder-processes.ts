@@ -1,7 +1,7 @@
 /**
- * Checks whether a lock holder's process still runs, by reading its pod from the API server. An admission request waits for the check, so
- * the caller gets an answer within a deadline, "unknown" at worst. A later answer is still useful: if another process has released or
- * deleted the lock to take it early, its next write, which acquires the lock, can still be rejected.
+ * Checks whether a holder's process still runs, by reading its pod. An admission request waits for the check, so it gets an answer within a
+ * deadline, "unknown" at worst. A later answer is still useful: if a thief has released or deleted the lock, its next write can still be
+ * rejected.
  */
 import type { HolderProcessLookup } from '../core/facts.ts';
 import {
@@ -18,45 +18,31 @@ import { getOrThrow } from './requests.ts';
 import { pods } from './resources.ts';
 import { abortAfter, timerSleep, type Sleep } from '../runtime/ports.ts';
 
-/**
- * The result of checking whether a lock holder's process still runs. `soon` resolves in time to answer the admission request, if need be
- * with "unknown"; `late` resolves when the check has finished. Neither promise rejects.
- */
+/** `soon` resolves by the deadline, and `late` when the check has finished. Neither rejects. */
 export interface HolderProcessLookupResult {
   readonly soon: Promise<HolderProcessState>;
   readonly late: Promise<HolderProcessState>;
 }
 
 /**
- * LIMIT: an admission request waits this long for a read from the API server, such as that of the holder's pod. The API server gives the
- * webhook two seconds, of which a decision may take one (`requestLimits`). Ordinary renewals need no such read.
+ * LIMIT: how long an admission request waits for a read. The API server gives the webhook two seconds, of which a decision may take one
+ * (`requestLimits`). Ordinary renewals need no read.
  */
 export const admissionLookupDeadlineMs = 800;
-/**
- * LIMIT: the read of the holder's pod times out after this long. If another process has released or deleted the lock, a later answer would
- * be too late to reject its takeover.
- */
+/** LIMIT: a later answer would be too late to reject the takeover after a thief's release or deletion. */
 const lateMs = 5_000;
-/**
- * LIMIT: a watch looks this long for the past deletion of the holder's pod. The API server replays past events immediately, so waiting
- * longer gains nothing.
- */
+/** LIMIT: the API server replays a pod's past deletion at once, so watching longer gains nothing. */
 const replayMs = 1_000;
-/**
- * LIMIT: only this many reads of holders' pods run at once. Ordinary renewals cause none, so it takes many restarting controllers and a
- * slow API server to reach the limit.
- */
+/** LIMIT: ordinary renewals cause no reads, so it takes many restarting controllers and a slow API server to reach this. */
 const inFlightMax = 64;
 
 export class HolderProcessChecker {
   readonly #client: KubeClient;
   readonly #deadlineMs: number;
   readonly #sleep: Sleep;
-  /** The pod reads in flight, by pod uid. Concurrent checks of one pod share a request, even for different locks. */
+  /** By pod uid. Concurrent checks of one pod share a request, even for different locks. */
   readonly #inFlight = new Map<string, Promise<PodProcessStatus | null>>();
-  /**
-   * The uids of holders' pods that no longer exist, and whose DELETED event a watch from an earlier resource version is still looking for.
-   */
+  /** The uids of pods that are gone, and whose DELETED event a watch is still looking for. */
   readonly #replaying = new Set<string>();
 
   constructor(client: KubeClient, deadlineMs = admissionLookupDeadlineMs, sleep = timerSleep) {
@@ -73,7 +59,7 @@ export class HolderProcessChecker {
     return { soon, late };
   }
 
-  /** Reads the state of the holder's pod, or its last state if it was deleted. Null if the state is unknown. Never rejects. */
+  /** The pod's state, or its last one if it was deleted. Null if it is unknown. Never rejects. */
   report(question: HolderProcessLookup): Promise<PodProcessStatus | null> {
     const { namespace, name, uid } = question.pod;
     // With an empty pod name, the GET would list all pods of the namespace.
@@ -89,10 +75,8 @@ export class HolderProcessChecker {
   }
 
   /**
-   * The state to assume for the holder's process when the read of its pod misses the deadline, usually "unknown". A watch that starts at
-   * the lock's last renewal would show a later deletion of the pod at once. So if the pod is gone and that watch has no event, the pod was
-   * gone before the renewal. If the holder identity may be shared by several pods, the state is then "outlived": another pod has renewed
-   * the lock.
+   * A watch that starts at the last renewal would show a later deletion at once. So if the pod is gone and that watch has no event, it was
+   * gone before the renewal. If several pods may share the identity, another one has then renewed the lock: "outlived".
    */
   #stateWhenOverdue({ pod, mayBeCarriedOn }: HolderProcessLookup): HolderProcessState {
     return mayBeCarriedOn === true && this.#replaying.has(pod.uid) ? 'outlived' : 'unknown';
@@ -114,8 +98,8 @@ export class HolderProcessChecker {
   }
 
   /**
-   * Finds the last state of the holder's deleted pod, by watching from the resource version of the lock's last renewal. That finds any
-   * deletion since the renewal, while the API server keeps its watch history: for a minute or more.
+   * Watches from the version of the last renewal. That finds any deletion since, while the API server keeps its watch history: for a minute
+   * or more.
    */
   async #findDeleted(question: HolderProcessLookup): Promise<PodProcessStatus | null> {
     if (question.version === null) return null;

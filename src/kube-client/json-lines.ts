@@ -4,8 +4,7 @@ import { KubeError } from './errors.ts';
 const lineFeed = 0x0a;
 
 /**
- * Splits a byte stream into parsed JSON values, one a line. Empty lines are skipped; a last line without a line feed is
- * incomplete and is dropped. The watch gets that event again when it resumes from the previous version.
+ * Skips empty lines, and drops a last line without a line feed: the watch gets that event again when it resumes.
  *
  * @throws KubeError `too-large` for a line of more than `lineBytesMax` bytes, `malformed` for one that is not JSON
  */
@@ -17,7 +16,7 @@ export async function* parseJsonLineStream(
   for await (const chunk of chunks) yield* lines.endedBy(chunk);
 }
 
-/** Parses JSON lines synchronously, chunk by chunk, for busy watches that cannot afford a promise for each value. */
+/** Synchronous, for busy watches that cannot afford a promise for each value. */
 export class JsonLinesParser {
   readonly #lineBytesMax: number;
   readonly #pending: Buffer[] = [];
@@ -27,7 +26,7 @@ export class JsonLinesParser {
     this.#lineBytesMax = lineBytesMax;
   }
 
-  /** Lazily yields the JSON values whose lines end in this chunk. Consume them all before passing the next chunk. */
+  /** Yields the values whose lines end in this chunk. Consume them all before passing the next chunk. */
   *endedBy(chunk: Buffer): Generator<unknown, void, void> {
     let start = 0;
     for (let end = chunk.indexOf(lineFeed); end !== -1; end = chunk.indexOf(lineFeed, start)) {

@@ -12,19 +12,19 @@ import {
   type WatchedResource,
 } from './resource.ts';
 
-/** LIMIT: the page size of lists is client-go's. A Lease is 1 to 2 KiB, so a page is about 1 MiB. */
+/** LIMIT: as in client-go. A Lease is 1 to 2 KiB, so a page is about 1 MiB. */
 const pageObjects = 500;
 /**
- * LIMIT: a larger page of a list is requested again with fewer objects, down to one. Writers can inflate each Lease to 10 MiB with forged
- * managedFields entries.
+ * LIMIT: a larger page is requested again with fewer objects, down to one. Writers can inflate each Lease to 10 MiB with forged
+ * managedFields.
  */
 const pageBytesMax = 64 * 1024 * 1024;
-/** LIMIT: a list may have this many pages, which hold five million objects. An API server that sends more pages is broken. */
+/** LIMIT: five million objects. An API server that sends more pages is broken. */
 const pagesMax = 10_000;
-/** LIMIT: a page of a list may take as long as the API server's own timeout for requests other than watches. */
+/** LIMIT: the API server's own timeout for requests other than watches. */
 const listTimeoutMs = 60_000;
 
-/** Reads the current resource version of a collection. It comes from etcd, not from a watch cache that may lag behind. */
+/** It comes from etcd, not from a watch cache that may lag. */
 export async function readCurrentResourceVersion<T>(
   client: KubeClient,
   resource: WatchedResource<T>,
@@ -34,10 +34,8 @@ export async function readCurrentResourceVersion<T>(
 }
 
 /**
- * Lists the most recent state of `resource`, and passes each page to `onPage` as it arrives, with the list's resource version.
- *
- * @param isSmall whether the pages are small, so that the default request timeout applies instead of the longer timeout for lists
- * @throws KubeError; of the kind `gone` if the continue token has expired, and the caller must start again
+ * @param isSmall whether the default request timeout applies, instead of the longer one for lists
+ * @throws KubeError; `gone` if the continue token has expired, and the caller must start again
  */
 export async function listPages<T>(
   client: KubeClient,
@@ -62,7 +60,7 @@ export async function listPages<T>(
   throw new KubeError('malformed', `the list of \`${collectionPath(resource)}\` has no end`);
 }
 
-/** Lists all objects of a collection that is small enough to fit into memory. @throws KubeError */
+/** For a collection that fits into memory. @throws KubeError */
 export async function list<T>(
   client: KubeClient,
   resource: WatchedResource<T>,
@@ -73,7 +71,7 @@ export async function list<T>(
   return objects;
 }
 
-/** Lists objects in a single request without paging, for selectors that match only a few objects. @throws KubeError */
+/** For selectors that match only a few objects. @throws KubeError */
 export async function listWithoutPaging<T>(
   client: Pick<KubeClient, 'request'>,
   resource: WatchedResource<T>,
@@ -105,7 +103,7 @@ async function getPage<T>(
     // Without a resourceVersion, the API server lists the most recent state, and never a stale one from its cache.
     query: { limit: String(limit), ...(next !== '' && { continue: next }), ...selectorQueryParams(resource) },
     bytesMax: pageBytesMax,
-    // A list with small pages gets the shorter timeout, so that a lost request does not delay the watch that follows the list by a minute.
+    // With the shorter timeout, a lost request does not delay the following watch by a minute.
     timeoutMs: isSmall ? defaultRequestTimeoutMs : listTimeoutMs,
     signal,
   });

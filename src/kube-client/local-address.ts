@@ -6,14 +6,10 @@ import { usageError } from '../runtime/errors.ts';
 import { kubeErrorFromNetworkError, KubeError, redactUrlCredentials } from './errors.ts';
 import { hostAndPortOfUrl } from './proxy.ts';
 
-/** LIMIT: connecting to the API server takes milliseconds within a data centre, but a firewall that drops packets never answers. */
+/** LIMIT: connecting takes milliseconds within a data centre, but a firewall that drops packets never answers. */
 const timeoutMs = 5_000;
 
-/**
- * Opens a TCP connection to the API server, and returns the local IP address of that connection.
- *
- * @throws LockwardenError `UsageInvalid` if the cluster is behind a proxy; KubeError if it is unreachable
- */
+/** @throws LockwardenError `UsageInvalid` if the cluster is behind a proxy; KubeError if it is unreachable */
 export async function localAddressTowardApiServer(config: KubeConfig): Promise<string> {
   const { server = '', proxyUrl } = config.getCurrentCluster() ?? {};
   if (proxyUrl !== undefined) {

@@ -6,7 +6,7 @@ import { lockApiLocation, lockResources, type LockObject } from './lock-resource
 import { listWithoutPaging } from './list.ts';
 import { getOrThrow } from './requests.ts';
 
-/** Whether the lock's Lease, ConfigMap or Endpoints object exists. Also false if the request fails or times out. */
+/** Also false if the request fails or times out. */
 export async function lockExists(client: KubeClient, lock: LockRef): Promise<boolean> {
   const read = { timeoutMs: admissionLookupDeadlineMs, isRepeated: false };
   try {
@@ -14,7 +14,7 @@ export async function lockExists(client: KubeClient, lock: LockRef): Promise<boo
       await getOrThrow(client, lockApiLocation(lock), read);
       return true;
     }
-    // lockwarden may `list` but not `get` ConfigMaps and Endpoints, so these locks are read with a field selector.
+    // lockwarden may `list` but not `get` ConfigMaps and Endpoints.
     const { kind, namespace, name } = lock;
     const named = { ...lockResources[kind], namespace, fieldSelector: `metadata.name=${name}` };
     return (await listWithoutPaging<LockObject>(client, named, read)).length > 0;

@@ -14,14 +14,13 @@ export type LockObject<Kind extends LockKind = LockKind> = {
 
 type LockResource<T> = Resource<T> & ListWatchFilter<T>;
 
-/** The API resource for each kind of lock. For ConfigMaps and Endpoints, only the metadata with the leader annotation is fetched. */
 export const lockResources: { readonly [Kind in LockKind]: LockResource<LockObject<Kind>> } = {
   Lease: leases,
   ConfigMap: { ...configMaps, metadataOnly: true, passes: hasLeaderAnnotation },
   Endpoints: { ...endpoints, metadataOnly: true, passes: hasLeaderAnnotation },
 };
 
-/** The API location at which to get or write a lock's whole object, rather than only its metadata. */
+/** For the whole object, rather than only its metadata. */
 export function lockApiLocation<Kind extends LockKind>(
   lock: LockRef & { readonly kind: Kind },
 ): ObjectApiLocation<LockObject<Kind>> {

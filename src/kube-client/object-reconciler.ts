@@ -1,9 +1,8 @@
 /**
- * Reconciles one Kubernetes object with its desired state.
+ * Reconciles one object with its desired state: reads it, compares it, and updates it with a resourceVersion precondition.
  *
- * The reconciler reads the object, compares it, and updates it with a resourceVersion precondition. The caller runs `keep` in its control
- * loop, and calls `invalidate` when the object may have changed. If neither the object nor the desired state has changed, no request is
- * sent.
+ * The caller runs `keep` in its control loop, and calls `invalidate` when the object may have changed. If neither the object nor the
+ * desired state has changed, no request is sent.
  */
 import type { ObjectApiLocation } from './paths.ts';
 import { create, getOrThrow, remove, update, type RequestOptions } from './requests.ts';
@@ -19,42 +18,33 @@ interface ObjectReconcilerOptions<T> {
   readonly client: KubeClient;
   readonly clock: MonotonicClock;
   readonly place: ObjectApiLocation<T>;
-  /** Returns the field paths at which the stored object differs from the desired object. An empty list means that no update is needed. */
+  /** The field paths that differ; empty if no update is needed. */
   readonly drift: (stored: T, desired: T) => readonly string[];
-  /** The back-off between updates of an object that somebody else keeps changing. */
+  /** Between repairs of an object that somebody else keeps changing. */
   readonly backoff?: BackoffOptions;
 }
 
 export interface ReconcileWriteOptions {
-  /** Aborts the reconciler's reads. A sent write is always awaited, because it may be stored even after an abort. */
+  /** Aborts only reads. A sent write is always awaited, because it may be stored even after an abort. */
   readonly signal: AbortSignal;
-  /** Called right before each write. Returns its timeout, or throws if this process may not write, as after losing leadership. */
+  /** Called right before each write. Throws if this process may not write, as after losing leadership. */
   readonly writeTimeoutMs: () => number;
   readonly mayCreate: boolean;
 }
 
 export type ObjectReconcileResult =
-  /**
-   * The object is in its desired state. `changed` lists the field paths that had to be written; `wasEdited` says that somebody else had
-   * changed or deleted the object.
-   */
+  /** `changed` lists the field paths that had to be written; `wasEdited` says that somebody else had changed or deleted the object. */
   | { readonly kind: 'kept'; readonly changed: readonly string[]; readonly wasEdited: boolean }
-  /** Somebody else keeps changing the object, so the reconciler backs off for `waitMs` before restoring it again. */
+  /** Somebody else keeps changing the object, so the next repair waits. */
   | { readonly kind: 'contested'; readonly waitMs: number }
-  /**
-   * The object does not exist, and this process may not create it. `rejection` is the API server's Forbidden error, or null if the caller
-   * ruled out creating the object.
-   */
+  /** This process may not create the object. `rejection` is the Forbidden error, or null if the caller ruled it out. */
   | { readonly kind: 'missing'; readonly rejection: KubeError | null };
 
-/** LIMIT: the longest back-off. Two lockwarden installations that fight over an object each write it only this often. */
+/** LIMIT: two installations that fight over an object each write it only this often. */
 const repairCapMs = 30_000;
-/**
- * LIMIT: the back-off between restores of the object is reset once nobody else has changed the object for this long, because the other
- * writer has then stopped.
- */
+/** LIMIT: after this long without a change, the other writer has stopped, and the back-off is reset. */
 const quietMs = 2 * repairCapMs;
-/** LIMIT: a forbidden create is retried this often. A newly granted permission is then used soon, and the retries are cheap. */
+/** LIMIT: a forbidden create is retried this often. That is cheap, and a new permission is used soon. */
 const createRejectedMs = 10_000;
 const fieldManager = 'lockwarden';
 
@@ -62,7 +52,6 @@ export class ObjectReconciler<T extends KubeObject> {
   readonly #options: ObjectReconcilerOptions<T>;
   readonly #repairs: Backoff;
   #applied: T | null = null;
-  /** The uid of the object that this reconciler created most recently; null if it has created none. */
   #createdUid: string | null = null;
   #mayHaveChanged = true;
   #lastRepairAt = -Infinity;
@@ -74,7 +63,7 @@ export class ObjectReconciler<T extends KubeObject> {
     this.#repairs = new Backoff({ capMs: repairCapMs, ...options.backoff });
   }
 
-  /** The desired state that the reconciler last wrote or found already stored; null before its first success. */
+  /** The desired state that was last written or found stored; null before the first success. */
   get applied(): T | null {
     return this.#applied;
   }
@@ -84,16 +73,14 @@ export class ObjectReconciler<T extends KubeObject> {
     return (stored.metadata?.uid ?? '') === this.#createdUid;
   }
 
-  /** Tells the reconciler that the object may have changed, so that the next reconciliation reads it again. */
   invalidate(): void {
     this.#mayHaveChanged = true;
   }
 
-  /** Writes `desired` if the stored object differs from it. @throws KubeError, or what `writeTimeoutMs` throws */
+  /** @throws KubeError, or what `writeTimeoutMs` throws */
   async keep(desired: T, conditions: ReconcileWriteOptions): Promise<ObjectReconcileResult> {
     const isApplied = desired === this.#applied || JSON.stringify(desired) === JSON.stringify(this.#applied);
-    // If the desired state is equal to the last one applied, remember the caller's instance, so that the next call can compare by reference
-    // instead of by JSON.
+    // Remember the caller's instance, so that the next call can compare by reference instead of by JSON.
     if (isApplied) this.#applied = desired;
     if (isApplied && !this.#mayHaveChanged) return { kind: 'kept', changed: [], wasEdited: false };
     try {
@@ -104,7 +91,7 @@ export class ObjectReconciler<T extends KubeObject> {
     }
   }
 
-  /** Deletes the object if it exists and `isOurs` accepts it. Resolves to whether it was deleted. @throws KubeError */
+  /** Resolves to whether the object was deleted. @throws KubeError */
   remove(isOurs: (stored: T) => boolean, signal: AbortSignal): Promise<boolean> {
     const { client, place } = this.#options;
     return retryOnConflict(async () => {
@@ -123,7 +110,7 @@ export class ObjectReconciler<T extends KubeObject> {
     conditions: ReconcileWriteOptions,
   ): Promise<ObjectReconcileResult> {
     const { drift } = this.#options;
-    // INVARIANT: `#mayHaveChanged` is cleared before the object is read, so that a change during the read causes another read.
+    // INVARIANT: cleared before the read, so that a change during the read causes another.
     this.#mayHaveChanged = false;
     const stored = await this.read(conditions.signal);
     const wanted = stored === null ? desired : yieldingLabels(stored, desired);
@@ -136,7 +123,6 @@ export class ObjectReconciler<T extends KubeObject> {
       }
       if (stored === null) {
         const missing = await this.#create(desired, conditions);
-        // If the object could not be created, the next reconciliation must not assume that it is up to date.
         this.#mayHaveChanged ||= missing !== null;
         if (missing !== null) return missing;
       } else await this.#replace(stored, wanted, conditions);
@@ -147,7 +133,7 @@ export class ObjectReconciler<T extends KubeObject> {
     return { kind: 'kept', changed, wasEdited: isApplied && changed.length > 0 };
   }
 
-  /** Reads the object from the API server. Null if it does not exist. @throws KubeError */
+  /** Null if the object does not exist. @throws KubeError */
   async read(signal: AbortSignal): Promise<T | null> {
     try {
       return await getOrThrow(this.#options.client, this.#options.place, { signal });
@@ -157,7 +143,7 @@ export class ObjectReconciler<T extends KubeObject> {
     }
   }
 
-  /** Updates the object with the desired content and labels. Its other metadata stays, including the resourceVersion precondition. */
+  /** Metadata other than the labels stays, including the resourceVersion precondition. */
   async #replace(stored: T, desired: T, conditions: ReconcileWriteOptions): Promise<void> {
     const { client, place } = this.#options;
     const labels = { ...stored.metadata?.labels, ...desired.metadata?.labels };
@@ -169,7 +155,7 @@ export class ObjectReconciler<T extends KubeObject> {
     );
   }
 
-  /** Creates the missing object. Resolves to null on success, and to a `missing` result if the caller or RBAC forbids creating it. */
+  /** Null on success, or a `missing` result. */
   async #create(desired: T, conditions: ReconcileWriteOptions): Promise<ObjectReconcileResult | null> {
     const { client, clock, place } = this.#options;
     if (!conditions.mayCreate) return { kind: 'missing', rejection: null };
@@ -180,8 +166,7 @@ export class ObjectReconciler<T extends KubeObject> {
         this.#createdUid = created.metadata?.uid ?? '';
         return null;
       } catch (error) {
-        // A missing `create` permission is the administrator's decision, so it is reported as a result. Other errors may be transient, and
-        // are rethrown.
+        // A missing `create` permission is the administrator's decision, so it is a result. Other errors may be transient.
         if (!(error instanceof KubeError) || error.missing?.verb !== 'create') throw error;
         this.#rejected = { rejection: error, at };
       }
@@ -189,10 +174,7 @@ export class ObjectReconciler<T extends KubeObject> {
     return { kind: 'missing', rejection: this.#rejected.rejection };
   }
 
-  /**
-   * Backs off after restoring an object that somebody else has changed. The first change is undone at once; if more changes follow soon,
-   * each restore waits longer.
-   */
+  /** The first change by somebody else is undone at once; if more follow soon, each repair waits longer. */
   #delayNextRepair(): void {
     const now = this.#options.clock.monotonicMs();
     if (now - this.#lastRepairAt > quietMs) this.#repairs.reset();
@@ -201,11 +183,7 @@ export class ObjectReconciler<T extends KubeObject> {
   }
 }
 
-/**
- * Builds the request options for a write, with the timeout that the caller still allows. Call this function right before the write.
- *
- * @throws KubeError, or what `writeTimeoutMs` throws
- */
+/** Call right before the write. @throws KubeError, or what `writeTimeoutMs` throws */
 function writeOptions(conditions: ReconcileWriteOptions): RequestOptions {
   if (conditions.signal.aborted) throw new KubeError('aborted', 'the object is not kept any more');
   const timeoutMs = Math.min(conditions.writeTimeoutMs(), defaultRequestTimeoutMs);
@@ -234,7 +212,6 @@ function installerLabel({ metadata }: KubeObject): Readonly<Record<string, strin
   return manager === '' ? {} : { [managerLabel]: manager };
 }
 
-/** Whether somebody else changed, created or deleted the object between the reconciler's read and its write. */
 function isConflict(error: unknown): boolean {
   return (
     isKubeErrorOfKind(error, 'conflict') ||

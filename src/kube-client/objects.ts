@@ -2,8 +2,8 @@
 import type * as k8s from '@kubernetes/client-node';
 
 /**
- * The type of a Kubernetes object in the JSON that the API server sends. Timestamps stay strings, so that no microsecond is lost, and an
- * unset timestamp is null. Every field is optional, because patches and metadata-only responses omit even required fields.
+ * An object as the API server sends it in JSON. Timestamps stay strings, so that no microsecond is lost, and an unset one is null. Every
+ * field is optional, because patches and metadata-only responses omit even required fields.
  */
 export type Wire<T> = T extends Date
   ? string | null
@@ -25,7 +25,7 @@ export type DeleteOptions = Wire<k8s.V1DeleteOptions>;
 
 export type KubeObject = Wire<k8s.KubernetesObject>;
 
-/** The bodies of the API server's responses for `/api` and `/version`. */
+/** The responses for `/api` and `/version`. */
 export type ApiVersions = Wire<k8s.V1APIVersions>;
 export type VersionInfo = Wire<k8s.VersionInfo>;
 

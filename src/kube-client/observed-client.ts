@@ -1,8 +1,8 @@
-/** Wraps an API server client so that a listener is told of the success or failure of every request. */
+/** Wraps a client so that a listener hears the outcome of every request. */
 import type { KubeClient, KubeRequest } from './client.ts';
 import { KubeError } from './errors.ts';
 
-/** Receives the outcome of a request; `error` is null after a success. A stream counts as a success once it is open. */
+/** `error` is null after a success. A stream counts as a success once it is open. */
 type RequestOutcomeListener = (request: KubeRequest, error: KubeError | null) => void;
 
 export function withRequestOutcomeListener(client: KubeClient, listener: RequestOutcomeListener): KubeClient {

@@ -9,18 +9,14 @@ export interface AuthenticatedUser {
   readonly groups: readonly string[];
 }
 
-/**
- * Asks the API server for this process's user name and groups, with a SelfSubjectReview.
- *
- * @throws KubeError, also if the API server is older than 1.28 and lacks this API
- */
+/** @throws KubeError, also if the API server is older than 1.28 and lacks SelfSubjectReview */
 export async function readOwnUserInfo(client: KubeClient, signal?: AbortSignal): Promise<AuthenticatedUser> {
   const review = { apiVersion: selfSubjectReviews.apiVersion, kind: 'SelfSubjectReview' };
   const { status } = await create(client, selfSubjectReviews, review, { signal });
   return { name: status?.userInfo?.username ?? '', groups: status?.userInfo?.groups ?? [] };
 }
 
-/** Asks the API server for this process's user name, which is never empty. @throws KubeError */
+/** Never empty. @throws KubeError */
 export async function readOwnUsername(client: KubeClient, signal?: AbortSignal): Promise<string> {
   const { name } = await readOwnUserInfo(client, signal);
   if (name === '') throw new KubeError('malformed', 'the API server does not say who this is');

@@ -13,7 +13,7 @@ export interface Owner {
 }
 
 interface Marks {
-  /** The object's labels and annotations, merged into one map. */
+  /** Labels and annotations. */
   readonly tags: NonNullable<ObjectMeta['labels']>;
   /** The field managers that own the field in question. */
   readonly writers: readonly string[];

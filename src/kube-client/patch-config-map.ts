@@ -9,13 +9,13 @@ import { retryOnConflict } from './retry-on-conflict.ts';
 export interface ConfigMapRef {
   readonly namespace: string;
   readonly name: string;
-  /** The labels to give the ConfigMap if it has to be created. */
+  /** Used only if the ConfigMap has to be created. */
   readonly labels?: Readonly<Record<string, string>>;
 }
 
 /**
- * Sets the keys of `data` in a ConfigMap, and removes the keys whose value is null. A missing ConfigMap is created, unless `data` removes a
- * key. Resolves to the ConfigMap's new state, or to an empty object if it still does not exist.
+ * A null value removes its key. A missing ConfigMap is created, unless `data` removes a key. Resolves to the new state, or to an empty
+ * object if it still does not exist.
  *
  * @throws KubeError
  */

@@ -3,16 +3,16 @@
  * namespace }` addresses the pods of a namespace, and `{ ...pods, namespace, name }` one pod.
  */
 
-/** A Kubernetes API resource, such as `pods`, whose objects have the TypeScript type `T`. */
+/** A resource, such as `pods`, whose objects have the type `T`. */
 export interface Resource<T> {
-  /** The group and version, such as `v1` or `coordination.k8s.io/v1`. */
+  /** Such as `v1` or `coordination.k8s.io/v1`. */
   readonly apiVersion: string;
   readonly plural: string;
-  /** A phantom field that is never set. It only lets the compiler infer the object type `T`. */
+  /** Never set. It only lets the compiler infer `T`. */
   readonly objectType?: T;
 }
 
-/** Addresses all objects of a resource in one namespace, or in the whole cluster if no namespace is given. */
+/** Without a namespace, the objects of the whole cluster. */
 export interface ResourceCollection<T> extends Resource<T> {
   readonly namespace?: string | null | undefined;
 }
@@ -24,7 +24,7 @@ export interface ObjectApiLocation<T> extends ResourceCollection<T> {
 
 export const apiGroupsPath = '/apis';
 
-/** The URL path of a group version, such as `/apis/apps/v1`, which lists that version's resources. */
+/** Such as `/apis/apps/v1`, which lists that version's resources. */
 export function groupVersionPath(apiVersion: string): string {
   return `/${apiVersion.includes('/') ? 'apis' : 'api'}/${apiVersion}`;
 }

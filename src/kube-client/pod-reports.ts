@@ -1,4 +1,4 @@
-/** Reads and watches Pod objects, to find out whether the processes of a lock holder's pod still run. */
+/** Reads and watches pods, to find out whether a holder's processes still run. */
 import type { PodRef, HolderProcessLookup } from '../core/facts.ts';
 import { uuidsIn } from '../core/pod-names.ts';
 import { isHolderPod, type ContainerRunStatus, type PodProcessStatus } from '../core/process.ts';
@@ -14,12 +14,12 @@ import { timestampToUnixMs } from './unix-ms.ts';
 import { jsonValueAt, fieldsOf } from '../core/locks/json.ts';
 
 export interface PodWatch {
-  /** The events of the pod watch. Iterating throws a KubeError when the watch fails or is closed. */
+  /** Iterating throws a KubeError when the watch fails or is closed. */
   readonly changes: AsyncIterable<{ readonly object: Pod; readonly isDeleted: boolean }>;
   close(): void;
 }
 
-/** Watches a pod by name from the resource version `version`, or from its current state if that is null. @throws KubeError */
+/** A null `version` starts at the current state. @throws KubeError */
 export async function watchPod(
   client: KubeClient,
   { namespace, name }: Pick<PodRef, 'namespace' | 'name'>,
@@ -33,10 +33,10 @@ export async function watchPod(
   return { changes: changesIn(stream.chunks), close: () => stream.close() };
 }
 
-/** A field selector that excludes finished pods. Their objects remain, but they hold no locks. */
+/** A field selector. Finished pods remain, but hold no locks. */
 export const unfinishedPods = 'status.phase!=Succeeded,status.phase!=Failed';
 
-/** Watches the metadata of a namespace's unfinished pods, beginning with those in the API server's cache. @throws KubeError */
+/** Watches only metadata, beginning with the pods in the API server's cache. @throws KubeError */
 export async function watchRunningPods(
   client: KubeClient,
   namespace: string,
@@ -60,8 +60,8 @@ async function* changesIn(chunks: AsyncIterable<Buffer>): PodWatch['changes'] {
 }
 
 /**
- * Watches the lock holder's pod and yields the state of its processes after each change, until the watch ends or the pod is deleted. The
- * watch starts at the resource version `version`, so it also finds a pod that was deleted since; null starts at the current state.
+ * Yields after each change, until the watch ends or the pod is deleted. It starts at `version`, so it also finds a pod that was deleted
+ * since; null starts at the current state.
  *
  * @throws KubeError, also if `signal` aborts
  */
@@ -83,7 +83,7 @@ export async function* watchHolderPodStates(
   }
 }
 
-/** Reads a pod by name and checks its uid. Null if the pod is gone, or another pod has taken its name. @throws KubeError */
+/** Null if the pod is gone, or another has taken its name. @throws KubeError */
 export async function readPodWithSameUid(
   client: KubeClient,
   pod: PodRef,
@@ -93,7 +93,7 @@ export async function readPodWithSameUid(
   return found?.metadata?.uid === pod.uid ? found : null;
 }
 
-/** Reads a pod by name, whatever its uid. Null if there is none. @throws KubeError */
+/** Null if there is none. @throws KubeError */
 export function readPodByName(
   client: KubeClient,
   { namespace, name }: Pick<PodRef, 'namespace' | 'name'>,
@@ -102,16 +102,10 @@ export function readPodByName(
   return get(client, { ...pods, namespace, name }, { signal });
 }
 
-/**
- * The terminal phases of a pod.
- * SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-phase
- */
+/** SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-phase */
 const finalPhases: readonly string[] = ['Succeeded', 'Failed'];
 
-/**
- * Extracts from a Pod object which of its containers run or have ended. Null if there is no pod. `isDeleted` says that the object has been
- * deleted, and `pod` is its last state.
- */
+/** Null if there is no pod. With `isDeleted`, `pod` is its last state. */
 export function summarizePodProcesses(
   pod: Pod | null | undefined,
   isDeleted: boolean,
@@ -140,7 +134,7 @@ export function summarizePodProcesses(
   };
 }
 
-/** When the kubelet last wrote the statuses of the containers, according to managedFields. */
+/** When the kubelet last wrote the containers' statuses. */
 function reportedAt({ managedFields }: ObjectMeta): number | null {
   const stamp = managedFields?.find(
     (each) => jsonValueAt(each.fieldsV1, 'f:status', 'f:containerStatuses') !== undefined,
@@ -172,10 +166,7 @@ function debuggersOf({ status }: Pod): readonly ContainerStatus[] {
   return status?.ephemeralContainerStatuses?.filter((each) => !hasExited(each)) ?? [];
 }
 
-/**
- * Whether a container's state is `terminated`, with any exit code. Even the otherwise doubtful code 255 counts, because a debug shell exits
- * with it after a failed `ssh`, for example.
- */
+/** Even the otherwise doubtful code 255 counts, because a debug shell exits with it after a failed `ssh`, for example. */
 function hasExited({ state }: ContainerStatus): boolean {
   return Object.keys(state?.terminated ?? {}).length > 0;
 }
@@ -191,8 +182,7 @@ function containerReport(status: ContainerStatus): ContainerRunStatus {
 }
 
 /**
- * The time at which a container terminated, or null unless the container runtime really observed the exit. A termination that the kubelet
- * only inferred has no container id or time.
+ * Null unless the runtime really observed the exit. One that the kubelet only inferred has no container id or time.
  *
  * Exit codes 255 and -1 are not trusted, because a runtime reports them when it has lost track of a process that may still run: containerd
  * after its own restart, with the reason `Unknown`, and CRI-O after an error of `runc state`. A program that really exits with 255 looks

@@ -14,17 +14,17 @@ interface PortForwardTarget {
   readonly port: number;
 }
 
-/** The part of client-node's WebSocket that a port-forward uses. */
+/** The part of client-node's WebSocket that is used. */
 interface Tunnel {
   onclose: (() => void) | null;
   close(): void;
 }
 
-/** LIMIT: to open a port-forward, the API server only has to reach the pod's kubelet, which takes milliseconds. */
+/** LIMIT: the API server only has to reach the pod's kubelet, which takes milliseconds. */
 const timeoutMs = 10_000;
 
 /**
- * Opens a port-forward to a pod's port, and returns it as a duplex stream. Closing either end closes both.
+ * Closing either end closes both.
  *
  * @throws KubeError if the API server rejects the request, or does not answer
  */
@@ -58,7 +58,7 @@ export async function openPortForward(config: KubeConfig, target: PortForwardTar
   }
 }
 
-/** Converts a failed port-forward into a KubeError. The message of client-node's error has only the HTTP status. */
+/** The message of client-node's error has only the HTTP status. */
 function forwardError(pod: string, cause: unknown): KubeError {
   const why = messageOf(objectAt(cause)['message'] ?? cause);
   const advice = why.includes('403') ? '; it needs `get` and `create` on `pods/portforward`' : '';

@@ -6,7 +6,7 @@ import { BlockList, isIP, isIPv6 } from 'node:net';
 
 export type EnvironmentVariables = Readonly<Partial<Record<string, string>>>;
 
-/** The URL of the proxy that the environment variables set for a server. Null if the server is reached directly. */
+/** Null if the server is reached directly. */
 export function proxyUrlForServer(server: URL, environment: EnvironmentVariables): string | null {
   const proxy = proxyUrlFromVariable(
     environment,
@@ -22,7 +22,7 @@ export function proxyUrlForServer(server: URL, environment: EnvironmentVariables
   return exceptions.some((each) => isExcepted(each.trim().toLowerCase(), host, port)) ? null : proxy;
 }
 
-/** The proxy URL in the environment variable `name`, with `http://` added if the scheme is missing. Null if it is unset. */
+/** Null if the variable is unset. */
 export function proxyUrlFromVariable(
   environment: EnvironmentVariables,
   name: 'HTTPS_PROXY' | 'HTTP_PROXY',
@@ -32,21 +32,18 @@ export function proxyUrlFromVariable(
   return proxy.includes('://') ? proxy : `http://${proxy}`;
 }
 
-/** The host and port of a URL as a socket needs them: with the default port, and without brackets around an IPv6 address. */
+/** As a socket needs them: with the default port, and without brackets around an IPv6 address. */
 export function hostAndPortOfUrl({ protocol, hostname, port }: URL): { host: string; port: string } {
   return { host: hostname.replace(/^\[(.*)\]$/, '$1'), port: port || (protocol === 'http:' ? '80' : '443') };
 }
 
-/** The value of an environment variable under its upper-case or else its lower-case name; empty if neither is set. */
+/** Tries the lower-case name too. Empty if neither is set. */
 export function environmentVariable(environment: EnvironmentVariables, name: string): string {
   const values = [name, name.toLowerCase()].map((each) => (environment[each] ?? '').trim());
   return values.find((each) => each !== '') ?? '';
 }
 
-/**
- * Whether an entry of `NO_PROXY` matches a host and port. An entry is `*`, an IP address, a range like `10.0.0.0/8`, or a domain; `.domain`
- * matches only subdomains.
- */
+/** An entry of `NO_PROXY` is `*`, an IP address, a range like `10.0.0.0/8`, or a domain; `.domain` matches only subdomains. */
 function isExcepted(exception: string, host: string, port: string): boolean {
   if (exception === '' || exception === '*') return exception === '*';
   const [, name = '', only = port] =

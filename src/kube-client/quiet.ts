@@ -8,16 +8,13 @@ import { KubeError } from './errors.ts';
 import { listPages } from './list.ts';
 import { isOlderResourceVersion, type WatchedObject, type WatchedResource } from './resource.ts';
 
-/** A watch's latest resource version, and the number of its objects that pass the client-side filter. */
+/** `tracked` counts the objects that pass the client-side filter. */
 interface WatchProgress {
   readonly version: string;
   readonly tracked: number;
 }
 
-/**
- * Lists a collection, and returns whether its watch has missed no write or deletion. Null if the list fails. The list stops early at the
- * first page with an object that is newer than the watch's resource version.
- */
+/** Null if the list fails. The list stops at the first page with an object that is newer than `version`. */
 export async function isWatchUpToDate<T>(
   client: KubeClient,
   resource: WatchedResource<T>,

@@ -1,6 +1,6 @@
 /**
- * Typed functions that get, create, update, patch and delete single Kubernetes objects. Responses are not validated, because the API server
- * has validated its own objects. Each function throws only a KubeError.
+ * Typed requests for single objects. Responses are not validated, because the API server has validated its own objects. Each function
+ * throws only a KubeError.
  */
 import { isObject } from '../core/locks/json.ts';
 import type { KubeClient, KubeRequest, KubeResponse } from './client.ts';
@@ -19,7 +19,7 @@ type Client = Pick<KubeClient, 'request'>;
 
 export type RequestOptions = Omit<KubeRequest, 'method' | 'path' | 'body'>;
 
-/** Reads an object. Null if it does not exist, or if the API server does not serve its resource. */
+/** Null if the object does not exist, or its resource is not served. */
 export function get<T>(
   client: Client,
   place: ObjectApiLocation<T>,
@@ -28,7 +28,7 @@ export function get<T>(
   return getOrThrow(client, place, options).catch(nullOnErrorKind('not-found'));
 }
 
-/** Reads an object. @throws KubeError, of the kind `not-found` if the object does not exist */
+/** @throws KubeError `not-found` if the object does not exist */
 export function getOrThrow<T>(
   client: Client,
   place: ObjectApiLocation<T>,
@@ -49,7 +49,7 @@ export function getApiResources(
   return send(client, { ...options, method: 'GET', path: groupVersionPath(apiVersion) });
 }
 
-/** POSTs an object: creates it in a collection, or sends it to a subresource such as a ServiceAccount's `token`. */
+/** Also POSTs to a subresource, such as a ServiceAccount's `token`. */
 export function create<T>(
   client: Client,
   target: ResourceCollection<T> | (ObjectApiLocation<T> & { readonly subresource: string }),
@@ -60,7 +60,7 @@ export function create<T>(
   return send(client, { ...options, method: 'POST', path, body });
 }
 
-/** Replaces an object. If `body` has a resource version, the write fails with a conflict unless that is the stored one. */
+/** If `body` has a resource version, the write fails with a conflict unless that is the stored one. */
 export function update<T>(
   client: Client,
   place: ObjectApiLocation<T>,
@@ -80,7 +80,6 @@ export function patch<T>(
   return send(client, { contentType, ...options, method: 'PATCH', path: objectPath(place), body });
 }
 
-/** Deletes an object. `body` has the options of the deletion, such as its preconditions. */
 export async function remove(
   client: Client,
   place: ObjectApiLocation<unknown>,
@@ -89,7 +88,6 @@ export async function remove(
   await client.request({ ...options, method: 'DELETE', path: objectPath(place) });
 }
 
-/** A GET, POST or PUT of one Kubernetes object. A POST goes to the path of the object's collection. */
 export interface ObjectRequest<T> extends RequestOptions {
   readonly method: 'GET' | 'POST' | 'PUT';
   readonly body?: T;
@@ -99,10 +97,7 @@ export interface ObjectResponse<T> extends Pick<KubeResponse, 'dateMs' | 'warnin
   readonly object: T;
 }
 
-/**
- * Sends a GET, POST or PUT for one object, and returns the object with the response's `Date` and `Warning` headers. Use it if you need
- * those headers, or choose between create and update at run time.
- */
+/** For callers that need the `Date` and `Warning` headers, or choose between create and update at run time. */
 export async function sendObjectRequest<T>(
   client: Client,
   place: ObjectApiLocation<T>,

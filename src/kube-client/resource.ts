@@ -1,24 +1,23 @@
-/** Types and helpers for lists and watches: which objects to select, and the metadata that identifies each object. */
+/** Which objects a list or a watch selects, and the metadata that identifies each. */
 import { parseVersion } from '../core/resource-version.ts';
 import { asText, fieldsOf, isObject, objectAt } from '../core/locks/json.ts';
 import type { ResourceCollection } from './paths.ts';
 
-/** An API collection, with the selectors and filters that say which of its objects to list or watch. */
 export type WatchedResource<T> = ResourceCollection<T> & ListWatchFilter<T>;
 
 export interface ListWatchFilter<T> {
-  /** Whether to request only `PartialObjectMetadata`, so that the rest of each object never leaves the API server. */
+  /** Requests `PartialObjectMetadata`, so that the rest of each object never leaves the API server. */
   readonly metadataOnly?: boolean;
   /**
-   * The field selector of the list or watch. Do not use `metadata.namespace=x` across all namespaces, because kube-apiserver 1.36 then
-   * continues a paged list from the wrong place. Set `namespace` instead; `metadata.namespace!=x` is fine.
+   * Do not use `metadata.namespace=x` across all namespaces, because kube-apiserver 1.36 then continues a paged list from the wrong place.
+   * Set `namespace` instead; `metadata.namespace!=x` is fine.
    */
   readonly fieldSelector?: string;
-  /** A label selector, such as `key=value`. The watch reports an object that loses the label as deleted. */
+  /** A watch reports an object that loses the label as deleted. */
   readonly labelSelector?: string;
-  /** The page size for lists. Make it small if the objects are large, because processing a page blocks the event loop. */
+  /** Make it small if the objects are large, because processing a page blocks the event loop. */
   readonly pageObjects?: number;
-  /** A client-side filter for listed and watched objects, applied right after parsing. Default: all objects pass. */
+  /** A client-side filter, applied right after parsing. Default: all objects pass. */
   readonly passes?: (object: T) => boolean;
 }
 
@@ -40,24 +39,24 @@ export function selectorQueryParams({
 }
 
 export interface WatchedObject<T> {
-  /** The object's namespace; empty for a cluster-scoped object. */
+  /** Empty for a cluster-scoped object. */
   readonly namespace: string;
   readonly name: string;
   readonly uid: string;
   readonly resourceVersion: string;
-  /** The object's parsed JSON, unconverted, so that timestamps keep their full precision. */
+  /** The parsed JSON, unconverted, so that timestamps keep their full precision. */
   readonly object: T;
 }
 
-/** Whether a resource version is lower than another one of the same collection. */
+/** Both versions must be of the same collection. */
 export function isOlderResourceVersion(version: string, than: string): boolean {
   return (parseVersion(version) ?? 0) < (parseVersion(than) ?? 0);
 }
 
-/** Identifies an object whose deletion the watch has missed, so that its last state is unknown. */
+/** An object whose deletion the watch has missed, so that its last state is unknown. */
 export type ObjectDeletedUnseen = Pick<WatchedObject<unknown>, 'namespace' | 'name' | 'uid'>;
 
-/** Extracts the identifying metadata from an object's JSON. Null if the object lacks a name or a resource version. */
+/** Null if the object lacks a name or a resource version. */
 export function parseWatchedObject<T>(value: unknown): WatchedObject<T> | null {
   if (!isObject(value)) return null;
   const { namespace, name, uid, resourceVersion } = fieldsOf(value['metadata']);
@@ -71,10 +70,7 @@ export function parseWatchedObject<T>(value: unknown): WatchedObject<T> | null {
   return { namespace: asText(namespace), name, uid: asText(uid), resourceVersion, object: value as T };
 }
 
-/**
- * The Accept header for a list or a watch of `resource`.
- * SOURCE: https://kubernetes.io/docs/reference/using-api/api-concepts/ (metadata-only fetches)
- */
+/** SOURCE: https://kubernetes.io/docs/reference/using-api/api-concepts/ (metadata-only fetches) */
 export function acceptHeaderFor(resource: ListWatchFilter<never>, verb: 'list' | 'watch'): string {
   if (resource.metadataOnly !== true) return 'application/json';
   const kind = verb === 'list' ? 'PartialObjectMetadataList' : 'PartialObjectMetadata';

@@ -65,7 +65,6 @@ export const subjectAccessReviews = resource<objects.SubjectAccessReview>(
   'subjectaccessreviews',
 );
 export const tokenReviews = resource<objects.TokenReview>(authentication, 'tokenreviews');
-/** The `token` subresource of ServiceAccounts, which takes and returns a TokenRequest. */
 export const serviceAccountTokens = {
   ...resource<objects.TokenRequest>('v1', 'serviceaccounts'),
   subresource: 'token',

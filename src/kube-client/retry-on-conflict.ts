@@ -1,7 +1,6 @@
 /** LIMIT: each conflict means that somebody else has written, so after this many immediate retries the caller should back off. */
 const conflictsMaxDefault = 5;
 
-/** Calls `attempt`, and retries up to `conflictsMax` times after errors that `isConflict` accepts. Other errors are rethrown. */
 export async function retryOnConflict<T>(
   attempt: () => Promise<T>,
   isConflict: (error: unknown) => boolean,

@@ -4,17 +4,14 @@ import type { KubeClient, KubeRequest } from './client.ts';
 import { Loop } from '../runtime/loop.ts';
 import type { MonotonicClock, Sleep } from '../runtime/ports.ts';
 
-/**
- * One reading of the API server's clock: the `Date` header of a response, which is rounded down to whole seconds, and the local monotonic
- * times at which the request was sent and the response arrived.
- */
+/** `dateMs` is rounded down to whole seconds. */
 export interface ServerTimeSample {
   readonly sentAt: MonotonicMs;
   readonly receivedAt: MonotonicMs;
   readonly dateMs: number;
 }
 
-/** The bounds that one sample puts on the API server's clock minus the local monotonic clock. */
+/** Bounds the API server's clock minus the local monotonic clock. */
 export function serverClockOffsetBounds({ sentAt, receivedAt, dateMs }: ServerTimeSample): Interval {
   return { min: dateMs - receivedAt, max: dateMs + serverTimestampResolutionMs - sentAt };
 }
@@ -25,18 +22,12 @@ interface ServerTimeSamplerOptions {
   readonly sleep: Sleep;
 }
 
-/**
- * LIMIT: the API server's clock is sampled this often. A clock drift of 100 ppm adds only 1 ms of error between two samples, and the
- * requests are small.
- */
+/** LIMIT: a drift of 100 ppm adds only 1 ms of error between two samples, and the requests are small. */
 const intervalMs = 10_000;
-/** LIMIT: a request that samples the API server's clock times out early, because its duration adds to the uncertainty. */
+/** LIMIT: short, because the request's duration adds to the uncertainty. */
 const timeoutMs = 2_000;
 
-/**
- * Reads the API server's clock from the `Date` header of `/version`, which every user may read. Null if the response has no such header.
- * @throws KubeError
- */
+/** Every user may read `/version`. Null if the response has no `Date` header. @throws KubeError */
 export async function sampleServerTime(
   client: KubeClient,
   clock: MonotonicClock,
@@ -47,10 +38,7 @@ export async function sampleServerTime(
   return dateMs === null ? null : { sentAt, receivedAt: clock.monotonicMs(), dateMs };
 }
 
-/**
- * Samples the API server's clock periodically, for CLI commands. A replica needs no sampler, because its periodic test requests to the API
- * server return `Date` headers too.
- */
+/** For commands. A replica needs no sampler, because the answers to its probes have `Date` headers too. */
 export class ServerTimeSampler extends Loop {
   constructor(client: KubeClient, { clock, onSample, sleep }: ServerTimeSamplerOptions) {
     super({
@@ -59,7 +47,7 @@ export class ServerTimeSampler extends Loop {
         if (sample !== null && !signal.aborted) onSample(sample);
         return intervalMs;
       },
-      // A failed sample of the API server's clock is ignored, because the earlier samples stay in use.
+      // The earlier samples stay in use.
       onError: () => undefined,
       retryMs: intervalMs,
       sleep,

@@ -18,11 +18,11 @@ export interface SingleObjectWatchOptions {
   readonly client: KubeClient;
   readonly clock: MonotonicClock;
   readonly logger: Logger;
-  /** How log messages name the watched object, such as `webhook configuration`. */
+  /** How the log names the object, such as `webhook configuration`. */
   readonly what: string;
-  /** Called after each change of the watched object, and once when the initial list has shown whether it exists. */
+  /** Also called once when the first list has shown whether the object exists. */
   readonly onChange: () => void;
-  /** Called each time that the object's watch fails. The failure is logged in any case. */
+  /** Called each time that the watch fails. The failure is logged in any case. */
   readonly onLost?: (reason: string, retryInMs: number, kind: KubeError['kind']) => void;
   readonly sleep: Sleep;
 }
@@ -35,12 +35,9 @@ export class SingleObjectWatch<T> {
   readonly #onChange: () => void;
   #latest: WatchedObject<T> | null = null;
   #known = false;
-  /**
-   * Counts the updates of the cached object, so that a request for the object can detect that the watch has delivered a state while the
-   * request was in flight.
-   */
+  /** Lets a request detect that the watch has delivered a state while it was in flight. */
   #changes = 0;
-  /** The resource version of the last direct list of the object. Older events from a lagging watch are ignored. */
+  /** The version of the last `poll`. Older events from a lagging watch are ignored. */
   #polledVersion = '';
 
   constructor(place: ObjectApiLocation<T>, options: SingleObjectWatchOptions) {
@@ -64,15 +61,13 @@ export class SingleObjectWatch<T> {
       added: update,
       modified: update,
       deleted: (event) => update(event, null),
-      // A new list shows that the cached object was deleted. `onChange` is called only when the list ends, because the list may still
-      // contain a new object of the same name.
+      // `onChange` waits for the end of the list, which may still contain a new object of the same name.
       deletedUnseen: () => {
         this.#latest = null;
       },
       connected: () => undefined,
       disconnected: ({ message: reason, kind }, retryInMs) => {
-        // Forget the resource version of the last `poll` when the watch breaks, because etcd may be restored from a backup with lower
-        // versions.
+        // etcd may be restored from a backup with lower versions.
         this.#polledVersion = '';
         logger.warn({ object: what, reason, retryInMs }, 'watch of an object interrupted');
         onLost?.(reason, retryInMs, kind);
@@ -81,17 +76,17 @@ export class SingleObjectWatch<T> {
     this.#watch = new Watch(client, this.#resource, sink, { clock, logger, sleep });
   }
 
-  /** Whether it is known if the object exists. It stays true when the watch fails, and the last seen state then stays in use. */
+  /** Whether it is known if the object exists. When the watch fails, it stays true, and the last seen state stays in use. */
   get known(): boolean {
     return this.#known;
   }
 
-  /** The watched object as last seen. Null if it does not exist, or has not been read yet. */
+  /** Null if it does not exist, or has not been read yet. */
   get object(): T | null {
     return this.#latest?.object ?? null;
   }
 
-  /** The resource version of the watched object as last seen; empty if no object is cached. */
+  /** Empty if no object is cached. */
   get resourceVersion(): string {
     return this.#latest?.resourceVersion ?? '';
   }
@@ -104,14 +99,14 @@ export class SingleObjectWatch<T> {
     await this.#watch.stop();
   }
 
-  /** Updates the cached object with a direct GET, for callers that cannot accept the watch's delay. @throws KubeError */
+  /** A direct GET, for callers that cannot accept the watch's delay. @throws KubeError */
   async refresh(): Promise<void> {
     await this.#updateFrom(get(this.#client, this.#place));
   }
 
   /**
-   * Updates the cached object with a direct list, in case the watch hangs. The request needs only the `list` permission, and `onChange` is
-   * called only if the object has changed. @throws KubeError
+   * A direct list, in case the watch hangs. It needs only the `list` permission, and calls `onChange` only after a change. @throws
+   * KubeError
    */
   async poll(limits: Pick<KubeRequest, 'timeoutMs' | 'signal'>): Promise<void> {
     const before = this.#changes;
@@ -123,7 +118,7 @@ export class SingleObjectWatch<T> {
     if ((stored?.resourceVersion ?? '') !== this.resourceVersion) this.#update(stored);
   }
 
-  /** Writes the watched object, and caches the response at once instead of waiting for the watch event. @throws KubeError */
+  /** Caches the response at once, without waiting for the watch. @throws KubeError */
   async write(request: ObjectRequest<T>): Promise<void> {
     await this.#updateFrom(
       sendObjectRequest(this.#client, this.#place, request).then(({ object }) => object),
@@ -133,8 +128,7 @@ export class SingleObjectWatch<T> {
   async #updateFrom(response: Promise<T | null>): Promise<void> {
     const before = this.#changes;
     const stored = parseWatchedObject<T>(await response);
-    // INVARIANT: the response to a GET or a write must not overwrite a newer version of the object, or its deletion, that the watch has
-    // delivered meanwhile.
+    // INVARIANT: a response must not overwrite a newer version or a deletion that the watch has delivered meanwhile.
     if (this.#changes !== before) return;
     this.#known = true;
     this.#update(stored);

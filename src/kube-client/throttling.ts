@@ -11,13 +11,10 @@ interface Limits {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** LIMIT: a throttled request is retried as many times as in client-go. */
+/** LIMIT: as in client-go. */
 const retriesMax = 10;
 
-/**
- * Calls `send` with the remaining timeout, and retries after each 429 once its `Retry-After` delay has passed. All attempts together stay
- * within `timeoutMs`, because a leader sets that timeout to the time for which it is still sure to lead.
- */
+/** All attempts together stay within `timeoutMs`, because a leader sets that to the time for which it is still sure to lead. */
 export async function retryThrottled<T>(
   send: (timeoutMs: number) => Promise<T>,
   { timeoutMs, signal = new AbortController().signal }: Limits,

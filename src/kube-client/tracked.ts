@@ -1,10 +1,12 @@
-/** Tracks which objects a watch has delivered, and stores only their namespace, name and uid to save memory. */
+/**
+ * Remembers the objects that pass a watch's filter, to notice when one stops passing it or is missing from a new list. To save memory, it
+ * stores only their namespace, name and uid.
+ */
 import type { ObjectDeletedUnseen, WatchedObject } from './resource.ts';
 
-/** Remembers the objects that pass a watch's filter, to notice when one stops passing it or is missing from a new list. */
 export class WatchedObjectUidTracker<T> {
   readonly #passes: (object: T) => boolean;
-  /** The uid of each tracked object, by `namespace/name`. */
+  /** Uids by `namespace/name`. */
   readonly #known = new Map<string, string>();
   #listed: Set<string> | null = null;
 
@@ -16,23 +18,22 @@ export class WatchedObjectUidTracker<T> {
     return this.#known.size;
   }
 
-  /** Records a listed or watched object. Returns true if it passes the client-side filter, or has just stopped passing it. */
+  /** True if the object passes the filter, or has just stopped passing it. */
   note(object: WatchedObject<T>): boolean {
     const key = keyOf(object);
     this.#listed?.add(key);
     if (!this.#passes(object.object)) return this.#known.delete(key);
-    // Store the uid only if it has changed, because keeping a fresh string on every renewal of a Lease would add work for the garbage
-    // collector.
+    // Keeping a fresh string on every renewal would add work for the garbage collector.
     if (this.#known.get(key) !== object.uid) this.#known.set(key, object.uid);
     return true;
   }
 
-  /** Records a watch's DELETED event. Returns true if the object was tracked, or passes the client-side filter. */
+  /** True if the deleted object was tracked, or passes the filter. */
   forget(object: WatchedObject<T>): boolean {
     return this.#known.delete(keyOf(object)) || this.#passes(object.object);
   }
 
-  /** The tracked object with the same name as `object` but another uid, which must have been deleted. Null if there is none. */
+  /** The tracked object with the same name but another uid, which must have been deleted. */
   replacedBy(object: WatchedObject<T>): ObjectDeletedUnseen | null {
     const uid = this.#known.get(keyOf(object));
     return uid === undefined || uid === object.uid
@@ -40,12 +41,12 @@ export class WatchedObjectUidTracker<T> {
       : { namespace: object.namespace, name: object.name, uid };
   }
 
-  /** Starts recording which objects a new list contains, and discards the record of an earlier, unfinished list. */
+  /** Discards the record of an earlier, unfinished list. */
   listBegins(): void {
     this.#listed = new Set();
   }
 
-  /** Ends a complete list. Forgets and returns the tracked objects that the list lacked, which must have been deleted. */
+  /** Forgets and returns the tracked objects that the complete list lacked, which must have been deleted. */
   listEnds(): readonly ObjectDeletedUnseen[] {
     const listed = this.#listed ?? new Set();
     this.#listed = null;

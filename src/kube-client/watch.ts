@@ -1,12 +1,11 @@
 /**
- * Lists a collection and then watches it from the list's resource version, like client-go's Reflector, and passes the results to a handler.
+ * Lists a collection and then watches it, like client-go's Reflector.
  *
- * The handler has separate methods for lists and for watch events, because they prove different things. An event is exactly one write, so
- * the object's managedFields timestamps can bound the time of that write on both sides. A list shows the result of any number of writes, so
- * its timestamps give only upper bounds. An object that is missing from a list was deleted in an unknown state.
+ * The handler has separate methods for lists and for events, because they prove different things. An event is exactly one write, so the
+ * object's managedFields timestamps can bound the time of that write on both sides. A list shows the result of any number of writes, so its
+ * timestamps give only upper bounds.
  *
- * Objects that fail the client-side filter are dropped as they are parsed. Of the remaining objects, only the namespace, name and uid are
- * kept.
+ * Objects that fail the client-side filter are dropped as they are parsed. Of the others, only the namespace, name and uid are kept.
  */
 import type { MonotonicMs } from '../core/time.ts';
 import { Backoff, type BackoffOptions } from '../runtime/backoff.ts';
@@ -31,38 +30,31 @@ import {
 import { WatchedObjectUidTracker } from './tracked.ts';
 
 /**
- * The handler that receives the lists and events of a watch, one call at a time, in resource version order. An object that stops passing
- * the client-side filter is delivered one last time, in its new state.
+ * Gets one call at a time, in resource version order. An object that stops passing the filter is delivered one last time, in its new state.
  */
 export interface WatchEventHandler<T> {
   /**
-   * Called when a list has a lower resource version than the watch has seen, which means that etcd was restored from a backup. Writes after
-   * the backup are lost, and versions continue from `version`. The list's objects are delivered next.
+   * A list has a lower version than the watch has seen, so etcd was restored from a backup. Later writes are lost, and versions continue
+   * from `version`. The list's objects are delivered next.
    */
   restored?(version: string): void;
-  /** Called with each page of a list. A listed object may be the result of several writes that the watch never saw. */
+  /** One page of a list. */
   listed(objects: readonly WatchedObject<T>[]): void;
-  /** Called when a list is complete, after the objects that are missing from the list have been reported as deleted. */
+  /** A list is complete, and the objects that it lacks have been reported as deleted. */
   synced(): void;
   added(object: WatchedObject<T>): void;
   modified(object: WatchedObject<T>): void;
-  /** Called for a watch's DELETED event. `object` is the last state of the deleted object. */
+  /** `object` is the last state. */
   deleted(object: WatchedObject<T>): void;
-  /**
-   * Called when a new list shows that a known object was deleted: the list lacks it, or has an object with the same name but another uid.
-   * The time of the deletion and the object's last state are unknown.
-   */
+  /** A new list lacks a known object, or has its name with another uid. The time of the deletion and the last state are unknown. */
   deletedUnseen(object: ObjectDeletedUnseen): void;
-  /**
-   * Called when the watch has connected or reconnected. After an idle timeout, the call waits for proof that the new connection works: an
-   * event, or a list which shows that nothing was missed.
-   */
+  /** After an idle timeout, this waits for proof that the new connection works: an event, or a list which shows that nothing was missed. */
   connected(): void;
-  /** Called after each failed attempt to list or watch. The next attempt follows in `retryInMs`. */
+  /** After each failed attempt to list or watch. */
   disconnected(error: KubeError, retryInMs: number): void;
 }
 
-/** Builds a watch handler that calls `onChange` after every event and every complete list. */
+/** Calls `onChange` after every event and every complete list. */
 export function handlerForAnyChange(
   onChange: () => void,
   disconnected: WatchEventHandler<unknown>['disconnected'],
@@ -88,9 +80,8 @@ interface WatchOptions {
   /** The time without events or bookmarks after which a watch counts as dead, unless a list shows that it missed nothing. */
   readonly idleMs?: number;
   /**
-   * Returns how often to compare the watch with a fresh list, given the number of watched objects. The comparison detects an API server
-   * whose watch cache is stuck but still sends bookmarks. Use it only for a collection that is seldom written and has no client-side
-   * filter. Default: no comparisons.
+   * How often to compare the watch with a fresh list, to detect an API server whose watch cache is stuck but still sends bookmarks. Only
+   * for a collection that is seldom written and has no client-side filter. Default: never.
    */
   readonly compareEveryMs?: (tracked: number) => number;
   readonly random?: () => number;
@@ -98,11 +89,10 @@ interface WatchOptions {
 
 interface WatchStatus {
   readonly phase: 'idle' | 'listing' | 'watching' | 'waiting' | 'stopped';
-  /** Whether the watch has delivered its first list completely, like an informer's HasSynced. */
+  /** Whether the first list is complete, like an informer's HasSynced. */
   readonly synced: boolean;
-  /** When the watch's current connection was opened; null while it is not connected. */
   readonly connectedSince: MonotonicMs | null;
-  /** When the watch last received an event or a bookmark; null if it has received none. */
+  /** Bookmarks count too. */
   readonly lastEventAt: MonotonicMs | null;
   readonly lists: number;
   readonly restarts: number;
@@ -110,23 +100,23 @@ interface WatchStatus {
 }
 
 /**
- * LIMIT: each watch request lasts five to ten minutes, as in client-go. The timeout is random, so that watches do not all end together.
+ * LIMIT: a watch request lasts five to ten minutes, as in client-go. The timeout is random, so that watches do not all end together.
  * SOURCE: https://github.com/kubernetes/client-go/blob/master/tools/cache/reflector.go (defaultMinWatchTimeout)
  */
 const watchSecondsMin = 300;
 /**
- * LIMIT: a watch that is silent this long counts as dead. The API server sends a bookmark every 60 to 75 seconds, so two in a row were
- * lost; a false alarm costs one reconnection. This timeout is the last resort: TCP keep-alive notices a dead peer after 40 s
- * (`connections.ts`), and a replica notices missing events sooner (`webhook/canary/prober.ts`).
+ * LIMIT: the API server sends a bookmark every 60 to 75 seconds, so two in a row were lost; a false alarm costs one reconnection. This is
+ * the last resort: TCP keep-alive notices a dead peer after 40 s (`connections.ts`), and a replica notices missing events sooner
+ * (`webhook/canary/prober.ts`).
  * SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/storage/cacher/cacher.go (defaultBookmarkFrequency)
  */
 const idleMsDefault = 150_000;
 /**
- * LIMIT: after this fraction of the idle timeout, a silent watch is checked against a list. A watch that gets bookmarks is never silent for
- * so long, and the remaining time, 15 s by default, is enough for a list of many pages.
+ * LIMIT: after this share of the idle timeout, a silent watch is checked against a list. One that gets bookmarks is never silent for so
+ * long, and the rest, 15 s by default, is enough for a list of many pages.
  */
 const quietShare = 0.9;
-/** LIMIT: a watch connection that lasts this long is healthy. One that ends sooner without events points to a failing server. */
+/** LIMIT: a connection that lasts this long is healthy. One that ends sooner without events points to a failing server. */
 const stableMs = 10_000;
 /** LIMIT: a watch may end this much before its `timeoutSeconds`, because the API server starts the timer before it responds. */
 const timeoutSlackMs = 1_000;
@@ -134,8 +124,8 @@ const timeoutSlackMs = 1_000;
 const eventDelayMs = 2_000;
 
 /**
- * The `reason` of a KubeError with which lockwarden deliberately aborts its watches to reconnect them. The watches' back-off does not grow
- * for such an error, because the code that reconnects limits its own rate.
+ * The `reason` of the KubeError with which lockwarden aborts its own watches to reconnect them. Their back-off does not grow then, because
+ * the code that reconnects limits its own rate.
  */
 export const deliberateReconnectErrorReason = 'Moved';
 
@@ -153,20 +143,17 @@ export class Watch<T> {
   readonly #tracked: WatchedObjectUidTracker<T>;
   readonly #stopping = new AbortController();
   #running: Promise<void> | null = null;
-  /** The latest resource version that the watch has seen, from which it resumes; empty before the first list. */
+  /** Where the watch resumes; empty before the first list. */
   #version = '';
   #mustList = true;
-  /** Whether the last watch connection ended early, so that etcd may have been restored from a backup in the meantime. */
+  /** The last connection ended early, so etcd may have been restored in the meantime. */
   #mustCheck = false;
-  /** Whether the last watch connection hit the idle timeout, and no event has arrived since. */
+  /** The last connection hit the idle timeout, and no event has arrived since. */
   #isSilent = false;
-  /**
-   * Whether the API server has answered 410 Gone, and no watch connection has lasted `stableMs` since. A further 410 then does not reset
-   * the back-off.
-   */
+  /** No connection has lasted `stableMs` since a 410 Gone. A further 410 then does not reset the back-off. */
   #hasExpired = false;
   #events = 0;
-  /** The number of events that the watch has received, apart from bookmarks. */
+  /** Events other than bookmarks. */
   #writes = 0;
   #hasMissed = false;
   #connections = 0;
@@ -198,12 +185,12 @@ export class Watch<T> {
     this.#tracked = new WatchedObjectUidTracker(resource.passes ?? (() => true));
   }
 
-  /** Starts listing and watching in the background. The API server need not be reachable yet. */
+  /** The API server need not be reachable yet. */
   start(): void {
     this.#running ??= this.#run(this.#stopping.signal);
   }
 
-  /** Stops the watch. Resolves when its handler will receive no more calls. */
+  /** Resolves when the handler will get no more calls. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#running;
@@ -224,8 +211,8 @@ export class Watch<T> {
       const error = await this.#once(signal);
       if (signal.aborted) return;
       if (error === null) continue;
-      // A restarted API server has lost its watch history and answers 410 Gone. The first 410 therefore shows that the outage is over, so
-      // the back-off is reset and the new list starts without a long wait.
+      // A restarted API server has lost its watch history and answers 410 Gone. So the first 410 shows that the outage is over, and the new
+      // list need not wait long.
       if ((error.kind === 'gone' && !this.#hasExpired) || error.reason === deliberateReconnectErrorReason)
         this.#backoff.reset();
       this.#hasExpired ||= error.kind === 'gone';
@@ -236,7 +223,7 @@ export class Watch<T> {
     }
   }
 
-  /** Lists if necessary, then runs one watch request. Resolves to its error, or to null if the API server ended it normally. */
+  /** Lists if necessary, then runs one watch request. Null if the API server ended it normally. */
   async #once(signal: AbortSignal): Promise<KubeError | null> {
     try {
       if (this.#mustList || (this.#mustCheck && (await this.#isRestored(signal)))) await this.#list(signal);
@@ -245,8 +232,8 @@ export class Watch<T> {
       return null;
     } catch (error) {
       const failure = this.#failureOf(error);
-      // After these errors, the collection must be listed again. After bad data or an exception in the watch's handler, it is unclear which
-      // events were delivered. After a 404, the handler may have dropped its objects.
+      // After bad data or an exception in the handler, it is unclear which events were delivered. After a 404, the handler may have dropped
+      // its objects.
       this.#mustList ||= ['gone', 'invalid', 'malformed', 'too-large', 'not-found'].includes(failure.kind);
       return failure;
     } finally {
@@ -255,9 +242,8 @@ export class Watch<T> {
   }
 
   /**
-   * Detects a restore of etcd from a backup: the collection's current resource version is then lower than one that the watch has seen. The
-   * API server would accept a watch from such a future version, and send nothing until it is reached. A lagging API server causes no false
-   * alarm, because the current version is read from etcd.
+   * After a restore of etcd, the API server would accept a watch from a future version, and send nothing until it is reached. A lagging API
+   * server causes no false alarm, because the current version is read from etcd.
    */
   async #isRestored(signal: AbortSignal): Promise<boolean> {
     return isOlderResourceVersion(
@@ -320,7 +306,7 @@ export class Watch<T> {
     if (wanted.length > 0) this.#sink.listed(wanted);
   }
 
-  /** Runs one watch request from the latest resource version. Resolves to true if it lasted for its full `timeoutSeconds`. */
+  /** True if the request lasted for its full `timeoutSeconds`. */
   async #watchOnce(signal: AbortSignal): Promise<boolean> {
     const timeoutSeconds = Math.round(watchSecondsMin * (1 + this.#random()));
     const stream = await this.#client.stream({
@@ -347,10 +333,7 @@ export class Watch<T> {
     return livedMs() >= timeoutSeconds * 1000 - timeoutSlackMs;
   }
 
-  /**
-   * Reads and handles all events of a watch stream, with short pauses. A process that has fallen behind gets thousands of events at once,
-   * and the pauses let it answer admission requests in between.
-   */
+  /** A process that has fallen behind gets thousands of events at once. Short pauses let it answer admission requests in between. */
   async #takeAll({ chunks }: KubeStream, over: AbortSignal): Promise<void> {
     const lines = new JsonLinesParser(responseBytesMax);
     const pacer = new WorkTimeSlicer({ clock: this.#clock, sleep: this.#sleep }, over, urgentWorkTimeSlices);
@@ -379,7 +362,7 @@ export class Watch<T> {
     }
   }
 
-  /** Closes the watch stream if nothing arrives for the idle timeout. Resolves to whether it did. */
+  /** Resolves to whether the idle timeout closed the stream. */
   async #closeWhenSilent(stream: KubeStream, over: AbortSignal): Promise<boolean> {
     if (!(await this.#untilIdle(this.#idleMs, over))) return false;
     stream.close();
@@ -387,14 +370,13 @@ export class Watch<T> {
   }
 
   /**
-   * Closes a watch stream that has long been silent, if a list shows that it has missed nothing, and then resolves to true. The stream is
-   * replaced without reporting an error, in case its connection has died unnoticed.
+   * Closes a stream that has long been silent, if a list shows that it has missed nothing, and then resolves to true. It is replaced
+   * without an error, in case its connection has died unnoticed.
    */
   async #closeWhenQuiet(stream: KubeStream, over: AbortSignal): Promise<boolean> {
     const quietMs = this.#idleMs * quietShare;
     while (await this.#untilIdle(quietMs, over)) {
-      // If this process was frozen for a while, the whole idle timeout may have passed too. The idle timer then closes the watch, so no
-      // list is needed to check for missed events.
+      // If this process was frozen, the whole idle timeout may have passed. The idle timer then closes the watch, so no list is needed.
       if (this.#silentMs >= this.#idleMs) return false;
       const progress = { version: this.#version, tracked: this.#tracked.size };
       if ((await isWatchUpToDate(this.#client, this.#resource, progress, over)) === true) {
@@ -402,20 +384,18 @@ export class Watch<T> {
         stream.close();
         return true;
       }
-      // The list failed, or showed a write that the watch has not delivered. Wait until that write's event arrives or the idle timeout ends
-      // the watch.
+      // The list failed, or showed a missed write. Wait for its event or the idle timeout.
       await this.#sleep(quietMs, over);
     }
     return false;
   }
 
-  /** Periodically compares the watch with a fresh list. If it has missed a write, closes the stream and resolves to true. */
+  /** Closes the stream and resolves to true once a comparison with a fresh list shows a missed write. */
   async #closeWhenBehind(stream: KubeStream, over: AbortSignal): Promise<boolean> {
     const resource = { ...this.#resource, metadataOnly: true };
     const waited = (ms: number): Promise<boolean> => this.#sleep(ms, over).then(() => !over.aborted);
     let comparedAt = this.#clock.monotonicMs();
-    // Wake up often to check whether the watch is due to be compared with a fresh list, because the interval between comparisons changes
-    // with the number of watched objects.
+    // Wake up often, because the interval between comparisons changes with the number of objects.
     while (this.#compareEveryMs !== undefined && (await waited(eventDelayMs))) {
       const [writes, progress] = [this.#writes, { version: this.#version, tracked: this.#tracked.size }];
       if (this.#clock.monotonicMs() - comparedAt < this.#compareEveryMs(progress.tracked)) continue;
@@ -429,7 +409,7 @@ export class Watch<T> {
     return false;
   }
 
-  /** Resolves to true once the watch has received nothing for `ms` milliseconds, and to false if the watch ends first. */
+  /** False if the watch ends first. */
   async #untilIdle(ms: number, over: AbortSignal): Promise<boolean> {
     while (!over.aborted) {
       const leftMs = ms - this.#silentMs;
@@ -452,7 +432,7 @@ export class Watch<T> {
     if (this.#isSilent) this.#sink.connected();
     this.#isSilent = false;
     this.#apply(asText(type), payload);
-    // An event is counted only after it has been handled, so that an event which throws does not make the watch look healthy.
+    // Counted only now, so that an event which throws does not make the watch look healthy.
     this.#events += 1;
   }
 
@@ -465,7 +445,7 @@ export class Watch<T> {
     if (object === null) throw new KubeError('malformed', 'a watch event has no object');
     this.#deliver(type, object);
     this.#writes += 1;
-    // INVARIANT: the resource version advances only after the handler has received the event, so that resuming never skips one.
+    // INVARIANT: the version advances only after the handler has received the event, so that resuming never skips one.
     this.#version = object.resourceVersion;
   }
 

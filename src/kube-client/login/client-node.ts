@@ -26,16 +26,16 @@ import {
   type UserEntry,
 } from './kubeconfig-fields.ts';
 
-/** The selected kubeconfig context with its cluster and user, as written except that file paths are absolute. */
+/** As written in the kubeconfig, except that file paths are absolute. */
 interface SelectedKubeconfigContext {
   readonly name: string;
   readonly context: ContextEntry;
   readonly cluster: ClusterEntry;
   readonly user: UserEntry;
-  /** The kubeconfig file that defines the context's user. Refreshed OIDC tokens are written back to it. */
+  /** The file that defines the user. Refreshed OIDC tokens are written back to it. */
   readonly userFile: string;
   readonly environment: EnvironmentVariables;
-  /** Whether a person may be present for an interactive login: true for CLI commands, false for the webhook server. */
+  /** Whether a person may be present to log in: true for commands, false for the server. */
   readonly isAttended: boolean;
 }
 
@@ -72,7 +72,7 @@ export class KubectlCompatibleConfig extends KubeConfig {
     this.#impersonation = impersonationOf(user);
   }
 
-  /** Adds credentials, TLS settings, the proxy agent and impersonation headers to a request, or to a port-forward. */
+  /** Also adds impersonation headers, and serves port-forwards too. */
   override async applyToHTTPSOptions(options: RequestOptions): Promise<void> {
     const user = this.getCurrentUser();
     if (this.#plugin !== null && user !== null) {
@@ -82,21 +82,20 @@ export class KubectlCompatibleConfig extends KubeConfig {
     }
     if (this.#oidc !== null && user !== null)
       this.users = [{ ...user, token: await getOrRefreshIdToken(this.#oidc) }];
-    // Clear client-node's cached HTTP agent, because its old certificates would override rotated certificates.
+    // The old certificates of client-node's cached agent would override rotated ones.
     (Reflect.get(this, 'agentCache') as Map<string, unknown>).clear();
     await super.applyToHTTPSOptions(options);
     adjustProxyAgent(options, this.getCurrentCluster()?.proxyUrl ?? '');
     options.headers = { ...trimHeaderValues(options.headers), ...this.#impersonation };
   }
 
-  /** Discards the exec plugin's cached credential after a 401. Returns false without a plugin, because a retry would not help. */
   renewCredentials(sentMs: number): boolean {
     if (this.#plugin !== null) discardCachedCredential(this.#plugin, sentMs);
     return this.#plugin !== null;
   }
 }
 
-/** The in-cluster config of the pod's ServiceAccount. `server` overrides the address from the pod's environment. */
+/** `server` overrides the address from the pod's environment. */
 export function loadInClusterConfig(server?: string): KubeConfig {
   const config = new KubeConfig();
   config.loadFromCluster();
@@ -104,7 +103,7 @@ export function loadInClusterConfig(server?: string): KubeConfig {
   return config;
 }
 
-/** Patches client-node's proxy agent to treat SOCKS and HTTPS proxies as kubectl does. The library has no settings for that. */
+/** client-node has no settings to treat SOCKS and HTTPS proxies as kubectl does. */
 function adjustProxyAgent({ agent, ca, rejectUnauthorized }: RequestOptions, proxyUrl: string): void {
   if (typeof agent !== 'object') return;
   // Like kubectl, let a SOCKS proxy resolve the API server's host name, which often only the cluster's network knows.
@@ -118,8 +117,7 @@ function adjustProxyAgent({ agent, ca, rejectUnauthorized }: RequestOptions, pro
     ...(rejectUnauthorized === false && { rejectUnauthorized }),
     servername: isIP(host) === 0 ? host : '',
   };
-  // The proxy is given without a protocol. The library hpagent then still uses TLS, but does not send the host as the TLS server name,
-  // which Node would reject for an IP address.
+  // Without a protocol, hpagent still uses TLS, but does not send the host as the server name, which Node would reject for an IP address.
   const proxy = { hostname: host, port, username: url.username, password: url.password };
   Object.assign(agent, { proxy, proxyRequestOptions });
 }
@@ -128,7 +126,7 @@ function isOidc(user: UserEntry): boolean {
   return user['auth-provider']?.name === 'oidc';
 }
 
-/** The user's OIDC login settings. Null if the user has no `oidc` auth provider, or has a static token, which kubectl prefers. */
+/** Null if the user has no `oidc` auth provider, or has a static token, which kubectl prefers. */
 function oidcLoginOf({ context, user, userFile, environment }: SelectedKubeconfigContext): OidcLogin | null {
   const hasToken = asText(user.token) !== '' || asText(user.tokenFile) !== '';
   if (!isOidc(user) || hasToken) return null;
@@ -159,16 +157,16 @@ function forClientNode(cluster: ClusterEntry): ClusterEntry {
   const { 'certificate-authority': file, ...others } = cluster;
   return {
     ...others,
-    // kubectl prefers `certificate-authority-data` to the file, but client-node prefers the file. So drop the file if both are set.
+    // kubectl prefers `certificate-authority-data` to the file, but client-node prefers the file.
     ...(asText(cluster['certificate-authority-data']) === '' && { 'certificate-authority': file }),
-    // The library @kubernetes/client-node rejects an `http:` server unless `insecure-skip-tls-verify` is set.
+    // client-node rejects an `http:` server unless `insecure-skip-tls-verify` is set.
     ...(asText(cluster.server).startsWith('http:') && { 'insecure-skip-tls-verify': true }),
   };
 }
 
 /**
- * Turns a kubeconfig user's `tokenFile` into an auth provider, the only form in which @kubernetes/client-node supports it. The library
- * rereads the file every minute. As in kubectl, `tokenFile` takes precedence over `token`.
+ * client-node supports `tokenFile` only as an auth provider, and rereads the file every minute. As in kubectl, it takes precedence over
+ * `token`.
  */
 function tokenFile(user: UserEntry): UserEntry {
   const file = asText(user.tokenFile);
@@ -178,7 +176,7 @@ function tokenFile(user: UserEntry): UserEntry {
 }
 
 /**
- * Builds the cluster information that an exec plugin receives if `provideClusterInfo` is set.
+ * What an exec plugin receives if `provideClusterInfo` is set.
  * SOURCE: https://kubernetes.io/docs/reference/config-api/client-authentication.v1/#client-authentication-k8s-io-v1-Cluster
  */
 function clusterInformation(cluster: ClusterEntry): JsonObject {

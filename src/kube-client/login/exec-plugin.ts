@@ -11,11 +11,10 @@ import { systemErrorCodeOf } from '../../runtime/errors.ts';
 import { isObject, parseJson, stringFieldsOf, asUnchecked, type JsonObject } from '../../core/locks/json.ts';
 import type { ExecConfig } from './kubeconfig-fields.ts';
 
-/** The `exec` fields of a kubeconfig user, and the cluster information to pass to the plugin's command, if any. */
 export interface ExecPlugin {
   readonly exec: ExecConfig;
   readonly cluster: JsonObject | null;
-  /** Whether a person may be present to log in. That needs no terminal: many exec plugins open a browser or print a code. */
+  /** Whether a person may be present to log in. That needs no terminal: many plugins open a browser or print a code. */
   readonly isAttended: boolean;
 }
 
@@ -34,18 +33,18 @@ interface Run {
 
 /** LIMIT: kubectl waits forever for an interactive login, but the codes of a browser login usually expire within this time. */
 export const interactiveLoginTimeoutMs = 15 * 60_000;
-/** LIMIT: an unattended exec plugin that runs longer is killed, because all requests of the process wait for it. */
+/** LIMIT: a plugin that runs longer is killed, because all requests of the process wait for it. */
 const unattendedMs = 60_000;
 /** LIMIT: a failed login is cached this long, so that the next requests do not prompt a person who has just cancelled it. */
 const rejectionMs = 5_000;
-/** LIMIT: the error message of a failed exec plugin may arrive on stderr just after its process has exited. */
+/** LIMIT: a failed plugin's message may arrive on stderr just after it has exited. */
 const lastWordsMs = 1_000;
 
 const clock = systemClock();
-/** The credentials from exec plugins, cached per process so that a plugin does not prompt each time the kubeconfig is loaded. */
+/** Cached per process, so that a plugin does not prompt each time the kubeconfig is loaded. */
 const runs = new Map<string, Run>();
 
-/** Gets a credential from an exec plugin, and caches it until it expires. @throws Error with one sentence for the user */
+/** Cached until it expires. @throws Error with one sentence for the user */
 export async function getExecPluginCredential(plugin: ExecPlugin): Promise<PluginCredential> {
   const key = JSON.stringify(plugin);
   const cached = runs.get(key);
@@ -69,7 +68,7 @@ export async function getExecPluginCredential(plugin: ExecPlugin): Promise<Plugi
   }
 }
 
-/** Discards an exec plugin's cached credential after a 401, unless the plugin has run since the request was sent at `sentMs`. */
+/** Call after a 401. Keeps the credential if the plugin has run since the request was sent. */
 export function discardCachedCredential(plugin: ExecPlugin, sentMs: number): void {
   const key = JSON.stringify(plugin);
   if ((runs.get(key)?.startedMs ?? 0) < sentMs) runs.delete(key);
@@ -101,11 +100,11 @@ async function outputOf(plugin: ExecPlugin, interactive: boolean, information: s
     timeout: isAttended || interactive ? interactiveLoginTimeoutMs : unattendedMs,
     env: { ...process.env, ...Object.fromEntries(env), KUBERNETES_EXEC_INFO: information },
   });
-  // Forward the exec plugin's stderr to the user, because plugins print their login prompts there.
+  // Plugins print their login prompts on stderr.
   if (isAttended || process.stderr.isTTY) child.stderr.pipe(process.stderr, { end: false });
   let stderr = '';
   child.stderr.setEncoding('utf8').on('data', (chunk: string) => (stderr += chunk));
-  // A browser that the exec plugin opens inherits the stderr pipe and keeps it open, which must not keep this process alive.
+  // A browser that the plugin opens inherits the pipe and keeps it open, which must not keep this process alive.
   if (child.stderr instanceof Socket) child.stderr.unref();
   const { promise: ended, resolve, reject } = Promise.withResolvers<number | null>();
   child.once('error', reject).once('exit', resolve);

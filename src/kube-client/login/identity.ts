@@ -32,7 +32,6 @@ export type RbacSubject =
   | { readonly kind: 'ServiceAccount'; readonly namespace: string; readonly name: string }
   | { readonly kind: 'User'; readonly apiGroup: 'rbac.authorization.k8s.io'; readonly name: string };
 
-/** A pod to which ServiceAccount tokens can be bound. */
 export interface TokenBoundPod extends NamespacedName {
   readonly uid: string;
 }
@@ -47,7 +46,6 @@ export async function createServiceAccount(
   await create(admin, { ...serviceAccounts, namespace }, { metadata: { name } });
 }
 
-/** Creates a Role, and a RoleBinding of the same name that gives it to `subjects`. */
 export async function grantRole(
   admin: KubeClient,
   { namespace, name }: NamespacedName,
@@ -65,7 +63,6 @@ export async function grantRole(
   );
 }
 
-/** Creates a pod that runs as the given ServiceAccount but is never scheduled, so that tokens can be bound to it. */
 export async function createUnscheduledPod(
   admin: KubeClient,
   { namespace, name }: NamespacedName,
@@ -80,8 +77,7 @@ export async function createUnscheduledPod(
         serviceAccountName: account,
         schedulerName: 'nobody',
         automountServiceAccountToken: false,
-        // The pod needs this security context in namespaces that enforce the restricted Pod Security Standard.
-        // SOURCE: https://kubernetes.io/docs/concepts/security/pod-security-standards/#restricted
+        // SOURCE: required by https://kubernetes.io/docs/concepts/security/pod-security-standards/#restricted
         securityContext: { runAsNonRoot: true, seccompProfile: { type: 'RuntimeDefault' } },
         containers: [
           {
@@ -96,7 +92,6 @@ export async function createUnscheduledPod(
   return { namespace, name, uid: pod.metadata?.uid ?? '' };
 }
 
-/** Requests a token for a ServiceAccount. It is bound to `pod`, unless that is null. */
 export async function requestToken(
   admin: KubeClient,
   { namespace, name }: NamespacedName,
@@ -123,7 +118,7 @@ export function kubeConfigWithToken(config: KubeConfig, token: string): KubeConf
   return other;
 }
 
-/** Polls until the API server accepts the credentials of `client`. `who` names its user in the timeout message. */
+/** `who` names the user in the timeout message. */
 export async function waitUntilAuthenticated(
   client: KubeClient,
   who: string,
@@ -140,7 +135,7 @@ export interface ResourceAccess {
   readonly verb: string;
 }
 
-/** Whether RBAC grants `access` to the user of `client`. @throws KubeError */
+/** @throws KubeError */
 export async function isAllowedByRbac(client: KubeClient, access: ResourceAccess): Promise<boolean> {
   const review = await create(client, selfSubjectAccessReviews, {
     apiVersion: 'authorization.k8s.io/v1',
@@ -150,7 +145,7 @@ export async function isAllowedByRbac(client: KubeClient, access: ResourceAccess
   return review.status?.allowed === true;
 }
 
-/** Polls until `client` is authenticated and RBAC grants it `access`. `who` names its user in the timeout message. */
+/** `who` names the user in the timeout message. */
 export async function waitUntilRbacAllows(
   client: KubeClient,
   access: ResourceAccess,

@@ -31,7 +31,7 @@ export type UserEntry = Unchecked<{
   'as-user-extra': Record<string, readonly string[]>;
 }>;
 
-/** The `name` of an item in a kubeconfig list, such as `contexts`, `clusters` or `users`. Empty if the item has none. */
+/** Empty if the item has none. */
 export function kubeconfigEntryName(item: unknown): string {
   return stringFieldsOf(item, ['name']).name;
 }
@@ -65,7 +65,7 @@ const oidcKeys = [
   'idp-certificate-authority-data',
 ] as const;
 
-/** The `config` of a kubeconfig's `oidc` auth provider. A missing setting is an empty string. */
+/** The `config` of an `oidc` auth provider. A missing setting is an empty string. */
 export type OidcSettings = Readonly<Record<(typeof oidcKeys)[number], string>>;
 
 export function parseOidcSettings(config: unknown): OidcSettings {

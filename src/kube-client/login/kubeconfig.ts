@@ -23,25 +23,25 @@ import {
   type UserEntry,
 } from './kubeconfig-fields.ts';
 
-/** Where to look for a kubeconfig. `environment` and `home` default to those of the process. */
+/** `environment` and `home` default to those of the process. */
 export interface KubeconfigSource {
-  /** The value of `--kubeconfig`. If it is set, no other kubeconfig file is read. */
+  /** From `--kubeconfig`. If it is set, no other file is read. */
   readonly file?: string | undefined;
-  /** The value of `--context`. Default: the kubeconfig's current context. */
+  /** From `--context`. Default: the current context. */
   readonly context?: string | undefined;
-  /** An API server URL that overrides the `server` of the context's cluster. */
+  /** Overrides the URL of the context's cluster. */
   readonly server?: string;
-  /** Whether a person may be present to log in. False for the webhook server, which must not wait for a login. Default: true. */
+  /** Whether a person may be present to log in. False for the server, which must not wait for that. Default: true. */
   readonly isAttended?: boolean;
   readonly environment?: EnvironmentVariables;
   readonly home?: string;
 }
 
-// SOURCE: the path of a pod's ServiceAccount token, https://kubernetes.io/docs/tasks/run-application/access-api-from-pod/
+// SOURCE: https://kubernetes.io/docs/tasks/run-application/access-api-from-pod/
 const podTokenFile = '/var/run/secrets/kubernetes.io/serviceaccount/token';
 
 /**
- * Loads the kubeconfig and validates the selected context, without sending a request. Mistakes in other contexts are ignored.
+ * Sends no request, and validates only the selected context.
  *
  * @throws LockwardenError `KubeconfigMissing` or `KubeconfigUnsupported`
  */
@@ -73,7 +73,7 @@ function kubeconfigFiles(source: KubeconfigSource, environment: EnvironmentVaria
   return existsSync(inHome) ? [inHome] : [];
 }
 
-/** A kubeconfig file and its parsed content, which is an empty object if the file is empty. */
+/** An empty file has an empty object as its content. */
 interface Kubeconfig {
   readonly file: string;
   readonly content: KubeconfigFile;
@@ -143,7 +143,7 @@ function chooseContext(
   });
 }
 
-/** Finds a context, cluster or user by name. As in kubectl, the first kubeconfig file that defines the name wins. */
+/** As in kubectl, the first file that defines the name wins. */
 function findEntry(
   files: readonly Kubeconfig[],
   kind: 'context' | 'cluster' | 'user',
@@ -158,10 +158,7 @@ function findEntry(
 
 const pathKeys = ['certificate-authority', 'client-certificate', 'client-key', 'tokenFile'];
 
-/**
- * Makes the file paths in a kubeconfig entry absolute; they are relative to the folder of their kubeconfig file. An exec command without a
- * slash stays unchanged, because it is looked up on the PATH.
- */
+/** An exec command without a slash stays unchanged, because it is looked up on the PATH. */
 function withAbsolutePaths(value: JsonObject, folder: string): JsonObject {
   const absolute = Object.entries(value).map(([key, each]) => {
     const command = key === 'exec' ? asText(asUnchecked<ExecConfig>(each).command) : '';
@@ -172,7 +169,7 @@ function withAbsolutePaths(value: JsonObject, folder: string): JsonObject {
   return Object.fromEntries(absolute) as JsonObject;
 }
 
-/** The URL of a kubeconfig cluster. As in kubectl, a `server` without a scheme gets https only if the cluster has TLS settings. */
+/** As in kubectl, a `server` without a scheme gets https only if the cluster has TLS settings. */
 function serverOf(cluster: ClusterEntry): string {
   const server = asText(cluster.server);
   if (server === '' || server.includes('://')) return server;
@@ -195,10 +192,7 @@ function checkProxy(proxy: string | null, origin: string): void {
   );
 }
 
-/**
- * Throws if a kubeconfig user has settings that lockwarden does not support. With an unknown auth provider, @kubernetes/client-node would
- * silently send requests without credentials.
- */
+/** With an unknown auth provider, client-node would silently send requests without credentials. */
 function checkUser(user: UserEntry, userName: string): void {
   const impersonated = [asList(user['as-groups']), Object.keys(fieldsOf(user['as-user-extra']))].flat();
   // Like kubectl, reject `as-groups` or `as-user-extra` without `as`: the command would run with the user's full permissions.
@@ -207,8 +201,7 @@ function checkUser(user: UserEntry, userName: string): void {
       `the user \`${userName}\` has groups or extra fields to impersonate, but no \`as\`; name a user there`,
     );
   const provider = asText(user['auth-provider']?.name);
-  // The auth providers gcp and azure are not supported: kubectl removed them in 1.26, and @kubernetes/client-node would block the process
-  // while it runs their commands.
+  // gcp and azure are not supported: kubectl removed them in 1.26, and client-node would block the process while it runs their commands.
   if (['', 'oidc', 'exec', 'tokenFile'].includes(provider)) return;
   throw unsupported(
     `the user \`${userName}\` authenticates through \`${provider}\`, which is not supported; use an exec plugin, a token or a client certificate`,

@@ -1,7 +1,6 @@
 /**
- * Implements a kubeconfig's `oidc` auth provider, including the token refresh. The implementation in @kubernetes/client-node cannot refresh
- * a token and stores nothing. Its dependency openid-client also rejects providers that kubectl accepts, such as those whose metadata names
- * another issuer.
+ * A kubeconfig's `oidc` auth provider. That of client-node cannot refresh a token and stores nothing. Its dependency openid-client also
+ * rejects providers that kubectl accepts, such as those whose metadata names another issuer.
  * SOURCE: https://github.com/kubernetes/client-go/blob/v0.38.0/plugin/pkg/client/auth/oidc/oidc.go
  */
 import * as http from 'node:http';
@@ -21,9 +20,9 @@ import type { OidcSettings } from './kubeconfig-fields.ts';
 
 export interface OidcLogin {
   readonly place: KubeconfigUserLocation;
-  /** The `config` of the `oidc` auth provider, as it was when the kubeconfig was loaded. */
+  /** As they were when the kubeconfig was loaded. */
   readonly settings: OidcSettings;
-  /** Returns the certificate authority and the proxy for a request to the OIDC provider. */
+  /** The CA and the proxy for a request to the provider. */
   readonly routeTo: (url: URL, settings: OidcSettings) => Promise<https.RequestOptions>;
 }
 
@@ -37,21 +36,21 @@ interface Answer {
 
 type Ask = (url: URL, post?: { form: Record<string, string>; auth?: string }) => Promise<Answer>;
 
-/** LIMIT: as in kubectl, an ID token is refreshed this long before it expires, so that it does not expire in flight. */
+/** LIMIT: as in kubectl, a token is refreshed this long before it expires, so that it does not expire in flight. */
 const marginMs = 10_000;
-/** LIMIT: the OIDC provider gets a long timeout, because it may have replaced the refresh token even if its answer is lost. */
+/** LIMIT: long, because the provider may have replaced the refresh token even if its answer is lost. */
 const answerMs = 60_000;
-/** LIMIT: the request for the OIDC discovery document follows as many redirects as kubectl does. */
+/** LIMIT: as in kubectl. */
 const redirectsMax = 10;
 
 const clock = systemClock();
 /**
- * The refreshed ID token of each kubeconfig user, or the refresh in flight. The whole process shares one refresh, because many OIDC
- * providers accept a refresh token only once.
+ * Each user's refreshed ID token, or the refresh in flight. The whole process shares it, because many providers accept a refresh token only
+ * once.
  */
 const tokens = new Map<string, Promise<string>>();
 
-/** Returns the user's OIDC ID token, refreshed if it has expired. @throws Error with one sentence for the user */
+/** @throws Error with one sentence for the user */
 export async function getOrRefreshIdToken(login: OidcLogin): Promise<string> {
   const key = JSON.stringify(login.place);
   const cached = tokens.get(key);
@@ -71,13 +70,13 @@ function isFresh(token: string): boolean {
   try {
     return Number(decodeJwt(token).exp) * 1000 > clock.wallMs() + marginMs;
   } catch {
-    // A missing or undecodable ID token counts as expired, so that it is refreshed.
+    // A missing or undecodable token is refreshed.
     return false;
   }
 }
 
 async function refresh({ place, routeTo }: OidcLogin): Promise<string> {
-  // Read the tokens from the kubeconfig again, because kubectl may have used up the refresh token since the file was loaded.
+  // Read the file again, because kubectl may have used up the refresh token since it was loaded.
   const settings = readStoredOidcSettings(place);
   if (isFresh(settings['id-token'])) return settings['id-token'];
   for (const key of ['refresh-token', 'idp-issuer-url', 'client-id'] as const)
@@ -85,7 +84,7 @@ async function refresh({ place, routeTo }: OidcLogin): Promise<string> {
       throw new Error(`its OIDC token has expired, and it has no \`${key}\`; log in again`);
   const ask: Ask = async (url, post) => send(url, await routeTo(url, settings), post);
   const fresh = await exchange(await tokenEndpoint(settings['idp-issuer-url'], ask), settings, ask);
-  // Store a new refresh token even if the OIDC provider sent no ID token, because the old refresh token may be invalid.
+  // Store a new refresh token even without an ID token, because the old one may be invalid.
   await storeTokens(place, fresh);
   if (fresh['id-token'] === '')
     throw new Error('the OIDC provider sent no ID token; log in again with the scope `openid`');
@@ -103,10 +102,7 @@ async function tokenEndpoint(issuer: string, ask: Ask): Promise<URL> {
   throw new Error(`\`${issuer}\` names no token endpoint; check \`idp-issuer-url\``);
 }
 
-/**
- * Exchanges the refresh token for new tokens. OIDC providers want the client secret either in the Authorization header or in the form body,
- * so both are tried in that order, as in kubectl.
- */
+/** Providers want the client secret either in the Authorization header or in the form, so both are tried in that order, as in kubectl. */
 async function exchange(endpoint: URL, settings: OidcSettings, ask: Ask): Promise<OidcTokens> {
   const [id, secret] = [settings['client-id'], settings['client-secret']];
   const form = { grant_type: 'refresh_token', refresh_token: settings['refresh-token'] };

@@ -13,21 +13,20 @@ import {
 } from './kubeconfig-fields.ts';
 
 export interface KubeconfigUserLocation {
-  /** The path of the first kubeconfig file that defines the user. */
+  /** The first kubeconfig file that defines the user. */
   readonly file: string;
   readonly user: string;
 }
 
-/** The OIDC tokens to write to a kubeconfig. An empty string leaves the stored token unchanged. */
+/** An empty string leaves the stored token unchanged. */
 export type OidcTokens = Readonly<Record<'id-token' | 'refresh-token', string>>;
 
-/** LIMIT: kubectl holds the kubeconfig's lock file for a single write, so a file that outlasts these attempts was left by a crash. */
+/** LIMIT: kubectl holds the lock file for a single write, so one that outlasts these attempts was left by a crash. */
 const lockAttempts = 40;
 const lockPauseMs = 50;
 
 /**
- * Reads a user's current OIDC settings from the kubeconfig file, and checks that the file is writable. Call this function before a token
- * refresh, because a refresh invalidates the old refresh token.
+ * Call before a refresh, which invalidates the old refresh token.
  *
  * @throws Error if refreshed tokens could not be written to the file
  */
@@ -41,10 +40,7 @@ export function readStoredOidcSettings(place: KubeconfigUserLocation): OidcSetti
   }
 }
 
-/**
- * Writes refreshed OIDC tokens into the kubeconfig file. Like kubectl, it overwrites the file in place, so that symlinks and file
- * permissions are kept. YAML comments are kept too. @throws Error
- */
+/** Like kubectl, overwrites the file in place, which keeps symlinks and permissions. YAML comments are kept too. @throws Error */
 export async function storeTokens(place: KubeconfigUserLocation, tokens: OidcTokens): Promise<void> {
   const unlock = await lock(place.file);
   try {
@@ -67,7 +63,7 @@ function open({ file, user }: KubeconfigUserLocation): {
 } {
   const text = decodeText(readFileSync(file));
   const isJson = parseJson(text) !== undefined;
-  // YAML's `failsafe` schema reads every value as a string, so each value is written back exactly as it was spelled.
+  // `failsafe` reads every value as a string, so each is written back exactly as it was spelled.
   const document = parseDocument(text, { schema: isJson ? 'json' : 'failsafe', uniqueKeys: false });
   const content: KubeconfigFile = fieldsOf(document.toJS());
   const index = asList(content.users).findIndex((each) => kubeconfigEntryName(each) === user);
@@ -81,8 +77,8 @@ function unstorable({ file }: KubeconfigUserLocation, cause: unknown): string {
 }
 
 /**
- * Tries to create the lock file that kubectl uses for a kubeconfig, and resolves to a function that removes it. If locking fails, the
- * caller writes anyway, because a lost refresh token would log the user out.
+ * Tries to create kubectl's lock file, and resolves to a function that removes it. If that fails, the caller writes anyway, because a lost
+ * refresh token would log the user out.
  * SOURCE: https://github.com/kubernetes/client-go/blob/v0.38.0/tools/clientcmd/loader.go (lockFile)
  */
 async function lock(file: string): Promise<() => void> {
