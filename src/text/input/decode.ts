@@ -3,11 +3,11 @@ import { isUtf8 } from 'node:buffer';
 import { pipeline, Readable } from 'node:stream';
 import { createGunzip, createZstdDecompress, gunzipSync, zstdDecompressSync } from 'node:zlib';
 
-/** LIMIT: a file that is read whole must be smaller than this: ten times 5,000 typical policies. Logs are streamed, and have no limit. */
+/** LIMIT: ten times the size of 5,000 typical policies. Logs are streamed, and have no limit. */
 export const wholeFileBytesMax = 16 * 2 ** 20;
 export const fileTooLargeMessage = 'it has 16 MiB or more; split it';
 
-/** The supported compression formats, with the magic bytes that identify them. SOURCE: RFC 1952 (gzip) and RFC 8878 (zstd). */
+/** SOURCE: RFC 1952 (gzip) and RFC 8878 (zstd). */
 const compressions = [
   { signature: '\x1f\x8b', decompress: gunzipSync, createStream: createGunzip },
   { signature: '\x28\xb5\x2f\xfd', decompress: zstdDecompressSync, createStream: createZstdDecompress },
@@ -22,32 +22,29 @@ const archives = [
 ] as const;
 
 const utf8Mark = '\xef\xbb\xbf';
-/**
- * LIMIT: a stream's compression and encoding are detected from this many leading bytes. No magic number at the start of a file is longer,
- * and the first line of a live log must not be delayed by waiting for more.
- */
+/** LIMIT: no magic number at the start of a file is longer, and the first line of a live log must not wait for more bytes. */
 const signatureLength = 6;
 
 /**
- * Decompresses and decodes the bytes of a whole file into text with LF line endings.
- * @throws Error whose message says what is wrong with the file and what to do, for use after "cannot be read:"
+ * The text has LF line endings.
+ * @throws Error whose message says what is wrong and what to do, for use after "cannot be read:"
  */
 export function decodeText(bytes: Buffer): string {
   const compression = compressions.find(({ signature }) => hasSignature(bytes, signature));
   const plain = compression?.decompress(bytes, { maxOutputLength: wholeFileBytesMax }) ?? bytes;
   if (plain.length >= wholeFileBytesMax) throw new Error(fileTooLargeMessage);
   const encoding = encodingOf(plain);
-  // Invalid UTF-8 is an error, because guessing another encoding could silently change a name in the file.
+  // Guessing another encoding could silently change a name in the file.
   if (encoding === 'utf-8' && !isUtf8(plain))
     throw new Error('it is neither UTF-8 nor UTF-16; save it as UTF-8');
   return new TextDecoder(encoding).decode(plain).replaceAll(/\r\n?/g, '\n');
 }
 
-/** Decodes a stream of any size to UTF-8. Unlike `decodeText`, it keeps line endings and accepts invalid characters, as logs need. */
+/** Unlike `decodeText`, it keeps line endings and accepts invalid characters, as logs need. */
 export async function* decodeStream(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void, void> {
   let input = await peek(chunks);
   const compression = compressions.find(({ signature }) => hasSignature(input.start, signature));
-  // The callback of `pipeline` can ignore errors, because an error destroys both streams, and is thrown to the reader of the output.
+  // The callback can ignore errors, because they destroy both streams, and are thrown to the reader.
   if (compression !== undefined)
     input = await peek(pipeline(Readable.from(input.all), compression.createStream(), () => undefined));
   const decoder = new TextDecoder(encodingOf(input.start));
@@ -59,7 +56,7 @@ export async function* decodeStream(chunks: AsyncIterable<Buffer>): AsyncGenerat
   }
 }
 
-/** Reads the first bytes of a stream without consuming them: the returned `all` still yields the whole stream. */
+/** `all` still yields the whole stream. */
 async function peek(chunks: AsyncIterable<Buffer>): Promise<{ start: Buffer; all: AsyncIterable<Buffer> }> {
   const source = chunks[Symbol.asyncIterator]();
   let start = Buffer.alloc(0);
@@ -80,7 +77,7 @@ async function* prepend(start: Buffer, rest: AsyncIterator<Buffer>): AsyncGenera
   }
 }
 
-/** Detects UTF-8 or UTF-16 from a file's first bytes. @throws Error if the file is an archive, such as zip or tar */
+/** @throws Error if the file is an archive, such as zip or tar */
 function encodingOf(start: Buffer): 'utf-8' | 'utf-16le' | 'utf-16be' {
   const archive = archives.find(({ signature, at }) => hasSignature(start, signature, at));
   if (archive !== undefined) throw new Error(`it is ${archive.name}; unpack it first`);

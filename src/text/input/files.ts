@@ -5,7 +5,7 @@ import { decodeStream, wholeFileBytesMax, decodeText, fileTooLargeMessage } from
 
 export type StandardInput = () => AsyncIterable<Uint8Array | string>;
 
-/** Reads a whole file, or standard input for `-`. @throws LockwardenError `UsageInvalid` that says why it cannot be read */
+/** @throws LockwardenError `UsageInvalid` */
 export async function readText(path: string, stdin: StandardInput): Promise<string> {
   try {
     const source: AsyncIterable<Uint8Array | string> = path === '-' ? stdin() : createReadStream(path);
@@ -22,7 +22,7 @@ export async function readText(path: string, stdin: StandardInput): Promise<stri
   }
 }
 
-/** Streams a log of any size as UTF-8. @throws LockwardenError `StorageFailed`, saying what is wrong with the file */
+/** For a log of any size. @throws LockwardenError `StorageFailed` */
 export async function* streamLogAsUtf8(
   path: string,
   chunks: AsyncIterable<Buffer>,

@@ -1,10 +1,7 @@
 import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
-/**
- * Yields the paths of the files below a folder, sorted by name, and skips hidden folders and node_modules. Symbolic links are followed, and
- * a broken link is yielded like a file.
- */
+/** Sorts by name, and skips hidden folders and node_modules. Symbolic links are followed, and a broken one is yielded like a file. */
 export function* filesBelow(folder: string, visited = new Set<string>()): Generator<string> {
   const real = realpathSync(folder);
   if (visited.has(real)) return;
@@ -16,7 +13,7 @@ export function* filesBelow(folder: string, visited = new Set<string>()): Genera
     const isHidden = entry.name.startsWith('.');
     if (isLink ? leadsToFolder(path) : entry.isDirectory()) {
       if (!isHidden && entry.name !== 'node_modules') yield* filesBelow(path, visited);
-      // Hidden symbolic links are skipped, because some editors mark an open file with a hidden link that leads nowhere.
+      // Some editors mark an open file with a hidden link that leads nowhere.
     } else if (entry.isFile() || (isLink && !isHidden)) yield path;
   }
 }
@@ -29,7 +26,7 @@ function leadsToFolder(link: string): boolean {
   }
 }
 
-/** Whether a file name ends in .yaml, .yml or .json, like the files that `kubectl apply -f FOLDER` reads. */
+/** The files that `kubectl apply -f FOLDER` reads. */
 export function hasYamlOrJsonExtension(path: string): boolean {
   return /\.(?:ya?ml|json)$/i.test(path);
 }

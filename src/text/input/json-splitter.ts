@@ -5,7 +5,7 @@
  */
 import { LineOrObjectByteBuffer, type LogLineOrJsonObject } from './piece.ts';
 
-/** The keys under which log APIs and their tools put the array of log records in a JSON export, as in `{"items": […]}`. */
+/** The keys under which log APIs and their tools put the array of records. */
 const listKeys: ReadonlySet<string> = new Set([
   'items',
   'events',
@@ -14,9 +14,9 @@ const listKeys: ReadonlySet<string> = new Set([
   'entries',
   'value',
 ]);
-/** LIMIT: this much of a JSON key is enough to recognise every key that holds an array of log records, such as `logEvents`. */
+/** LIMIT: enough to recognise each of `listKeys`. */
 const keyMax = 16;
-/** LIMIT: JSON that is nested deeper than this is treated as text, because the API server's decoder does not accept it either. */
+/** LIMIT: deeper JSON is treated as text, because the API server's decoder does not accept it either. */
 const depthMax = 10_000;
 
 const space = 0x20;
@@ -25,23 +25,17 @@ const lineEnd = Buffer.from('\n');
 export class JsonSplitter {
   readonly #emit: (piece: LogLineOrJsonObject) => void;
   readonly #piece: LineOrObjectByteBuffer;
-  /**
-   * The splitter's current position in the input.
-   * - `between`: outside any log record.
-   * - `record`: inside a record.
-   * - `text`: in a line whose remainder is not a JSON object.
-   * - `wrapper`: in the fields of a wrapper object that follow its array of records.
-   */
+  /** `text` is in a line whose remainder is not a JSON object, and `wrapper` in the fields of a wrapper that follow its array. */
   #place: 'between' | 'record' | 'text' | 'wrapper' = 'between';
-  /** The stack of the brackets, `{` and `[`, that are still open in the current JSON record. */
+  /** The brackets that are still open in the current record. */
   #open: string[] = [];
-  /** The last JSON character outside whitespace and strings. It tells which characters may validly come next. */
+  /** The last character outside whitespace and strings. It tells which may come next. */
   #last = '';
   #inString = false;
   #isEscaped = false;
-  /** The first characters of the JSON object's latest top-level string, to detect keys such as `items` that hold the log records. */
+  /** The start of the latest top-level string, to detect `listKeys`. */
   #key = '';
-  /** The depth of open arrays in a wrapper object such as `{"items": […]}`. Zero outside such a wrapper's array. */
+  /** The depth of open arrays in a wrapper; zero outside its array. */
   #lists = 0;
   #isAtLineEnd = false;
   #spansLines = false;
@@ -51,7 +45,7 @@ export class JsonSplitter {
     this.#piece = new LineOrObjectByteBuffer(bytesMax);
   }
 
-  /** Whether a line can continue the JSON record that is being read. If not, that record was truncated, and is emitted as it is. */
+  /** If the line cannot continue the current record, that was truncated, and is emitted as it is. */
   continuesWith(line: Buffer): boolean {
     if (this.#place === 'between') return false;
     const indent = line.findIndex((byte) => byte > space);
@@ -77,14 +71,12 @@ export class JsonSplitter {
   }
 
   endLine(): void {
-    // A record whose line ends inside a string is damaged and ends here, because a JSON string cannot span lines.
+    // A JSON string cannot span lines, so a record whose line ends inside one is damaged.
     if (this.#place === 'text' || this.#inString) this.#finish(true);
     else if (this.#place !== 'between') this.#isAtLineEnd = true;
   }
 
-  /**
-   * Ends the input, and emits the unfinished JSON record. It is marked as cut off, unless it is a single line that ended with a newline.
-   */
+  /** Emits the unfinished record. It is marked as cut off, unless it is a single line that ended with a newline. */
   end(): void {
     if (this.#place !== 'between') this.#finish(this.#isAtLineEnd && !this.#spansLines);
   }
@@ -92,8 +84,8 @@ export class JsonSplitter {
   #mayFollow(next: string, indent: number): boolean {
     const last = this.#last;
     if (last === '{' || (last === ',' && this.#open.at(-1) === '{')) return '"}'.includes(next);
-    // An unindented `{` after an unfinished one-line record starts a new record. Otherwise, if the previous line was truncated just before
-    // a value, the new record would be mistaken for that value.
+    // An unindented `{` after an unfinished one-line record starts a new record. If that line was truncated just before a value, the new
+    // record would otherwise be mistaken for the value.
     if (next === '{' && indent === 0 && !this.#spansLines) return false;
     return (':,['.includes(last) ? '{["]-0123456789tfn' : ',:]}').includes(next);
   }
@@ -109,7 +101,7 @@ export class JsonSplitter {
     return start;
   }
 
-  /** Reads JSON from `start`, and returns the offset of the record's end, of the start of an array of records, or of the buffer's end. */
+  /** Returns the offset of the record's end, of the start of an array of records, or of the buffer's end. */
   #scan(bytes: Buffer, start: number): number {
     const open = this.#open;
     for (let at = start; at < bytes.length; at += 1) {

@@ -1,17 +1,16 @@
-/** Splits a log into lines, or into JSON objects that span several lines or share one. Memory use is bounded for any input. */
+/** Splits a log into pieces: lines, or JSON objects that span several lines or share one. Memory use is bounded for any input. */
 import { JsonSplitter } from './json-splitter.ts';
 import { LineOrObjectByteBuffer, type LogLineOrJsonObject } from './piece.ts';
 
 export type { LogLineOrJsonObject };
 
 /**
- * LIMIT: a log line or JSON object of more than this many bytes is skipped. An audit event holds the request object and the stored object,
- * each at most 10 MiB. Real events are much smaller, and the API server's own limit (`--audit-log-truncate-max-event-size`) is 10 MiB if it
- * is set.
+ * LIMIT: a longer piece is skipped. An audit event holds the request object and the stored object, each at most 10 MiB. Real events are
+ * much smaller, and the API server's own limit (`--audit-log-truncate-max-event-size`) is 10 MiB if it is set.
  */
 export const logLineOrObjectBytesMax = 20 * 2 ** 20;
 
-/** Yields a batch of log lines or JSON objects for each chunk. Yielding them singly would dominate the run time if most are skipped. */
+/** Yields a batch for each chunk. Yielding pieces singly would dominate the run time if most are skipped. */
 export async function* splitLogIntoLinesOrObjects(
   chunks: AsyncIterable<Buffer>,
   bytesMax = logLineOrObjectBytesMax,
@@ -28,15 +27,15 @@ export async function* splitLogIntoLinesOrObjects(
 
 const lineFeed = 0x0a;
 const carriageReturn = 0x0d;
-/** LIMIT: a JSON line of more bytes than this is probably a whole exported log, so it is split into objects while it is being read. */
+/** LIMIT: a longer JSON line is probably a whole exported log, so it is split while it is being read. */
 const wholeLineMax = 2 ** 20;
 
-/** Splits a log into lines. Only JSON that spans several lines or is very long goes through the slower JSON splitter. */
+/** Only JSON that spans several lines or is very long goes through the slower `JsonSplitter`. */
 class LineSplitter {
   readonly #emit: (piece: LogLineOrJsonObject) => void;
   readonly #line: LineOrObjectByteBuffer;
   readonly #json: JsonSplitter;
-  /** Whether the current line is JSON or text. It is `unknown` until the line has ended, or has become too long to buffer. */
+  /** `unknown` until the line has ended, or has become too long to buffer. */
   #kind: 'unknown' | 'json' | 'text' = 'unknown';
 
   constructor(bytesMax: number, emit: (piece: LogLineOrJsonObject) => void) {
@@ -88,10 +87,10 @@ class LineSplitter {
   }
 }
 
-/** LIMIT: this many bytes of a line tell whether it is JSON. They cover the indentation and the brackets before the first key. */
+/** LIMIT: covers the indentation and the brackets before the first key. */
 const startMax = 256;
 
-/** Whether a log line starts like JSON. A prefix such as `[pod/x]` of `kubectl logs --prefix` does not match. */
+/** A prefix such as `[pod/x]` of `kubectl logs --prefix` does not match. */
 function beginsJson(line: Buffer): boolean {
   return /^\s*(?:[[\]},][\s[\]},]*(?:$|\{\s*(?:"|$))|\{\s*(?:"|$))/.test(
     line.toString('latin1', 0, startMax),

@@ -8,17 +8,14 @@ import { isObject, parseJson, type JsonObject } from '../../core/locks/json.ts';
 
 interface JsonLogRecord {
   readonly value: JsonObject;
-  /** The nearest timestamp outside the JSON record, as a log shipper or container runtime adds it, in RFC 3339. Empty if there is none. */
+  /** The nearest timestamp outside the record, as a log shipper or container runtime adds it, in RFC 3339. Empty if there is none. */
   readonly writtenAt: string;
 }
 
-/** The JSON log records in a text, or `torn` if it has only truncated JSON, or `none` if it has no matching record. */
+/** `torn` if the text has only truncated JSON, and `none` if it has no matching record. */
 type JsonRecordSearchResult = readonly JsonLogRecord[] | 'torn' | 'none';
 
-/**
- * Finds the JSON objects in a text that the predicate `isRecord` accepts, however deeply they are wrapped. `onSkipped` receives the text
- * around embedded objects, which may be the remainder of a damaged record.
- */
+/** `onSkipped` gets the text around embedded objects, which may be the remainder of a damaged record. */
 export function findJsonRecordsInText(
   text: string,
   isRecord: (value: JsonObject) => boolean,
@@ -27,12 +24,9 @@ export function findJsonRecordsInText(
   return searchText(text, { isRecord, onSkipped, writtenAt: '', depth: depthMax });
 }
 
-/**
- * LIMIT: the search for log records descends at most this many levels into nested JSON. A record inside a container log line, inside a
- * message, inside a list of search results is ten levels deep.
- */
+/** LIMIT: a record inside a container log line, inside a message, inside a list of search results is ten levels deep. */
 const depthMax = 12;
-/** LIMIT: the search for a JSON record in a log line gives up after this many parse failures, enough to skip prefixes like `{app=x}`. */
+/** LIMIT: enough parse failures in one line to skip prefixes like `{app=x}`. */
 const failuresMax = 4;
 
 interface Search {
@@ -76,7 +70,7 @@ function searchText(coloured: string, search: Search): JsonRecordSearchResult {
 /** Matches the start of a JSON object inside a string, whose quotes are escaped (in JSON) or doubled (in CSV). */
 const quotedObject = /^\{\s*(\\+"|"")/;
 
-/** Returns the end of the JSON object at `start`, or of the enclosing string if the object is quoted. Null if the text ends first. */
+/** The end of the object at `start`, or of the enclosing string if the object is quoted. Null if the text ends first. */
 function endOf(text: string, start: number): number | null {
   const quotes = quotedObject.exec(text.slice(start, start + 64))?.[1];
   if (quotes !== undefined) return quotes === '""' ? endOfCell(text, start) : endOfString(text, start);
@@ -91,7 +85,7 @@ function endOf(text: string, start: number): number | null {
   return null;
 }
 
-/** Returns the index of the unescaped quote that closes a JSON string. Null if there is none. */
+/** The index of the closing quote; null if there is none. */
 function endOfString(text: string, start: number): number | null {
   for (let at = text.indexOf('"', start); at !== -1; at = text.indexOf('"', at + 1)) {
     let before = at;
@@ -101,14 +95,14 @@ function endOfString(text: string, start: number): number | null {
   return null;
 }
 
-/** Returns the index of the quote that closes a quoted CSV cell, and skips doubled quotes. Null if the cell is not closed. */
+/** The index of the quote that closes a CSV cell; null if there is none. */
 function endOfCell(text: string, start: number): number | null {
   for (let at = text.indexOf('"', start); at !== -1; at = text.indexOf('"', at + 2))
     if (text[at + 1] !== '"') return at;
   return null;
 }
 
-/** Parses a JSON object in a log line. If it is inside a quoted string, returns the unescaped string for the caller to search again. */
+/** For an object inside a quoted string, returns the unescaped string for the caller to search again. */
 function parseEmbedded(text: string): unknown {
   const quotes = quotedObject.exec(text)?.[1];
   if (quotes === undefined) return parseLeniently(text);
@@ -120,7 +114,7 @@ function searchValue(value: unknown, search: Search): JsonRecordSearchResult {
   if (typeof value !== 'object' || value === null || search.depth === 0) return 'none';
   if (isObject(value) && search.isRecord(value)) return [{ value, writtenAt: search.writtenAt }];
   const children: readonly unknown[] = Object.values(value);
-  // An array of bytes is decoded as text, because journald exports a message with control characters in that form.
+  // journald exports a message with control characters as an array of bytes.
   // SOURCE: https://systemd.io/JOURNAL_EXPORT_FORMATS (JSON)
   if (Array.isArray(value) && children.length > 0 && children.every(isByte))
     return searchText(Buffer.from(children).toString('utf8'), search);
@@ -129,18 +123,18 @@ function searchValue(value: unknown, search: Search): JsonRecordSearchResult {
   const found = children.map((each) => searchValue(each, { ...search, writtenAt, depth: search.depth - 1 }));
   const records = found.filter((each) => typeof each !== 'string');
   if (records.length === 0) return found.includes('torn') ? 'torn' : 'none';
-  // If several fields of an object hold log records, only the first is used: some log shippers keep both the raw and the parsed record.
+  // Only an object's first field with records is used: some log shippers keep both the raw and the parsed record.
   return Array.isArray(value) ? records.flat() : (records[0] ?? 'none');
 }
 
-/** LIMIT: this much of a string is searched for a timestamp, which fits the longest one, with nanoseconds and a UTC offset. */
+/** LIMIT: fits the longest timestamp, with nanoseconds and a UTC offset. */
 const timeMax = 36;
 
 function isByte(value: unknown): value is number {
   return typeof value === 'number' && Number.isInteger(value) && value >= 0 && value < 256;
 }
 
-/** Parses text as JSON, and ignores a trailing comma. Undefined if the text is not a valid JSON object, array or string. */
+/** Ignores a trailing comma. Undefined unless the text is a JSON object, array or string. */
 function parseLeniently(text: string): unknown {
   if (!/^\s*[[{"]/.test(text)) return undefined;
   const whole = text.trimEnd();

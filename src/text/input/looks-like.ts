@@ -11,7 +11,7 @@ interface Format {
   readonly advice: string;
 }
 
-/** The file formats that users may pass by mistake. The first matching pattern wins. */
+/** The first match wins. */
 const formats: readonly Format[] = [
   {
     pattern: /audit\.k8s\.io\//,
@@ -53,7 +53,7 @@ const formats: readonly Format[] = [
   },
 ];
 
-/** LIMIT: only this many characters of a file are examined, because its first lines are enough to recognise its format. */
+/** LIMIT: the first lines are enough to recognise a format. */
 const textMax = 4_096;
 
 export const emptyInputMessage = 'it is empty; check how it was saved';
@@ -63,7 +63,7 @@ export class WrongFileFormatDetector {
   readonly #expected: ExpectedLogKind;
   #hasRecords = false;
   #hasLongLines = false;
-  /** The first lines of the input in which no log record was found, kept for guessing the file's format. */
+  /** The first lines in which no record was found. */
   #sample = '';
 
   constructor(expected: ExpectedLogKind) {
@@ -74,7 +74,7 @@ export class WrongFileFormatDetector {
     return this.#hasRecords;
   }
 
-  /** A message that says why the file has no usable log records, and what the user can do. Null if a record was found. */
+  /** Also says what the user can do. Null if a record was found. */
   get whyNothing(): string | null {
     if (this.#hasRecords) return null;
     if (this.#sample !== '') return looksLike(this.#sample, this.#expected);
@@ -96,13 +96,10 @@ export class WrongFileFormatDetector {
   }
 }
 
-/** Matches the empty `items` list that `kubectl get -o yaml` or `-o json` prints for a cluster without policies. */
+/** What `kubectl get -o yaml` or `-o json` prints for a cluster without policies. */
 const emptyList = /\bitems"?\s*:\s*\[\]/;
 
-/**
- * Throws a helpful error for input files in which no policy was found, unless they are kubectl's export of a cluster that has no policies.
- * @throws LockwardenError `UsageInvalid`
- */
+/** For files in which no policy was found. @throws LockwardenError `UsageInvalid` */
 export function throwUnlessExportOfNoPolicies(files: readonly SourceFile[]): void {
   if (files.some(({ text }) => emptyList.test(text))) return;
   const names = files.map(({ name }) => `\`${name}\``).join(', ');
@@ -119,7 +116,7 @@ function formatOf(text: string): Format | undefined {
   return formats.find(({ pattern }) => pattern.test(plain));
 }
 
-/** Returns part of an error message about an unusable file, such as "it looks like a web page; download the file again". */
+/** Such as "it looks like a web page; download the file again". */
 function looksLike(text: string, expected: ExpectedLogKind): string {
   const format = formatOf(text);
   if (format?.is === expected)

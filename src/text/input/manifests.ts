@@ -22,7 +22,7 @@ export interface Manifest {
 
 type ListFields = Record<'apiVersion' | 'kind' | 'items', unknown>;
 
-/** Parses the Kubernetes objects in a YAML or JSON file, with each List replaced by its items, or returns the file's errors. */
+/** Each List is replaced by its items. */
 export function readManifests(
   file: SourceFile,
 ): { manifests: Manifest[] } | { faults: readonly YamlErrorAtPosition[] } {
@@ -37,20 +37,20 @@ export function readManifests(
 }
 
 /**
- * Whether an object is a Namespace with a misspelled `kind`. Silently skipping it would lose the labels by which policies select
- * namespaces. Apart from Node, no other kind of the core API group begins with N.
+ * Silently skipping such an object would lose the labels by which policies select namespaces. Apart from Node, no other kind of the core
+ * group begins with N.
  */
 function isMisspelledNamespace({ value }: Manifest): boolean {
   const { apiVersion, kind } = stringFieldsOf(value, ['apiVersion', 'kind']);
   return apiVersion === 'v1' && !/^Namespace(?:List)?$/.test(kind) && /^n(?!ode)/i.test(kind);
 }
 
-/** Returns a document's object, or the items of a List. They inherit a missing `apiVersion` and `kind` from a list like NamespaceList. */
+/** Items inherit a missing `apiVersion` and `kind` from a list like NamespaceList. */
 function objectsOf(file: string, { value, placeOf }: YamlDocument): readonly Manifest[] {
   if (!isObject(value)) return [];
   const { apiVersion, kind, items } = asUnchecked<ListFields>(value);
   const [, itemKind = ''] = /^(.*)List$/.exec(asText(kind)) ?? [];
-  // An object with `items` and no `spec` counts as a list whatever its `kind`, because kubectl also ignores the kind of a list.
+  // An object with `items` and no `spec` is a list whatever its `kind`, which kubectl ignores too.
   if (!Array.isArray(items) || 'spec' in value) return [{ file, value, placeOf }];
   const shared = itemKind === '' ? {} : { apiVersion, kind: itemKind };
   return (items as readonly unknown[]).flatMap((item, index) =>
@@ -61,7 +61,7 @@ function objectsOf(file: string, { value, placeOf }: YamlDocument): readonly Man
   );
 }
 
-/** Returns the nested value that a path of keys and array indices leads to. Undefined if the path does not exist. */
+/** Undefined if the path does not exist. */
 export function valueAtFieldPath(value: unknown, path: YamlFieldPath): unknown {
   let current = value;
   for (const key of path)
@@ -69,10 +69,10 @@ export function valueAtFieldPath(value: unknown, path: YamlFieldPath): unknown {
   return current;
 }
 
-/** LIMIT: a value that an error message quotes is cut to this many characters, which is enough to recognise it. */
+/** LIMIT: enough to recognise a value. */
 const quotedLength = 64;
 
-/** Quotes and truncates a value for an error message, and points out a Unicode space in it that looks like an ordinary one. */
+/** Also truncates the value, and points out a Unicode space that looks like an ordinary one. */
 export function quoteValueForMessage(value: unknown): string {
   const text = typeof value === 'string' ? value : JSON.stringify(value ?? null);
   const space = describeFirstLookalikeSpace(text);

@@ -1,9 +1,9 @@
 /** Finds the known name that is closest to a misspelled one, for "did you mean" hints in error messages. */
 
-/** LIMIT: a misspelled name of at least this length may have two typos, and a very long one more. A shorter name may have only one. */
+/** LIMIT: a name of at least this length may have two typos, and a very long one more. A shorter name may have only one. */
 const twoTyposLength = 5;
 
-/** Returns the known name that is most similar to a misspelled one. Null if none is similar enough, or its opposite may be meant. */
+/** Null if no name is similar enough, or its opposite may be meant. */
 export function nearestName(name: string, known: Iterable<string>): string | null {
   const typosMax = name.length >= twoTyposLength ? Math.max(2, Math.floor(name.length / 4)) : 1;
   const close = [...known]
@@ -33,7 +33,7 @@ export function mayMeanOpposite(typed: string, name: string): boolean {
   return opposites.some((each) => each !== word && editDistance(text, each) <= typos);
 }
 
-/** Returns "; did you mean X?" for an error message, or an empty string if no known name is similar. */
+/** Empty if no known name is similar. */
 export function didYouMean(name: string, known: Iterable<string>): string {
   const match = nearestName(name, known);
   return match === null ? '' : `; did you mean \`${match}\`?`;

@@ -1,15 +1,15 @@
 /**
- * Finds Unicode characters that look like a space, such as the no-break space, in places where YAML needs a real space. They get into files
- * with text that is copied from web pages and chats.
+ * Finds odd spaces: Unicode characters that look like a space, such as the no-break space, where YAML needs a real one. They come with text
+ * that is copied from web pages and chats.
  */
 import { visit } from 'yaml';
 import type { Document } from 'yaml';
 
 const oddSpace = /[\u00a0\u2000-\u200b\u202f\u205f\u3000]/;
-/** Matches the start of a YAML line, where only real spaces are valid: indentation, list dashes, and the key up to after its colon. */
+/** Where only real spaces are valid: indentation, list dashes, and the key up to after its colon. */
 const lineStart = /^([\s\u200b-]*)(?:[a-z][\w./-]*:[\s\u200b])?/;
 
-/** Names the first character that only looks like a space, such as "a no-break space (U+00A0)". Null if there is none. */
+/** Such as "a no-break space (U+00A0)". Null if there is none. */
 export function describeFirstLookalikeSpace(text: string): string | null {
   const found = oddSpace.exec(text)?.[0];
   if (found === undefined) return null;
@@ -18,8 +18,8 @@ export function describeFirstLookalikeSpace(text: string): string | null {
 }
 
 /**
- * Returns an error for each line of YAML that is indented with a tab, or has a Unicode look-alike where a real space is needed. The YAML
- * parser takes such look-alikes for letters, and then reports a misleading error or silently reads another structure.
+ * Finds indentation with tabs, and odd spaces. The parser takes those for letters, and then reports a misleading error or silently reads
+ * another structure.
  */
 export function findYamlWhitespaceErrors(
   text: string,
@@ -47,9 +47,9 @@ export function findYamlWhitespaceErrors(
 }
 
 /**
- * The contexts in which a character of a YAML text can stand, which decide what whitespace is allowed there.
+ * Where a character stands decides what whitespace is allowed.
  * - `flow`: inside `[]` or `{}`, where tabs are allowed.
- * - `misread`: in an unquoted scalar that has swallowed a look-alike space.
+ * - `misread`: in an unquoted scalar that has swallowed an odd space.
  * - `content`: in quotes or a block scalar, where anything is allowed.
  */
 const role = { none: 0, flow: 1, misread: 2, content: 3 } as const;
@@ -72,10 +72,7 @@ function rolesOf(text: string, documents: readonly Document[]): Uint8Array {
   return roles;
 }
 
-/**
- * Whether an unquoted YAML scalar contains a look-alike of a space that was meant as a separator: next to a bracket, a comma or the colon
- * of a key. Between words, such a character is just text.
- */
+/** Whether an odd space was meant as a separator: next to a bracket, a comma or the colon of a key. Between words, it is just text. */
 function isMisread(scalar: string, isKey: boolean, isInBrackets: boolean): boolean {
   const isAtEdge = oddSpace.test(scalar.slice(0, 1) + scalar.slice(-1));
   return isKey ? isAtEdge || scalar.includes(':') : isAtEdge && isInBrackets;

@@ -1,15 +1,12 @@
-/** The unit in which logs are parsed, a line or a JSON object, and a size-limited buffer that collects its bytes. */
+/** A piece is the unit in which logs are parsed: a line without its ending, or a JSON object. */
 
-/**
- * One unit of a log to parse: a line without its line ending, or a JSON object. `complete` is false if the input broke off before its end.
- * Of a unit that exceeds the size limit, only the flag `tooLong` is kept.
- */
+/** `complete` is false if the input broke off before the piece's end. */
 export type LogLineOrJsonObject =
   { readonly bytes: Buffer; readonly complete: boolean } | { readonly tooLong: true };
 
-/** Collects the bytes of one log line or JSON object at a time, and discards them if they exceed a size limit. */
+/** Collects one piece at a time, and discards its bytes if they exceed `bytesMax`. */
 export class LineOrObjectByteBuffer {
-  /** The size of the current log line or JSON object, including the bytes that were discarded for exceeding the limit. */
+  /** Includes the discarded bytes. */
   length = 0;
   readonly #bytesMax: number;
   #parts: Buffer[] = [];

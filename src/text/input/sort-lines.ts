@@ -9,13 +9,12 @@ import { LockwardenError, messageOf } from '../../runtime/errors.ts';
 /** LIMIT: this many characters are sorted in memory, so that an audit log with up to 5,000 writes to locks needs no temporary file. */
 const runLengthDefault = 16 * 2 ** 20;
 /**
- * LIMIT: each sorted run in the temporary file is split into this many blocks, because the merge keeps one block in memory for each run
- * that overlaps the current line. Few runs overlap if the log is sorted, reversed or joined from sorted parts. For shuffled lines all runs
- * do, and the merge then holds a 256th of the input.
+ * LIMIT: the merge keeps one block in memory for each run that overlaps the current line. Few runs overlap if the log is sorted, reversed
+ * or joined from sorted parts. For shuffled lines all do, and the merge then holds a 256th of the input.
  */
 const blocksPerRun = 256;
 
-/** A sequence of sorted lines in the merge sort's temporary file, stored as compressed blocks that each start with their length. */
+/** Sorted lines in the temporary file, as compressed blocks that each start with their length. */
 interface Run {
   readonly first: string;
   readonly start: number;
@@ -23,7 +22,7 @@ interface Run {
 }
 
 /**
- * Sorts any number of lines, and yields them in ascending order, in batches. The lines must not contain line feeds.
+ * The lines must not contain line feeds.
  * @throws LockwardenError `StorageFailed` if a temporary file is needed and cannot be used
  */
 export async function* sortLines(
@@ -53,9 +52,8 @@ export async function* sortLines(
 }
 
 /**
- * Sorts lines that are already nearly in order, without a temporary file, and yields them while it still reads. No line may be more than
- * `reach` positions later than its sorted place.
- * @throws LockwardenError `StorageFailed` if a line is further out of order
+ * Needs no temporary file, and yields while it still reads. No line may be more than `reach` positions later than its sorted place.
+ * @throws LockwardenError `StorageFailed` if one is
  */
 export async function* sortNearlySorted(
   batches: AsyncIterable<readonly string[]>,
@@ -77,10 +75,10 @@ const changedWhileRead =
   'the log was replaced or rotated while it was read; try again, or give it on standard input';
 
 async function* merge(file: RunFile): AsyncGenerator<readonly string[], void, void> {
-  // The merge keeps a cursor for each sorted run. Its `lines` are the unread lines of the run's current block, in descending order, and its
-  // `line` is a lower bound for all unread lines of the run.
+  // One head for each run. `lines` are the unread lines of its current block, in descending order, and `line` is a lower bound for all its
+  // unread lines.
   const heads = file.runs.map((run) => ({ line: run.first, lines: [] as string[], blocks: file.read(run) }));
-  // The cursors are sorted in descending order, so the smallest line is last, where removing and reinserting a cursor is cheap.
+  // The smallest line is last, where removing and reinserting a head is cheap.
   heads.sort((a, b) => (a.line < b.line ? 1 : -1));
   const merged: string[] = [];
   for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
@@ -99,10 +97,7 @@ async function* merge(file: RunFile): AsyncGenerator<readonly string[], void, vo
 
 const fastest = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
 const headerBytes = 4;
-/**
- * LIMIT: to order the sorted runs of the merge sort, this many characters of each run's first line stay in memory. That is safe because a
- * prefix never sorts after its whole line.
- */
+/** LIMIT: only this much of each run's first line stays in memory. That is safe because a prefix never sorts after its whole line. */
 const firstMax = 128;
 
 class RunFile {
@@ -130,7 +125,7 @@ class RunFile {
     const bytes = Buffer.concat(parts);
     await this.#use((handle) => handle.appendFile(bytes));
     const start = this.runs.at(-1)?.end ?? 0;
-    // The prefix of the first line is cloned, because in V8 a slice of a string keeps the whole string in memory.
+    // Cloned, because in V8 a slice keeps the whole string in memory.
     this.runs.push({
       first: structuredClone(sorted[0].slice(0, firstMax)),
       start,
@@ -141,7 +136,7 @@ class RunFile {
   async *read({ start, end }: Run): AsyncGenerator<string[], undefined, void> {
     let length = (await this.#bytesAt(start, headerBytes)).readUInt32BE();
     for (let position = start + headerBytes; position < end;) {
-      // Each read fetches a compressed block together with the length of the next block, which saves a second read.
+      // Fetches the length of the next block too, which saves a second read.
       const bytes = await this.#bytesAt(position, length + headerBytes);
       const block = bytes.subarray(0, length);
       position += bytes.length;
@@ -165,7 +160,7 @@ class RunFile {
       if (this.#handle === null) {
         const path = join(tmpdir(), `lockwarden-${randomUUID()}`);
         this.#handle = await open(path, 'ax+', 0o600);
-        // The temporary file is unlinked as soon as it is open, so that it disappears with the process, even after a crash.
+        // Unlinked at once, so that the file disappears with the process, even after a crash.
         await unlink(path);
       }
       return await action(this.#handle);

@@ -1,26 +1,26 @@
 /** Parses numbers and timestamps in the many formats in which log shippers, databases and cloud consoles write them. */
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 
-/** Returns a value as a number if it is a finite number or a decimal string such as "15". Null for anything else. */
+/** Null unless the value is a finite number or a decimal string such as "15". */
 export function parseNumberOrNumericText(value: unknown): number | null {
   const number = typeof value === 'string' && /^-?\d+(?:\.\d+)?$/.test(value) ? Number(value) : value;
   return typeof number === 'number' && Number.isFinite(number) ? number : null;
 }
 
 interface NormalizedTimestamp {
-  /** The time as in the API server's audit log: RFC 3339 in UTC, with six fractional digits. Such strings sort in time order. */
+  /** As in an audit log: RFC 3339 in UTC, with six fractional digits. Such strings sort in time order. */
   readonly text: string;
-  /** Whether the original timestamp had no time zone, so that UTC was assumed. */
+  /** Whether UTC was assumed, because the original had no time zone. */
   readonly isAssumed: boolean;
 }
 
 const microTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z$/;
 const yearFirst =
   /^(\d{4})[-/](\d\d)[-/](\d\d)[T ](\d\d:\d\d:\d\d)(?:[.,](\d+))? ?(?:(Z|UTC|GMT)|(?:UTC|GMT)?([+-]\d\d):?(\d\d)?(?: [A-Z]{2,5})?)?$/i;
-/** Matches the Azure portal's American times, such as `3/1/2026, 1:05:09 PM`. Other dates that end with the year are ambiguous. */
+/** The Azure portal's times, such as `3/1/2026, 1:05:09 PM`. Other dates that end with the year are ambiguous. */
 const american = /^(\d\d?)\/(\d\d?)\/(\d{4}),? (\d\d?)(:\d\d:\d\d(?:\.\d+)?)\s([AP])M$/;
 
-/** Parses a date with a time, or a Unix time in seconds, milliseconds, microseconds or nanoseconds. Null for anything else. */
+/** Takes a date with a time, or a Unix time in seconds, milliseconds, microseconds or nanoseconds. Null for anything else. */
 export function parseTimestampInAnyFormat(value: unknown): NormalizedTimestamp | null {
   if (typeof value !== 'string' && typeof value !== 'number') return null;
   const text = String(value).trim();
@@ -39,7 +39,7 @@ function fromAmerican(text: string): string {
   return `${year}-${month.padStart(2, '0')}-${day.padStart(2, '0')}T${hours.padStart(2, '0')}${rest}`;
 }
 
-/** Infers the unit of a Unix time from its number of digits: from the year 2001 to 2286, a time in seconds has exactly ten. */
+/** The number of digits gives the unit: from the year 2001 to 2286, a time in seconds has exactly ten. */
 function fromUnix(text: string): NormalizedTimestamp | null {
   const [, seconds, smaller = '', fraction = ''] =
     /^([1-9]\d{9})((?:\d{3}){0,3})(?:\.(\d+))?$/.exec(text) ?? [];

@@ -5,11 +5,11 @@ import type { YamlFieldPath, ErrorAtFieldPath } from './yaml.ts';
 
 interface UnknownField {
   readonly path: YamlFieldPath;
-  /** The unused field names that the schema allows beside the unknown field, as candidates for a "did you mean" hint. */
+  /** The unused names that the schema allows there, for a "did you mean" hint. */
   readonly free: readonly string[];
 }
 
-/** Yields the fields of a value, at any depth, that its JSON Schema does not define. Values of the wrong type are skipped. */
+/** Values of the wrong type are skipped. */
 export function* unknownFields(
   value: unknown,
   schema: JsonSchema,
@@ -26,7 +26,7 @@ export function* unknownFields(
   const known = propertiesOf(schema);
   const { additionalProperties } = schema;
   for (const [key, child] of Object.entries(value) as [string, unknown][]) {
-    // Only the schema's own properties count, because every object inherits keys such as `constructor`, which are not valid fields.
+    // Every object inherits keys such as `constructor`, which are not valid fields.
     const property = known !== undefined && Object.hasOwn(known, key) ? known[key] : undefined;
     const inner = property ?? (typeof additionalProperties === 'object' ? additionalProperties : undefined);
     if (inner !== undefined) yield* unknownFields(child, inner, [...path, key]);
@@ -38,7 +38,7 @@ export function* unknownFields(
   }
 }
 
-/** Returns the properties that a JSON Schema defines, merged over its `anyOf` alternatives. Undefined if it defines none. */
+/** Merged over the `anyOf` alternatives. Undefined if the schema defines none. */
 function propertiesOf(schema: JsonSchema): Readonly<Record<string, JsonSchema>> | undefined {
   if (schema.properties !== undefined) return schema.properties;
   const forms = ((schema['anyOf'] ?? []) as readonly JsonSchema[])

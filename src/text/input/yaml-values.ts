@@ -3,27 +3,27 @@ import { isAlias, isMap, isScalar, isSeq, type Alias, type Node, type Scalar, ty
 import { isObject } from '../../core/locks/json.ts';
 import { parseYamlScalarLikeKubectl } from './kubectl-scalars.ts';
 
-/** Whether unquoted scalars such as `yes`, and the merge key `<<`, are read as kubectl does or as YAML 1.2 specifies. */
+/** How unquoted scalars such as `yes`, and the merge key `<<`, are read. */
 export type YamlDialect = 'kubectl' | 'yaml-1.2';
 
-/** LIMIT: YAML aliases may add at most this many values to a file, as in kubectl. More is a "billion laughs" attack or a mistake. */
+/** LIMIT: aliases may add this many values to a file, as in kubectl. More is a "billion laughs" attack or a mistake. */
 const aliasedMax = 1_200_000;
-/** LIMIT: a string counts as one more value per this many characters, so that YAML aliases cannot multiply it without bound. */
+/** LIMIT: a string counts as one more value per this many characters, so that aliases cannot multiply it without bound. */
 const charactersPerValue = 64;
 
 interface Anchored {
   readonly node: Node;
-  /** The converted value of a YAML node with an `&anchor`, and the number of values in it. Null while it is being converted. */
+  /** `size` counts the values in it. Null while the node is being converted. */
   result: { readonly value: unknown; readonly size: number } | null;
 }
 
 export class YamlToValueConverter {
-  /** Maps each YAML alias (`*name`) to the node that it refers to, so that errors can be located through aliases. */
+  /** So that errors can be located through aliases. */
   readonly targets = new Map<Alias, Node>();
   readonly #dialect: YamlDialect;
   readonly #anchors = new Map<string, Anchored>();
   #errors: [node: unknown, message: string][] = [];
-  /** `#size` counts the values converted so far, with YAML aliases expanded. `#aliased` counts those that aliases have added. */
+  /** `#size` counts the values so far, with aliases expanded. `#aliased` counts those that aliases have added. */
   #size = 0;
   #aliased = 0;
 
@@ -31,7 +31,7 @@ export class YamlToValueConverter {
     this.#dialect = dialect;
   }
 
-  /** Converts one YAML document, with errors for duplicate keys and invalid aliases. @throws Error if aliases expand too far */
+  /** The errors are duplicate keys and invalid aliases. @throws Error if aliases expand too far */
   convert(contents: unknown): { value: unknown; errors: readonly [node: unknown, message: string][] } {
     this.#anchors.clear();
     this.#errors = [];
@@ -83,7 +83,7 @@ export class YamlToValueConverter {
     for (const pair of items) {
       const [key, value] = [this.#valueOf(pair.key), this.#valueOf(pair.value)];
       if (key === '<<' && isScalar(pair.key) && pair.key.type === 'PLAIN') {
-        // In kubectl, a YAML merge key (`<<`) overrides earlier fields of the map. In standard YAML, the map's own fields win.
+        // In kubectl, a merge key overrides earlier fields. In standard YAML, the map's own fields win.
         for (const [name, each] of this.#merged(pair.key, value))
           if (this.#dialect === 'kubectl' || !own.has(name)) fields.set(name, each);
         continue;
@@ -96,7 +96,7 @@ export class YamlToValueConverter {
     return Object.fromEntries(fields);
   }
 
-  /** Returns the fields that a YAML merge key (`<<`) adds. Those of the first map come last, because they override later maps. */
+  /** The fields of the first map come last, because they override those of later maps. */
   #merged(key: Scalar, value: unknown): readonly [string, unknown][] {
     const maps: readonly unknown[] = Array.isArray(value) ? value : [value];
     if (maps.every(isObject)) return maps.toReversed().flatMap((map) => Object.entries(map));

@@ -5,20 +5,20 @@ import { messageOf } from '../../runtime/errors.ts';
 import { findYamlWhitespaceErrors } from './odd-spaces.ts';
 import { YamlToValueConverter, type YamlDialect } from './yaml-values.ts';
 
-/** A position in a file. Lines and columns start at 1. */
+/** Both start at 1. */
 export interface LineAndColumn {
   readonly line: number;
   readonly column: number;
 }
 
-/** An error in a YAML or JSON file. The message begins in lower case, because it is printed after the position. */
+/** The message begins in lower case, because it is printed after the position. */
 export interface YamlErrorAtPosition extends LineAndColumn {
   readonly message: string;
 }
 
 export type YamlFieldPath = readonly PropertyKey[];
 
-/** An error about one field of a YAML document. The message begins in lower case, because it is printed after the position. */
+/** The message begins in lower case too. */
 export interface ErrorAtFieldPath {
   readonly path: YamlFieldPath;
   readonly message: string;
@@ -26,17 +26,17 @@ export interface ErrorAtFieldPath {
 
 export interface YamlDocument {
   readonly value: unknown;
-  /** Returns the position of a field's key or list item. For a missing field, it is the position of the nearest existing parent. */
+  /** The position of a key or list item. For a missing field, that of the nearest existing parent. */
   readonly placeOf: (path: YamlFieldPath) => LineAndColumn;
 }
 
-/** LIMIT: at most this many errors are reported for one file. Many errors usually have one cause, and the first few show it. */
+/** LIMIT: many errors in a file usually have one cause, and the first few show it. */
 export const reportedYamlErrorsMax = 20;
 
-/** The `yaml` library's check for duplicate keys is off, because it takes minutes for a megabyte of keys. They are detected later. */
+/** The library's check for duplicate keys takes minutes for a megabyte of keys. They are detected later. */
 const options = { prettyErrors: false, uniqueKeys: false, schema: 'core', merge: false } as const;
 
-/** Parses all non-empty YAML documents in a text. It never throws, but returns errors with their line and column. */
+/** Skips empty documents, and never throws. */
 export function readYaml(
   text: string,
   dialect: YamlDialect = 'yaml-1.2',
@@ -52,7 +52,7 @@ export function readYaml(
       const parsed: readonly Document[] = parseAllDocuments(part, options);
       const spaces = findYamlWhitespaceErrors(part, parsed);
       for (const [offset, message] of spaces) faults.push({ ...place(offset), message });
-      // After invalid whitespace, such as no-break spaces, the YAML parser's own errors are only misleading, so they are not reported.
+      // After invalid whitespace, the parser's own errors only mislead.
       if (spaces.length > 0) continue;
       for (const document of parsed) {
         for (const { pos, message } of document.errors)
@@ -69,7 +69,7 @@ export function readYaml(
   return faults.length > 0 ? { faults: faults.slice(0, reportedYamlErrorsMax) } : { documents };
 }
 
-/** Splits concatenated JSON documents, as `jq` and `kubectl` write them. Any other text is returned as a single part. */
+/** Splits concatenated JSON documents, as `jq` and `kubectl` write them. Any other text is a single part. */
 function partsOf(text: string): readonly { readonly start: number; readonly part: string }[] {
   const starts = [0];
   if (/^\s*\{/.test(text)) {
@@ -91,7 +91,7 @@ function offsetAt(document: Document, path: YamlFieldPath, { targets }: YamlToVa
   return offset;
 }
 
-/** Returns the key and value nodes for one key or index of a YAML map or list. A list item is returned as both. */
+/** A list item is both key and value. */
 function childOf(node: unknown, step: PropertyKey): { key: unknown; value: unknown } | undefined {
   if (isMap(node)) return node.items.find(({ key }) => isScalar(key) && String(key.value) === String(step));
   const item = isSeq(node) && typeof step === 'number' ? node.items[step] : undefined;

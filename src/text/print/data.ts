@@ -1,6 +1,6 @@
 /**
- * Formats the JSON and YAML output of commands. Terminal control characters in the data are escaped in the format's own syntax, so they
- * cannot affect a terminal, and parsers still get the same data.
+ * Formats the JSON and YAML output of commands. Control characters are escaped in the format's own syntax, so they cannot affect a
+ * terminal, and parsers still get the same data.
  */
 import { Document, visit } from 'yaml';
 import { parseYamlScalarLikeKubectl } from '../input/kubectl-scalars.ts';
@@ -11,12 +11,12 @@ export function formatAsJsonOrYaml(data: unknown, format: DataFormat): string {
   return format === 'json' ? `${json(data, 2)}\n` : formatAsYaml(data);
 }
 
-/** Formats one item of streamed output, as with `--watch`: as a line of JSON, or as a YAML document that starts with `---`. */
+/** One item of streamed output, as with `--watch`. */
 export function formatJsonOrYamlStreamItem(data: unknown, format: DataFormat): string {
   return format === 'json' ? `${json(data)}\n` : `---\n${formatAsYaml(data)}`;
 }
 
-/** Matches the invisible characters that must be escaped in JSON and YAML output. The formats themselves use line feeds and tabs. */
+/** The invisible characters to escape. The formats themselves use line feeds and tabs. */
 const unreadable = /[^\P{C}\n\t]|[\u2028\u2029]/gu;
 
 function json(data: unknown, indent = 0): string {
@@ -26,9 +26,8 @@ function json(data: unknown, indent = 0): string {
 }
 
 /**
- * Whether a string must be double-quoted in YAML output. Unprintable characters need it, because only double quotes allow escapes. So do
- * strings that kubectl would misread as YAML 1.1, in which `yes` and `1_000` are not text, `<<` merges maps, and a block cannot start with
- * a tab.
+ * Only double quotes allow escapes. They are also needed where kubectl would misread a string as YAML 1.1, in which `yes` and `1_000` are
+ * not text, `<<` merges maps, and a block cannot start with a tab.
  */
 function needsQuotes(text: string): boolean {
   return (
@@ -38,7 +37,7 @@ function needsQuotes(text: string): boolean {
   );
 }
 
-/** All commands format their YAML with this function, which makes sure that kubectl reads the same values back. */
+/** All commands use this, so that kubectl reads the same values back. */
 export function formatAsYaml(data: unknown, { lineWidth = 0, aliasDuplicateObjects = true } = {}): string {
   const document = new Document(data, { aliasDuplicateObjects });
   visit(document, {

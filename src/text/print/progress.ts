@@ -2,7 +2,7 @@
 import { systemClock } from '../../runtime/clock.ts';
 import { printable } from './text.ts';
 
-/** A function that displays one progress message, which is passed without a line ending. */
+/** `line` has no line ending. */
 export type ProgressSink = (line: string) => void;
 
 export interface ProgressStream {
@@ -10,13 +10,13 @@ export interface ProgressStream {
   write(text: string): unknown;
 }
 
-/** LIMIT: outside a terminal, a progress line at this interval shows that a task of five minutes is alive, without filling a screen. */
+/** LIMIT: shows that a task of five minutes is alive, without filling a screen. */
 const logIntervalMs = 15_000;
 
-/** LIMIT: on a terminal, progress can be updated this often, because each update overwrites the same line. */
+/** LIMIT: can be short, because each update overwrites the same line. */
 const terminalIntervalMs = 1_000;
 
-/** A display for progress messages. `intervalMs` says how often to update it, and `done` ends the last line. */
+/** `intervalMs` says how often to update it, and `done` ends the last line. */
 export interface ProgressPrinter {
   readonly progress: ProgressSink;
   readonly intervalMs: number;
@@ -24,8 +24,8 @@ export interface ProgressPrinter {
 }
 
 /**
- * Creates a progress display for an output stream. On a terminal, a message that extends the current line's first message overwrites that
- * line, for example to add the elapsed time. Elsewhere, each message gets its own line.
+ * On a terminal, a message that extends the current line's first message overwrites that line, for example to add the elapsed time.
+ * Elsewhere, each message gets its own line.
  */
 export function showProgress(stream: ProgressStream): ProgressPrinter {
   if (stream.isTTY !== true) {
@@ -54,7 +54,7 @@ export function showProgress(stream: ProgressStream): ProgressPrinter {
 
 export type ProgressOptions = Partial<Pick<ProgressPrinter, 'progress' | 'intervalMs'>>;
 
-/** Runs `work`, and shows `line` at the start, again with the elapsed time every `intervalMs`, and finally with the total time. */
+/** Shows `line` at the start, again with the elapsed time every `intervalMs`, and finally with the total. */
 export async function runShowingElapsedTime<T>(
   line: string,
   { progress, intervalMs = logIntervalMs }: ProgressOptions,

@@ -1,4 +1,4 @@
-/** Quotes a word for the shell. Logs and clusters are untrusted, so pasting a suggested command must not run anything from them. */
+/** Logs and clusters are untrusted, so pasting a suggested command must not run anything from them. */
 export function quoteForShell(text: string): string {
   return /^[\w./@:%+=,-]+$/.test(text) && !text.startsWith('-') ? text : `'${text.replaceAll("'", `'\\''`)}'`;
 }

@@ -1,4 +1,4 @@
-/** Formats rows as a text table with aligned columns that fits the terminal. All commands use it for their tables. */
+/** The text table of all commands, with aligned columns that fit the terminal. */
 import { printable } from './text.ts';
 import { createTextStyler, type TextStyler, type TerminalTextStyle } from './terminal.ts';
 
@@ -10,20 +10,19 @@ export type Column<Row> = readonly [
 
 export interface TableOptions {
   readonly colour?: boolean;
-  /** The maximum number of characters in a table cell. Longer text is cut off with an ellipsis. */
+  /** A longer cell is cut off with an ellipsis. */
   readonly textMax?: number;
   readonly fit?: Fit | undefined;
 }
 
 /**
- * Says how a table is made to fit the terminal's width: which columns, given by their titles, may be shortened, and which may be omitted.
- * Columns with names that a user must be able to copy belong in neither list.
+ * The titles of the columns that may be shortened or omitted. Columns with names that a user must be able to copy belong in neither list.
  */
 interface Fit {
-  /** The maximum number of characters in a line of the table. With Infinity, no cell is shortened or cut. */
+  /** With Infinity, no cell is shortened or cut. */
   readonly width: number;
   readonly shorten: readonly string[];
-  /** The titles of the columns that are dropped, in this order, if the first rows are still too wide after shortening. */
+  /** Dropped in this order, if the first rows are still too wide after shortening. */
   readonly omit?: readonly string[];
 }
 
@@ -32,19 +31,19 @@ interface Cell {
   readonly style: TerminalTextStyle | null;
 }
 
-/** LIMIT: a table column is at most this wide by default, because a wider one would push the next column off the screen. */
+/** LIMIT: a wider column would push the next one off the screen. */
 const widthMax = 60;
-/** LIMIT: a shortened table cell keeps at least this many characters: the start of a pod's name, and its five random final ones. */
+/** LIMIT: keeps the start of a pod's name, and its five random final characters. */
 const shortenedMin = 14;
 const gap = '  ';
 
-/** A text table with aligned columns. It escapes control characters itself, so cells may contain untrusted text. */
+/** Escapes control characters itself, so cells may contain untrusted text. */
 export class Table<Row> {
   #columns: readonly Column<Row>[];
   readonly #textMax: number;
   readonly #paint: TextStyler;
   readonly #fit: TableOptions['fit'];
-  /** The width of each column; empty until the header is printed. Later rows only widen a column, unless the table must fit a width. */
+  /** Empty until the header is printed. Later rows only widen a column, unless the table must fit a width. */
   readonly #widths: number[] = [];
 
   constructor(
@@ -58,7 +57,7 @@ export class Table<Row> {
     this.#fit = isUnlimited ? undefined : fit;
   }
 
-  /** Formats a batch of rows. The first batch includes the header, and later ones, as with `--watch`, continue in the same columns. */
+  /** The first batch includes the header. Later ones, as with `--watch`, continue in the same columns. */
   print(rows: readonly Row[]): string {
     if (rows.length === 0) return '';
     const isFirst = this.#widths.length === 0;
@@ -81,7 +80,7 @@ export class Table<Row> {
     return this.#fit?.shorten.includes(title) === true;
   }
 
-  /** Narrows the widest of the columns that may be shortened, until the table fits or none can shrink. Returns whether it fits. */
+  /** Narrows the widest of the columns that may be shortened. Returns whether the table fits. */
   #narrow(): boolean {
     const widths = this.#widths;
     const total = widths.reduce((sum, width) => sum + gap.length + width);
@@ -97,7 +96,7 @@ export class Table<Row> {
     return true;
   }
 
-  /** Drops the next column that may be omitted, to make the table narrower. Returns false if no such column is left. */
+  /** False if no column that may be omitted is left. */
   #omitColumn(): boolean {
     const omitted = this.#fit?.omit?.find((each) => this.#columns.some(([title]) => title === each));
     if (omitted === undefined) return false;
@@ -110,7 +109,7 @@ export class Table<Row> {
     const padded = cells.map(({ text: whole, style }, column) => {
       const width = this.#widths[column] ?? 0;
       const text = this.#mayShorten(this.#columns[column]?.[0]) ? truncateMiddle(whole, width) : whole;
-      // A cell's padding is computed from its uncoloured text, because terminal colour codes take up characters but no width.
+      // Computed before colouring, because colour codes take up characters but no width.
       const padding = ''.padEnd(width - text.length);
       return `${style === null ? text : this.#paint(style, text)}${padding}`;
     });
@@ -118,7 +117,7 @@ export class Table<Row> {
   }
 }
 
-/** Replaces the middle of a long text with an ellipsis, because generated names, such as those of pods, differ at the end. */
+/** Generated names, such as those of pods, differ at the end. */
 export function truncateMiddle(text: string, width: number): string {
   if (text.length <= width) return text;
   const endLength = Math.floor((width - 1) / 2);

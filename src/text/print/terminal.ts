@@ -7,10 +7,7 @@ export interface TextOutputStream {
   write(text: string): unknown;
 }
 
-/**
- * Whether output to a stream may be coloured: the stream is a terminal, `TERM` is not `dumb`, and `NO_COLOR` is unset or empty.
- * SOURCE: https://no-color.org
- */
+/** SOURCE: https://no-color.org */
 export function supportsColour(
   { isTTY }: Pick<TextOutputStream, 'isTTY'>,
   env: Readonly<Partial<Record<string, string>>>,
@@ -18,14 +15,14 @@ export function supportsColour(
   return isTTY === true && (env['NO_COLOR'] ?? '') === '' && env['TERM'] !== 'dumb';
 }
 
-/** LIMIT: this width is assumed outside a terminal, because a pipe or a log is mostly read in a window that is at least so wide. */
+/** LIMIT: a pipe or a log is mostly read in a window that is at least so wide. */
 const usualWidth = 100;
 
 export function terminalWidthOrDefault({ columns = 0 }: Pick<TextOutputStream, 'columns'>): number {
   return columns > 0 ? columns : usualWidth;
 }
 
-/** Returns Infinity for a pipe or a file. It is meant for tables that people search with grep, whose cells must stay whole. */
+/** Infinity for a pipe or a file: for tables that people search with grep, whose cells must stay whole. */
 export function terminalWidthOrInfinity(stream: Pick<TextOutputStream, 'columns'>): number {
   return stream.columns === undefined ? Infinity : terminalWidthOrDefault(stream);
 }

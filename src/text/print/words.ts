@@ -1,6 +1,5 @@
 /** Formats counts, timestamps and lists for use in English sentences. */
 
-/** Formats Unix milliseconds as RFC 3339 with whole seconds, as Kubernetes does. */
 export function formatRfc3339Seconds(ms: number): string {
   return new Date(Math.floor(ms / 1_000) * 1_000).toISOString().replace('.000Z', 'Z');
 }
@@ -9,7 +8,7 @@ export function countWithNoun(count: number, one: string, many = `${one}s`): str
   return `${count} ${count === 1 ? one : many}`;
 }
 
-/** Joins items for a sentence: `a`, `a and b`, `a, b and c`. */
+/** `a`, `a and b`, `a, b and c`. */
 export function joinAsEnglishList(items: readonly string[], conjunction: 'and' | 'or' = 'and'): string {
   const last = items.at(-1) ?? '';
   return items.length < 2 ? last : `${items.slice(0, -1).join(', ')} ${conjunction} ${last}`;
