@@ -16,17 +16,15 @@ export interface EarlyReleaseBlockersOptions {
   readonly logger: Logger;
 }
 
-/** LIMIT: a granted permission or a lifted emergency stop of early releases shows in a policy's status within this time. */
+/** LIMIT: a granted permission or a lifted stop shows in a policy's status within this time. */
 const cacheMs = 60_000;
 
 export class EarlyReleaseBlockers {
   readonly #options: EarlyReleaseBlockersOptions;
   readonly #limit = new EarlyReleaseRateLimiter();
-  /**
-   * The reason why early releases of locks were stopped in a namespace, by namespace. It is kept here until it is stored in a ConfigMap.
-   */
+  /** The reasons of stops that are not yet stored in the ConfigMap, by namespace. */
   readonly #unwrittenStops = new Map<string, string>();
-  /** The last check of each namespace for an emergency stop or a missing permission that blocks early releases. */
+  /** The last check of each namespace for a stop or a missing permission. */
   readonly #cache = new Map<string, { readonly at: number; readonly obstacle: string | null }>();
   readonly #withoutPermission = new Set<string>();
 
@@ -34,15 +32,12 @@ export class EarlyReleaseBlockers {
     this.#options = options;
   }
 
-  /** Why the lock must not be released early now (an emergency stop, or the rate limit), or null. @throws KubeError */
+  /** Why the lock must not be released now: a stop, or the rate limit. @throws KubeError */
   async current(lock: LockRef): Promise<string | null> {
     return (await this.#stopReason(lock.namespace)) ?? this.#limitReason(lock);
   }
 
-  /**
-   * Why the lock could not be released early: an emergency stop, a missing permission, or the rate limit. Answers from a cache that is
-   * refreshed in the background; null if no such reason is known.
-   */
+  /** Like `current`, but also knows of a missing permission. The cache is refreshed in the background. */
   cached(lock: LockRef): string | null {
     const { clock, logger } = this.#options;
     const { namespace } = lock;
@@ -58,7 +53,7 @@ export class EarlyReleaseBlockers {
     return known?.obstacle ?? this.#limitReason(lock);
   }
 
-  /** Whether the last access check has shown that lockwarden may not patch, and so not release, the Leases of a namespace. */
+  /** Whether the last check showed that lockwarden may not patch the namespace's Leases. */
   lacksPermission(namespace: string): boolean {
     return this.#withoutPermission.has(namespace);
   }
@@ -67,7 +62,7 @@ export class EarlyReleaseBlockers {
     this.#limit.released(describeLock(lock), this.#options.clock.monotonicMs());
   }
 
-  /** Stops all early releases of locks in a namespace at once, and stores that stop in a ConfigMap in the background. */
+  /** Takes effect at once, and is stored in the background. */
   stop(namespace: string, reason: string): void {
     this.#cache.delete(namespace);
     this.#unwrittenStops.set(namespace, reason);

@@ -4,7 +4,7 @@ import { isSameRenewal, type ObservedStoredLock } from '../../core/stored.ts';
 import { updatedHolderRenewalTiming, type CoveredLock } from './holding.ts';
 
 export class CoveredLocks {
-  /** When the watch last showed a write to any Lease, on the monotonic clock. Such a write proves that etcd accepts writes. */
+  /** When the watch last showed a write to any Lease, on the monotonic clock. That proves that etcd accepts writes. */
   lastWriteAt = -Infinity;
   readonly #locks = new Map<string, CoveredLock>();
   readonly #isCovered: (lock: LockRef) => boolean;

@@ -7,10 +7,7 @@
 import { annotationLockKinds, type LockKind, type LockRef, type LockState } from '../../core/lock.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 
-/**
- * The kind of the same-named ConfigMap or Endpoints lock that the holder of a Lease holds too; null if there is none. `stateOf` returns
- * null for a lock that is not known.
- */
+/** The kind of the other lock, if any. `stateOf` returns null for a lock that is not known. */
 export function legacyLockKindAlsoHeld(
   lock: LockRef,
   stateOf: (lock: LockRef) => LockState | null,

@@ -31,17 +31,16 @@ import { HolderPodAndFenceCache } from './holder-cache.ts';
 
 /** LIMIT: the shortest pause between scans for late renewals. Scanning 10,000 locks takes a fraction of a millisecond. */
 const sweepMs = 100;
-/** LIMIT: the longest pause between two scans for late renewals, and so the longest time for which one goes unnoticed. */
+/** LIMIT: the longest pause, and so the longest time for which a late renewal goes unnoticed. */
 const idleMs = 1_000;
 
 /**
- * Releases the locks of dead holders early. Only lockwarden's leading replica does so, but every replica tracks renewals, so that a new
- * leader already knows how often each holder renews.
+ * Only the leading replica releases, but every replica tracks renewals, so that a new leader already knows how often each holder renews.
  */
 export class EarlyReleaseController implements LeaderTask {
   readonly #options: DeadHolderLockReleaserOptions;
   readonly #covered = new CoveredLocks((lock) => this.#options.deadHolderFor(lock).action !== 'Wait');
-  /** The locks whose renewal is late and whose holder a fence would stop, so that a release needs no proof of its death. */
+  /** The late holders that a fence would stop, so that a release needs no proof of their death. */
   readonly #fencedAndLate = new Map<LateHolderInvestigation, RenewalsStoppedWindow>();
   readonly #obstacles: EarlyReleaseBlockers;
   readonly #inquiries: DeadHolderEvidenceCollector;
@@ -106,15 +105,12 @@ export class EarlyReleaseController implements LeaderTask {
     });
   }
 
-  /**
-   * Whether lockwarden is known to lack the RBAC permission to release a lock. The check runs in the background once the lock's failover
-   * forecast (`outlook`) has been requested.
-   */
+  /** False until `outlook` has started the check, and that has finished. */
   lacksPermission({ namespace }: LockRef): boolean {
     return this.#obstacles.lacksPermission(namespace);
   }
 
-  /** Takes in a change that the watch shows. A renewal ends the investigation of whether the holder has died. */
+  /** Takes in a change that the watch shows. A renewal ends the investigation. */
   shown(lock: LockRef, before: ObservedStoredLock | null, latest: ObservedStoredLock | null): void {
     const covered = this.#covered.shown(lock, before, latest);
     if (covered === undefined) return;
@@ -131,7 +127,7 @@ export class EarlyReleaseController implements LeaderTask {
     else this.#releaser.checkWrite(covered, pace.renewed.state);
   }
 
-  /** Checks the locks whose renewal is due. Returns the delay before the next scan, in milliseconds. */
+  /** Returns the milliseconds until the next scan. */
   #sweep(): number {
     const now = this.#options.clock.monotonicMs();
     let next = now + idleMs;
@@ -149,7 +145,6 @@ export class EarlyReleaseController implements LeaderTask {
     return planRelease({ ...known, ...evidence }, clock.monotonicMs());
   }
 
-  /** Takes the next step for a lock with a late renewal: collect evidence, release it, or give up because the lease expired. */
   #check(holding: LateHolderInvestigation): void {
     if (!this.#isLeading || holding.isSettled) return;
     const step = this.#plan(holding);
@@ -164,7 +159,7 @@ export class EarlyReleaseController implements LeaderTask {
       holding.isExamined ||= step.why !== null;
       this.#inquiries.keep(holding, this.#options.holderPodOf(holding.lock), step.inquiries);
     } else {
-      // With a due time of 0, every scan for late renewals checks this lock, until it is released or no longer needs to be.
+      // Every scan now checks this lock, until it is released or no longer needs to be.
       holding.dueAt = 0;
       if (holding.isRunning('release') || (holding.outdated ?? 0) === holding.state.version) return;
       holding.why = null;

@@ -24,17 +24,14 @@ export interface HolderFenceQuery {
   readonly lock: LockRef;
   readonly holder: string;
   readonly pod: PodRef;
-  /** Whether to list the admission policy bindings of fences again, instead of using the cached list. */
+  /** Lists the bindings again, instead of using the cached list. */
   readonly isFresh?: boolean;
 }
 
-/** The admission policy bindings of the fences that reject writes (action `Deny`), by `NAMESPACE/NAME` of their lock. */
+/** The bindings with the action `Deny`, by `NAMESPACE/NAME` of their lock. */
 type Bindings = ReadonlyMap<string, readonly AdmissionPolicyBinding[]>;
 
-/**
- * LIMIT: the fences' admission policy bindings are listed once in this time, however many renewals are late, and once more before each
- * release.
- */
+/** LIMIT: the bindings are listed once in this time, however many renewals are late, and once more before each release. */
 const bindingsMs = 10_000;
 
 export class HolderFenceChecker {
@@ -47,7 +44,7 @@ export class HolderFenceChecker {
     this.#clock = clock;
   }
 
-  /** Whether a fence would reject the writes of the holder's pod once another pod holds the lock. @throws KubeError */
+  /** @throws KubeError */
   async of(
     { lock, holder, pod, isFresh = false }: HolderFenceQuery,
     signal: AbortSignal,
@@ -82,7 +79,7 @@ export class HolderFenceChecker {
     return unfenced('its fence does not match its pod, or names a resource or namespace that does not exist');
   }
 
-  /** Whether each item of the fence's `writes` list covers at least one namespace that exists. */
+  /** Whether each entry of `writes` covers a namespace that exists. */
   async #hasNamespaces({ namespace: own, writes }: InstalledFence, signal: AbortSignal): Promise<boolean> {
     const missing = writes.map((entry) => entry.namespaces ?? [own]).filter((names) => !names.includes(own));
     const found = new Set<string>();
@@ -99,7 +96,7 @@ export class HolderFenceChecker {
     if (isFresh || this.#listed === null || this.#clock.monotonicMs() >= this.#listed.until) {
       const listed = { until: Infinity, bindings: this.#listBindings() };
       this.#listed = listed;
-      // A slow or failed list of the bindings is cached too, so that an API server in trouble gets no further lists.
+      // A slow or failed list is cached too, so that an API server in trouble gets no further lists.
       const keep = (): void => void (listed.until = this.#clock.monotonicMs() + bindingsMs);
       listed.bindings.then(keep, keep);
     }
@@ -107,7 +104,7 @@ export class HolderFenceChecker {
   }
 
   async #listBindings(): Promise<Bindings> {
-    // The list request has no abort signal: the checks of several locks wait for it, so none of them may abort it.
+    // No signal: the checks of several locks wait for the list, so none of them may abort it.
     const all = await list(this.#client, {
       ...admissionPolicyBindings,
       labelSelector: fenceObjectsLabelSelector,
@@ -118,7 +115,7 @@ export class HolderFenceChecker {
     );
   }
 
-  /** Reads one object by listing with a field selector for its name, because lockwarden may list these resources but not get them. */
+  /** lockwarden may list these resources, but not get them. */
   async #named<T>(resource: Resource<T>, name: string, signal: AbortSignal): Promise<T | null> {
     const [found = null] = await list(
       this.#client,

@@ -12,7 +12,7 @@ import type { DeadHolderSettings } from '../../policy/policy.ts';
 import type { HolderFenceQuery, HolderFenceChecker } from './fences.ts';
 import type { FenceCheckResult } from './plan.ts';
 
-/** The state of a healthy holder's pod, and whether a fence would stop that pod. Each is null while unknown. */
+/** Each is null while unknown. */
 interface HolderPodAndFenceState {
   readonly report: PodProcessStatus | null;
   readonly fencing: FenceCheckResult | null;
@@ -21,7 +21,7 @@ interface HolderPodAndFenceState {
 interface CachedSurvey {
   readonly question: HolderFenceQuery;
   survey: HolderPodAndFenceState;
-  /** When to read the holder's pod and fences again, on the monotonic clock. */
+  /** On the monotonic clock. */
   dueAt: number;
 }
 
@@ -32,28 +32,25 @@ interface HolderPodAndFenceCacheOptions {
   readonly fences: HolderFenceChecker;
 }
 
-/**
- * LIMIT: how often a holder's fences are read again, and so how soon a changed fence shows in a policy's status. The holder's pod is read
- * only once, as its containers never change.
- */
+/** LIMIT: how soon a changed fence shows in a policy's status. The pod is read only once, as its containers never change. */
 const refreshMs = 60_000;
 /**
- * LIMIT: how soon fences are read again if none would reject the holder's writes. That is long enough for a fence that was applied together
- * with the lock's policy to come into force.
+ * LIMIT: how soon fences are read again if none would reject. That is long enough for a fence that was applied together with the policy to
+ * come into force.
  */
 const unfencedMs = 10_000;
 
 export class HolderPodAndFenceCache {
   readonly #options: HolderPodAndFenceCacheOptions;
   readonly #entries = new Map<string, CachedSurvey>();
-  /** Pods and fences are read for one lock at a time, so that a newly leading replica does not ask for thousands of pods at once. */
+  /** One lock at a time, so that a new leader does not ask for thousands of pods at once. */
   #queue: Promise<void> = Promise.resolve();
 
   constructor(options: HolderPodAndFenceCacheOptions) {
     this.#options = options;
   }
 
-  /** Returns what is cached about a holder's pod and fences. Missing or outdated results are read in the background. */
+  /** Missing or outdated results are read in the background. */
   cached(question: HolderFenceQuery, { action }: DeadHolderSettings): HolderPodAndFenceState {
     const key = describeLock(question.lock);
     const known = this.#entries.get(key);
@@ -72,12 +69,12 @@ export class HolderPodAndFenceCache {
     this.#entries.delete(describeLock(lock));
   }
 
-  /** Forgets all cached pods and fences, and skips the reads that are still queued. */
+  /** Also skips the reads that are still queued. */
   clear(): void {
     this.#entries.clear();
   }
 
-  /** Reads the holder's pod, and its fences if needed, into the cache entry. Never throws. */
+  /** Never throws. */
   async #read(entry: CachedSurvey, needsFence: boolean): Promise<void> {
     const { client, clock, logger, fences } = this.#options;
     const { question } = entry;

@@ -1,6 +1,6 @@
 /**
- * Collects the evidence for releasing a late holder's lock early: the state of the holder's pod, whether a fence would stop that pod, and
- * whether the lock has really not been renewed.
+ * Collects the evidence for releasing a late holder's lock: the state of its pod, whether a fence would stop that pod, and whether the lock
+ * has really not been renewed.
  */
 import type { KubeClient } from '../../kube-client/client.ts';
 import { isKubeErrorOfKind, KubeError } from '../../kube-client/errors.ts';
@@ -31,28 +31,24 @@ interface DeadHolderEvidenceCollectorOptions {
   /** When the watch last showed a write to any Lease, on the monotonic clock. */
   readonly lastWriteAt: () => number;
   readonly onEvidence: (holding: LateHolderInvestigation, evidence: Partial<DeadHolderEvidence>) => void;
-  /** Called if collecting evidence about a late holder fails with Forbidden, or because of a bug in lockwarden. */
+  /** Called only after Forbidden, or a bug in lockwarden. */
   readonly onError: (holding: LateHolderInvestigation, error: unknown) => void;
 }
 
 /**
- * LIMIT: the most holder pods that are watched at once. After an API server outage all renewals are late together, and each watch takes a
- * connection and about 7 KB of data. The permanent watches of holders that renew rarely get at most half.
+ * LIMIT: after an outage all renewals are late together, and each watch takes a connection and about 7 KB. The permanent watches of holders
+ * that renew rarely get at most half.
  */
 const podWatchesMax = 500;
 /**
- * LIMIT: the most locks whose fences are checked at once. Each check takes a few small requests, and three fenced locks are enough to
- * notice that many holders stopped renewing together.
+ * LIMIT: each check takes a few small requests, and three fenced locks are enough to notice that many holders stopped renewing together.
  */
 const fenceChecksMax = 8;
-/**
- * LIMIT: the rate at which watches of holder pods are started. The burst covers all leaders on a few lost nodes, and the low rate spares an
- * API server that is making all renewals late.
- */
+/** LIMIT: the burst covers all leaders on a few lost nodes, and the low rate spares an API server that is making all renewals late. */
 const podWatchStarts: RateLimit = { burst: podWatchesMax / 2, perSecond: 20 };
-/** LIMIT: if the rate limit does not yet allow another watch of a holder's pod, the watch waits this long before it tries again. */
+/** LIMIT: how long a watch waits for the rate limit before it tries again. */
 const turnMs = 250;
-/** LIMIT: the pause before a failed request about a late holder is repeated. Several attempts fit into a usual lease. */
+/** LIMIT: several attempts fit into a usual lease. */
 const retryMs = 2_000;
 
 export class DeadHolderEvidenceCollector {
@@ -64,10 +60,7 @@ export class DeadHolderEvidenceCollector {
     this.#options = options;
   }
 
-  /**
-   * Starts collecting the `wanted` kinds of evidence that a late holder is dead, within the concurrency limits, and stops collecting other
-   * kinds.
-   */
+  /** Starts the `wanted` inquiries, within the concurrency limits, and stops the others. */
   keep(
     holding: LateHolderInvestigation,
     pod: PodRef | null,
@@ -85,7 +78,7 @@ export class DeadHolderEvidenceCollector {
     }
   }
 
-  /** Collects one kind of evidence about a late holder. Reports errors, and never throws them. */
+  /** Never throws. */
   async #run(
     inquiry: DeadHolderEvidenceKind,
     holding: LateHolderInvestigation,
@@ -105,16 +98,15 @@ export class DeadHolderEvidenceCollector {
         holding.hasFenceFailed = true;
         logger.warn({ err: error, lock: describeLock(holding.lock) }, 'fences of a silent holder not known');
       }
-      // Ordinary API errors are not reported: in an outage they occur for every lock, and other components report the outage.
+      // In an outage, other API errors occur for every lock, and other components report them.
       if (isKubeErrorOfKind(error, 'forbidden') || !(error instanceof KubeError)) onError(holding, error);
     }
-    // During this pause before a retry, the task still counts against the concurrency limit. Afterwards it is started again if its evidence
-    // is still wanted.
+    // During this pause, the task still counts against the limit. Afterwards it is started again if it is still wanted.
     await sleep(waitMs, signal);
     this.#running[inquiry] -= 1;
   }
 
-  /** Watches the holder's pod from the resource version of the last renewal, so that it also sees the end of a pod deleted since. */
+  /** Starts at the version of the last renewal, so that it also sees the end of a pod deleted since. */
   async #watchPod(holding: LateHolderInvestigation, pod: PodRef, signal: AbortSignal): Promise<void> {
     const { client, clock, sleep, onEvidence } = this.#options;
     const { tenancy } = holding;
@@ -126,8 +118,8 @@ export class DeadHolderEvidenceCollector {
         onEvidence(holding, { report });
     };
     await watchFrom(holding.renewed.state.version).catch((error: unknown) => {
-      // The API server keeps watch history for a minute or more. If the resource version is older (410 Gone), the pod's current state may
-      // still prove that the holder is dead.
+      // The API server keeps watch history for a minute or more. If the version is older, the pod's current state may still prove the
+      // holder's death.
       if (!isKubeErrorOfKind(error, 'gone')) throw error;
       return watchFrom(null);
     });

@@ -15,16 +15,15 @@ import type { FenceCheckResult } from './plan.ts';
 export interface FailoverForecastInput {
   readonly kind: LockKind;
   readonly state: LockState;
-  /** The pod that lockwarden saw take the lock; null if the holder is no pod, or its pod is not known. */
+  /** Null if the holder is no pod, or its pod is not known. */
   readonly pod: PodRef | null;
   readonly deadHolder: DeadHolderSettings;
-  /** Why the lock cannot be released early at present, such as a missing permission; null if nothing blocks it. */
+  /** What blocks a release at present, such as a missing permission. */
   readonly obstacle: string | null;
-  /** The kind of a ConfigMap or Endpoints lock of the same name that the Lease's holder holds too, if one is known. */
+  /** The kind of a same-named lock that the holder holds too, if one is known. */
   readonly olderKind?: LockKind | null;
-  /** The state of the holder's pod, if it was read. */
+  /** The holder's pod, if it was read. */
   readonly report?: PodProcessStatus | null;
-  /** Whether a fence would reject the writes of the holder's pod after it has lost the lock, if that was checked. */
   readonly fencing?: FenceCheckResult | null;
 }
 
@@ -34,12 +33,12 @@ export interface FailoverForecast {
 }
 
 /**
- * LIMIT: a holder's clock counts as wrong only if its renew time is further than this from the API server's managedFields timestamp. That
- * timestamp has whole seconds, and a slow write adds some more.
+ * LIMIT: a holder's clock counts as wrong only if its renew time is further than this from the managedFields timestamp. That has whole
+ * seconds, and a slow write adds some more.
  */
 const clockOffMs = 5_000;
 
-/** Predicts whether the lock would be released early if its holder died now, and says why. Null if nobody holds the lock. */
+/** Null if nobody holds the lock. */
 export function forecastFailoverIfHolderDies(held: FailoverForecastInput): FailoverForecast | null {
   const { kind, state, deadHolder, obstacle, olderKind = null, fencing = null } = held;
   const { action, container } = deadHolder;
@@ -70,10 +69,7 @@ export function forecastFailoverIfHolderDies(held: FailoverForecastInput): Failo
 
 export type TerminationNeededForRelease = 'container' | 'pod';
 
-/**
- * Whether the holder's container or its whole pod must terminate before the lock is released early. Null if the holder's clock is wrong,
- * which may prevent a proof of its death.
- */
+/** Null if the holder's clock is wrong, which may prevent a proof of its death. */
 export function terminationNeededForRelease(
   pod: PodProcessStatus,
   state: LockState,
@@ -83,8 +79,8 @@ export function terminationNeededForRelease(
 }
 
 /**
- * A caveat to append to the failover forecast if the holder's clock is wrong. A container's termination proves the holder dead only if it
- * lies after the last renewal by both the holder's clock and the API server's, and the node's clock may agree with either.
+ * A container's termination proves the holder dead only if it lies after the last renewal by both the holder's clock and the API server's,
+ * and the node's clock may agree with either.
  */
 function clockRemark(state: LockState): string {
   const behindMs = holderClockBehindMs(state) ?? 0;

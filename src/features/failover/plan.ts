@@ -1,4 +1,6 @@
-/** Decides whether the lock of a holder whose renewal is late is released now, or which evidence must be collected first. Pure. */
+/**
+ * Decides whether a late holder's lock is released now, or which evidence must be collected first. Times are on the monotonic clock. Pure.
+ */
 import type { PodRef } from '../../core/facts.ts';
 import { identityContainsPodName, workloadOf } from '../../core/pod-names.ts';
 import {
@@ -21,12 +23,12 @@ import {
 /** Whether a fence would reject the writes of the holder's pod after it has lost the lock; if not, why. */
 export type FenceCheckResult = { readonly rejects: true } | { readonly rejects: false; readonly why: string };
 
-/** The evidence about a holder whose renewal is late. A field is null until that evidence arrives. */
+/** A field is null until that evidence arrives. */
 export interface DeadHolderEvidence {
   readonly report: PodProcessStatus | null;
   readonly fencing: FenceCheckResult | null;
   readonly reads: ConsecutiveReadsWithoutRenewal | null;
-  /** Whether several other fenced locks stopped being renewed at the same time, which suggests an outage, not a dead holder. */
+  /** Whether several fenced locks stopped being renewed together, which suggests an outage, not a dead holder. */
   readonly isInCrowd: boolean;
 }
 
@@ -39,7 +41,7 @@ export const emptyDeadHolderEvidence: DeadHolderEvidence = {
 
 interface EarlyReleasePlanInput extends DeadHolderEvidence {
   readonly deadHolder: DeadHolderSettings;
-  /** The holder's pod, which lockwarden saw take the lock or has found from the holder's identity; null if unknown. */
+  /** The pod that lockwarden saw take the lock, or has found from the holder's identity; null if unknown. */
   readonly pod: PodRef | null;
   readonly tenancy: HolderAcquireAndRenewTimes;
   readonly leaseMs: number;
@@ -48,23 +50,23 @@ interface EarlyReleasePlanInput extends DeadHolderEvidence {
 
 export type EarlyReleaseReason = ProcessEndProof | 'Silent';
 /**
- * A kind of evidence for releasing the lock of a holder whose renewal is late. `pod`: watch the holder's pod. `fence`: look for a fence
- * that would reject its writes. `lock`: read the lock repeatedly, to prove that it is not renewed.
+ * `pod`: watch the holder's pod. `fence`: look for a fence that would reject its writes. `lock`: read the lock repeatedly, to prove that it
+ * is not renewed.
  */
 export type DeadHolderEvidenceKind = 'pod' | 'fence' | 'lock';
 
 export type NextEarlyReleaseStep =
   | { readonly kind: 'release'; readonly ground: EarlyReleaseReason }
   | Wait
-  /** The lease has expired, so an early release would gain nothing. */
+  /** An early release would gain nothing any more. */
   | { readonly kind: 'expired' };
 
 interface Wait {
   readonly kind: 'wait';
-  /** When to decide again whether to release the lock, even without new evidence. On the monotonic clock. */
+  /** When to decide again, even without new evidence. */
   readonly until: number;
   readonly inquiries: readonly DeadHolderEvidenceKind[];
-  /** Why the lock is not released yet, for the log. Null if there is nothing to report, as when no renewal is missing. */
+  /** For the log. Null if there is nothing to report, as when no renewal is missing. */
   readonly why: string | null;
 }
 
@@ -73,18 +75,12 @@ interface Wait {
  * once: the fault is more likely between them and etcd, and their successors would fare no better.
  */
 export const lateLocksToSuspectOutageMin = 3;
-/**
- * LIMIT: holders that stop renewing within this time of each other count as stopping together. Clients that lose the API server notice it,
- * and return, within a few seconds of each other.
- */
+/** LIMIT: clients that lose the API server notice it, and return, within a few seconds of each other. */
 const crowdSlackMs = 5_000;
-/**
- * LIMIT: how often the early release of a late holder's lock is reconsidered, to notice a changed policy or a holder's pod that another
- * replica reports: every second, or every fifteenth of a long lease, up to ten seconds.
- */
+/** LIMIT: how often a release is reconsidered, to notice a changed policy, or a holder's pod that another replica reports. */
 const recheckMs = (leaseMs: number): number => Math.min(Math.max(1_000, leaseMs / 15), 10_000);
 
-/** The period in which a holder stopped renewing: after its last renewal, and before the next one counted as late. */
+/** A holder stopped renewing after its last renewal, and before the next one counted as late. */
 export interface RenewalsStoppedWindow {
   readonly renewedAt: number;
   readonly lateAt: number;
@@ -95,7 +91,6 @@ export function stoppedRenewingTogether(a: RenewalsStoppedWindow, b: RenewalsSto
   return Math.max(a.renewedAt, b.renewedAt) <= Math.min(a.lateAt, b.lateAt) + crowdSlackMs;
 }
 
-/** Decides whether to release a late holder's lock at `now` (monotonic clock), to wait for evidence, or to give up. */
 export function planRelease(situation: EarlyReleasePlanInput, now: number): NextEarlyReleaseStep {
   const { deadHolder, pod, rhythm, leaseMs } = situation;
   const endsAt = rhythm.last.shownAt + leaseMs;
@@ -140,10 +135,7 @@ function byProof(
   return wait(deadlines?.lateAt ?? Infinity, ['pod'], deadlines === null ? unknownRhythm : null);
 }
 
-/**
- * Whether the holder's identity can mean only this pod. A pod that was merely found by a name such as `db-0` may share that name with the
- * real holder in another namespace or cluster.
- */
+/** A pod that was merely found by a name such as `db-0` may share it with the real holder in another namespace or cluster. */
 function isOnlyPodOf(holder: string, { name, isFound }: PodRef): boolean {
   const isUnique = isFound !== true || (workloadOf(name)?.kind ?? 'StatefulSet') !== 'StatefulSet';
   return isUnique && identityContainsPodName(holder, name);
@@ -160,8 +152,7 @@ function bySilence(
   if (isInCrowd) return wait(Infinity, [], 'several locks fell silent together');
   if (fencing === null) return wait(Infinity, ['fence'], 'its fences are not known');
   if (!fencing.rejects) return wait(Infinity, [], fencing.why);
-  // Repeated reads of the lock must prove that it was not renewed for one whole renewal period. To leave a margin, they start two periods
-  // before the earliest release.
+  // The reads must prove one whole period without a renewal. To leave a margin, they start two periods before the earliest release.
   const readFrom = silentAt - 2 * periodMs;
   if (now < readFrom) return wait(readFrom);
   if (provenTimeWithoutRenewalMs(reads, now) < periodMs)

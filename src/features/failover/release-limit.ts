@@ -4,10 +4,7 @@
  */
 import type { MonotonicMs } from '../../core/time.ts';
 
-/**
- * LIMIT: a lock is released early at most three times in ten minutes. Three crashes of its holders can be chance; more suggest a fault that
- * will also hit the next holder.
- */
+/** LIMIT: three crashes of a lock's holders in ten minutes can be chance; more suggest a fault that will also hit the next holder. */
 const releasesMax = 3;
 const windowMs = 600_000;
 

@@ -7,7 +7,7 @@ import { patch } from '../../kube-client/requests.ts';
 import type { ResourceVersion } from '../../core/resource-version.ts';
 import { formatMicroTime } from '../../core/locks/recorded-time.ts';
 
-/** Releases a Lease. @throws KubeError, of the kind `conflict` if the Lease has changed since `version` */
+/** @throws KubeError; `conflict` if the Lease has changed since `version` */
 export async function releaseLease(
   client: KubeClient,
   lock: LockRef,
@@ -16,14 +16,14 @@ export async function releaseLease(
 ): Promise<void> {
   await patch(client, lockApiLocation(lock), leaseReleasePatch(version, atMs), {
     query: { fieldManager: 'lockwarden' },
-    // The release is not retried after a 429: the holder's renewals may be throttled too, so it must be decided anew.
+    // After a 429, the holder's renewals may be throttled too, so the release must be decided anew.
     isRepeated: false,
   });
 }
 
 /**
- * The JSON merge patch that releases one version of a Lease as client-go does, at the API server's time `atMs`. The holder is set to the
- * empty string: with null, the .NET client considers the Lease missing and never acquires it again.
+ * Releases as client-go does, at the API server's time `atMs`. The holder is the empty string: with null, the .NET client considers the
+ * Lease missing and never acquires it again.
  */
 export function leaseReleasePatch(version: ResourceVersion, atMs: number): Lease {
   const now = formatMicroTime(atMs);

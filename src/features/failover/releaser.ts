@@ -18,17 +18,17 @@ import { wasHolderWronglyDeclaredDead } from './self-check.ts';
 import { earlyReleaseStopConfigMapName } from './stop.ts';
 
 /**
- * How the attempt to release a late holder's lock ended. `recorded`: the policy only asks for a log line. `unproven`: the lease expired
- * first. `wrong`: a holder that was declared dead wrote again.
+ * `recorded`: the policy only asks for a log line. `unproven`: the lease expired first. `wrong`: a holder that was declared dead wrote
+ * again.
  */
 type EarlyReleaseOutcome = 'released' | 'recorded' | 'unproven' | 'conflict' | 'prevented' | 'wrong';
 
 export interface DeadHolderLockReleaserOptions extends EarlyReleaseBlockersOptions {
   readonly sleep: Sleep;
   readonly deadHolderFor: (lock: LockRef) => DeadHolderSettings;
-  /** The pod of a lock's present holder; null if it is not known. */
+  /** Null if it is not known. */
   readonly holderPodOf: (lock: LockRef) => PodRef | null;
-  /** The kind of a ConfigMap or Endpoints lock of the same name that the holder of a Lease holds too; null if there is none. */
+  /** The kind of a same-named lock that the holder holds too, if any. */
   readonly olderKindOf: (lock: LockRef) => LockKind | null;
   /** The API server's time, in Unix milliseconds. */
   readonly nowMs: () => number;
@@ -39,11 +39,11 @@ export interface DeadHolderLockReleaserOptions extends EarlyReleaseBlockersOptio
 interface Parts {
   readonly obstacles: EarlyReleaseBlockers;
   readonly fences: HolderFenceChecker;
-  /** Decides again, from the current evidence, whether the lock is to be released. */
+  /** Decides again, from the current evidence. */
   readonly plan: (holding: LateHolderInvestigation) => NextEarlyReleaseStep;
 }
 
-/** LIMIT: a release that fails with a transient error is tried at most this often in one lease, and at most once a second. */
+/** LIMIT: after transient errors, a release is tried at most this often in one lease, and at most once a second. */
 const attemptsMax = 15;
 const retryMs = 1_000;
 /** LIMIT: a tenant's own webhook or admission policy may reject a release with a message of any length, so the log cuts it. */
@@ -58,10 +58,7 @@ export class DeadHolderLockReleaser {
     this.#parts = parts;
   }
 
-  /**
-   * Releases a dead holder's lock, or only logs that it could have if the policy says `Record`. After a conflict or a transient error, a
-   * later attempt stays possible. Never throws.
-   */
+  /** Only logs if the policy says `Record`. After a conflict or a transient error, a later attempt stays possible. Never throws. */
   async release(
     holding: LateHolderInvestigation,
     ground: EarlyReleaseReason,
@@ -80,14 +77,14 @@ export class DeadHolderLockReleaser {
         count('conflict');
       } else if (isTransientError(error)) {
         holding.why = error.message;
-        // The reads that showed no renewal are discarded, because the holder's renewals may have hit the same transient error.
+        // Discard the reads, because the holder's renewals may have hit the same error.
         holding.evidence = { ...holding.evidence, reads: null };
         await sleep(Math.max(retryMs, holding.leaseMs / attemptsMax, error.retryAfterMs), signal);
       } else if (!signal.aborted) this.notReleased(holding, 'prevented', messageOf(error));
     }
   }
 
-  /** Checks once more that the early release is wanted and not blocked, and then patches the Lease. @throws KubeError */
+  /** @throws KubeError */
   async #write(
     holding: LateHolderInvestigation,
     ground: EarlyReleaseReason,
@@ -102,20 +99,20 @@ export class DeadHolderLockReleaser {
       holding.evidence = { ...holding.evidence, fencing };
     }
     const obstacle = await obstacles.current(lock);
-    // The release is decided again, because a renewal, a process pause or a policy change may have come during the requests above.
-    // INVARIANT: nothing is awaited between this decision and the write.
+    // A renewal, a process pause or a policy change may have come during the requests above. INVARIANT: nothing is awaited between this
+    // decision and the write.
     const step = plan(holding);
     const isWanted =
       step.kind === 'release' && step.ground === ground && deadHolderFor(lock).action !== 'Record';
     if (signal.aborted || !isWanted) return;
-    // INVARIANT: the release always names a resource version as its precondition, or it could overwrite a renewal.
+    // INVARIANT: the release always has a version as its precondition, or it could overwrite a renewal.
     const { version } = holding.state;
     if (obstacle !== null || version === null) {
       this.notReleased(holding, 'prevented', obstacle ?? 'the lock has no resource version');
       return;
     }
-    // The watch may show the release before the API server's answer arrives. `signal` is then aborted, and the replica forgets the holder's
-    // pod. So the release request does not use `signal`, and the pod was noted beforehand.
+    // The watch may show the release before the answer arrives. `signal` is then aborted, and the replica forgets the holder's pod. So the
+    // request does not use `signal`, and the pod was noted beforehand.
     await releaseLease(client, lock, version, nowMs()).catch((error: unknown) => {
       if (isOutcomeUnknownError(error))
         logger.warn(

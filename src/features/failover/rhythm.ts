@@ -1,13 +1,13 @@
-/** Measures how often a holder renews its lock, and derives when its next renewal is late. Pure. */
+/** Measures a holder's *rhythm*, the gaps between its recent renewals, and derives when its next renewal is late. Pure. */
 import { serverTimeOfLastRenewal, lockRecordOf } from '../../core/stamps.ts';
 import type { ObservedStoredLock } from '../../core/stored.ts';
 import { serverTimestampResolutionMs } from '../../core/time.ts';
 
-/** One renewal of a lock, with its time by three clocks: the replica's, the API server's and the holder's. */
+/** One renewal by three clocks: the replica's, the API server's and the holder's. */
 export interface WatchedRenewal {
-  /** When the watch showed the renewal, on the monotonic clock. The renewal was stored no later than that. */
+  /** When the watch showed it, on the monotonic clock. It was stored no later than that. */
   readonly shownAt: number;
-  /** The API server's managedFields timestamp of the renewal, in Unix milliseconds cut to whole seconds. */
+  /** Its managedFields timestamp, in Unix milliseconds cut to whole seconds. */
   readonly stampedAt: number | null;
   /** The renew time that the holder wrote. */
   readonly writtenAt: number | null;
@@ -15,45 +15,33 @@ export interface WatchedRenewal {
 
 export interface RecentRenewalIntervals {
   readonly last: WatchedRenewal;
-  /** The intervals between the holder's latest renewals, oldest first. */
+  /** Oldest first. */
   readonly gapsMs: readonly number[];
 }
 
-/**
- * LIMIT: this many renewal intervals are remembered, about a minute with client-go's defaults. After one slow renewal, lockwarden waits
- * longer for renewals until that interval is forgotten.
- */
+/** LIMIT: about a minute with client-go's defaults. After one slow renewal, lockwarden waits longer until that gap is forgotten. */
 const gapsMax = 32;
 /**
- * LIMIT: a renewal counts as late after the usual interval times this factor, plus the margin below. client-go renews every two seconds to
- * within milliseconds, and a busy API server adds some 100 ms. Of 56 renewals that were late by this threshold, four still arrived.
+ * LIMIT: a renewal is late after the usual gap times this factor, plus the margin. client-go renews every two seconds to within
+ * milliseconds, and a busy API server adds some 100 ms. Of 56 renewals that were late by this threshold, four still arrived.
  */
 const lateFactor = 1.25;
 const lateMarginMs = 300;
-/**
- * LIMIT: a holder whose interval is unknown is assumed to renew this often within one lease. With client-go's defaults (15 s, 10 s, 2 s),
- * it renews at least every 3 s.
- */
+/** LIMIT: assumed while a holder's rhythm is unknown. With client-go's defaults (15 s, 10 s, 2 s), it renews at least every 3 s. */
 const renewalsInLease = 5;
 /**
- * LIMIT: a renewal this soon after the previous write is the one that follows an acquisition, and does not show the holder's interval. The
- * clients that were recorded renew within 220 ms of acquiring, or after a good part of their interval.
+ * LIMIT: a renewal this soon is the one that follows an acquisition, and does not show the rhythm. The clients that were recorded renew
+ * within 220 ms of acquiring, or after a good part of their interval.
  */
 const atOnceMs = 250;
-/**
- * LIMIT: a holder's renewal interval counts as known only after this many intervals that span the time below. Fewer may be a burst of
- * writes at the start of a leadership term.
- */
+/** LIMIT: the rhythm is known only after this many gaps that span the time below. Fewer may be a burst of writes at the start of a term. */
 const gapsMin = 3;
 const spanMinMs = 5_000;
-/**
- * LIMIT: until this many renewal intervals are measured, lockwarden waits one more interval before it releases a lock for missed renewals,
- * because the holder's jitter may not have shown yet.
- */
+/** LIMIT: with fewer gaps, a release for missed renewals waits one gap more, because the holder's jitter may not have shown yet. */
 const gapsSettled = 8;
 /**
- * If a holder's renewal interval is longer than this, its pod is watched all the time. Waiting for a late renewal first would waste most of
- * the time that an early release can save.
+ * If a holder's gaps are longer, its pod is watched all the time. Waiting for a late renewal first would waste most of the time that an
+ * early release can save.
  */
 const rareMs = 10_000;
 
@@ -65,7 +53,7 @@ export function watchedRenewalOf({ state, since }: ObservedStoredLock): WatchedR
   };
 }
 
-/** Adds the interval before the renewal `last` to the holder's recent renewal intervals. `before` is null for a new holder. */
+/** `before` is null for a new holder. */
 export function intervalsAfterRenewal(
   before: RecentRenewalIntervals | null,
   last: WatchedRenewal,
@@ -76,8 +64,8 @@ export function intervalsAfterRenewal(
 }
 
 /**
- * The time between two stored renewals. The arrival times of watch events are not used, because delayed events arrive in bursts. The
- * holder's own renew times are exact, whatever its time zone, but are used only if the API server's managedFields timestamps confirm them.
+ * Arrival times are not used, because delayed events arrive in bursts. The holder's own renew times are exact, whatever its time zone, but
+ * count only if the managedFields timestamps confirm them.
  */
 function gapBetween(first: WatchedRenewal, second: WatchedRenewal): number | null {
   const [stampedMs, writtenMs] = (['stampedAt', 'writtenAt'] as const).map((key) =>
@@ -89,16 +77,12 @@ function gapBetween(first: WatchedRenewal, second: WatchedRenewal): number | nul
   return isConfirmed ? writtenMs : stampedMs + serverTimestampResolutionMs;
 }
 
-/** The longest of the last three renewal intervals. Null if the holder has renewed only right after acquiring the lock. */
+/** The longest of the last three gaps. Null if the holder has renewed only right after acquiring the lock. */
 function recentMs({ gapsMs }: RecentRenewalIntervals): number | null {
   const longestMs = Math.max(0, ...gapsMs.slice(-3));
   return longestMs > atOnceMs ? longestMs : null;
 }
 
-/**
- * Whether the holder renews so rarely that its pod is always watched. Until an interval between its renewals is measured, it is estimated
- * from the lease duration.
- */
 export function renewsRarely(rhythm: RecentRenewalIntervals, leaseMs: number): boolean {
   return expectedGapMs(rhythm, leaseMs) > rareMs;
 }
@@ -107,7 +91,7 @@ function expectedGapMs(rhythm: RecentRenewalIntervals, leaseMs: number): number 
   return recentMs(rhythm) ?? leaseMs / renewalsInLease;
 }
 
-/** When to start watching the holder's pod, on the monotonic clock. An estimate is enough, as watching early does no harm. */
+/** On the monotonic clock. An estimate is enough, as watching early does no harm. */
 export function holderPodWatchStartsAt(rhythm: RecentRenewalIntervals, leaseMs: number): number {
   const { shownAt } = rhythm.last;
   return renewsRarely(rhythm, leaseMs) ? shownAt : shownAt + overdueMs(expectedGapMs(rhythm, leaseMs));
@@ -117,23 +101,23 @@ function overdueMs(gapMs: number): number {
   return gapMs * lateFactor + lateMarginMs;
 }
 
-/** The times, on the monotonic clock, at which a holder's next renewals count as missed. */
+/** Times are on the monotonic clock. */
 export interface MissedRenewalDeadlines {
-  /** The longest time between two renewals of a holder that is on time, including a margin. */
+  /** The longest gap of a holder that is on time, including a margin. */
   readonly periodMs: number;
-  /** The time from which the holder has missed one renewal. */
+  /** From when it has missed one renewal. */
   readonly lateAt: number;
-  /** The time from which the holder has missed at least two renewals, even if it has more jitter than it has shown so far. */
+  /** From when it has missed at least two, even if it has more jitter than it has shown so far. */
   readonly silentAt: number;
 }
 
-/** The times at which the holder's next renewals count as missed. Null until enough of its renewal intervals are measured. */
+/** Null until enough gaps are measured. */
 export function missedRenewalDeadlinesOf(
   { last, gapsMs }: RecentRenewalIntervals,
   leaseMs: number,
 ): MissedRenewalDeadlines | null {
   const longestMs = Math.max(0, ...gapsMs);
-  // An interval far shorter than the longest comes from an extra write, such as the renewal right after acquiring the lock.
+  // A gap far shorter than the longest comes from an extra write, such as the renewal right after acquiring the lock.
   const regular = gapsMs.filter((each) => each >= longestMs / 4);
   const spanMs = gapsMs.reduce((sum, each) => sum + each, 0);
   if (regular.length < gapsMin || spanMs < Math.min(spanMinMs, leaseMs / 2)) return null;

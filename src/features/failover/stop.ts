@@ -1,7 +1,6 @@
 /**
- * The emergency stop of early lock releases in a namespace, which is set when a holder that was declared dead writes again. The stop is a
- * ConfigMap in lockwarden's own namespace, so it survives restarts and no tenant can lift it. An administrator deletes it to enable early
- * releases again.
+ * The emergency stop of early releases in a namespace, which is set when a holder that was declared dead writes again. It is a ConfigMap in
+ * lockwarden's own namespace, so it survives restarts and no tenant can lift it. An administrator lifts it by deleting it.
  */
 import { quoteUntrustedText } from '../../core/message.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
@@ -9,14 +8,14 @@ import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import { create, get } from '../../kube-client/requests.ts';
 import { configMaps } from '../../kube-client/resources.ts';
 
-/** The ConfigMap that stops early releases of locks in the whole cluster. Only earlier lockwarden versions write it. */
+/** Stops releases in the whole cluster. Only earlier versions of lockwarden write it. */
 const clusterStopName = 'lockwarden-early-release-stopped';
 
 export function earlyReleaseStopConfigMapName(namespace: string): string {
   return `${clusterStopName}.${namespace}`;
 }
 
-/** Why early releases of locks are stopped in `namespace`; null if they are not. @throws KubeError */
+/** Null if releases are not stopped. @throws KubeError */
 export async function readEarlyReleaseStopReason(
   client: KubeClient,
   ownNamespace: string,
@@ -35,7 +34,7 @@ export async function readEarlyReleaseStopReason(
   return inCluster ?? inNamespace;
 }
 
-/** Creates the ConfigMap that stops early releases of locks in `namespace`, unless it exists. @throws KubeError */
+/** @throws KubeError */
 export async function stopEarlyReleasesInNamespace(
   client: KubeClient,
   ownNamespace: string,
