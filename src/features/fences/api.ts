@@ -15,7 +15,7 @@ import { labelKeyRegex, labelValueRegex } from '../../policy/selector.ts';
 
 /** LIMIT: the API server's maximum length for the name of a ServiceAccount or a Lease. */
 const nameMaxLength = 253;
-/** LIMIT: the most items in a list of a LockFence. With selectors, each item of `writes` needs an admission policy binding. */
+/** LIMIT: with selectors, each entry of `writes` needs its own binding. */
 export const fenceSpecListMaxItems = 32;
 
 const name = (description: string): z.ZodString =>
@@ -96,12 +96,10 @@ export interface LockFence extends z.infer<typeof spec> {
   readonly namespace: string;
 }
 
-/** The name of the Deployment, StatefulSet or DaemonSet that runs a fence's candidates. */
 export function fenceWorkloadOf({ candidates }: LockFence): string {
   return candidates.workload ?? candidates.serviceAccount;
 }
 
-/** A fence's name in messages: `lockfence/NAMESPACE/NAME`. */
 export function describeFence({ namespace, name: own }: Pick<LockFence, 'namespace' | 'name'>): string {
   return `lockfence/${namespace}/${own}`;
 }

@@ -4,11 +4,11 @@
  *
  * The admission policy's parameter is the lock, from this API server's cache. INVARIANT: an expression never fails, and a lock counts as
  * free unless its lease is known to be unexpired. A stale cache must not reject a new leader, so the lock's age is measured against the
- * managedFields timestamp that the API server has just put on this write. A deletion, `scale`, an eviction and the removal of a finalizer
- * get no such timestamp, and CEL has no clock. For these, lockwarden writes into the policy which renew time it has seen expire.
+ * *stamp*: the managedFields timestamp that the API server has just put on this write. A deletion, `scale`, an eviction and the removal of
+ * a finalizer get no stamp, and CEL has no clock. For these, lockwarden writes into the policy which renew time it has seen expire.
  *
  * LIMIT: at an API server whose cache lags, the successor of a released lock is rejected until the old lease expires. A write without a
- * timestamp can be rejected for as long as the cache lags.
+ * stamp can be rejected for as long as the cache lags.
  */
 import type { AdmissionPolicy } from '../../kube-client/objects.ts';
 import { all, any, celString, not, celVariablesOf, type Variable } from '../../webhook/registration/cel.ts';
@@ -21,15 +21,15 @@ import {
 } from '../../webhook/registration/lease-cel.ts';
 import { workloadHolderIdentityPattern, podNameLengthMax, workloadPodNamePattern } from './pods.ts';
 
-/** A CEL list with the name of the pod that the writer's token is bound to; empty if the token is bound to no pod. */
+/** A list with the pod that the writer's token is bound to; empty if there is none. */
 const writerPods = "request.userInfo.?extra[?'authentication.kubernetes.io/pod-name'].orValue([])";
 
-/** A CEL test of whether the holder identity `h` belongs to the pod named `p`: it begins with that name, and no letter or digit follows. */
+/** Whether the holder identity `h` belongs to the pod named `p`. */
 const isOfPod = "h.startsWith(p) && !h.substring(size(p)).matches('^[a-z0-9]')";
 
 /**
- * A CEL test of whether the writer is a candidate of the election, and another candidate holds the lock. The API server evaluates it for
- * every write that the fence covers, so the usual cases come first: the writer is no candidate, or it is the leader.
+ * The API server evaluates this for every write that the fence covers, so the usual cases come first: the writer is no candidate, or it is
+ * the leader.
  */
 export function isWriteByStandbyCel(namespace: string, serviceAccount: string, workload: string): string {
   const isRejected = all(
@@ -45,7 +45,7 @@ export function isWriteByStandbyCel(namespace: string, serviceAccount: string, w
   );
 }
 
-/** The text at the end of every rejection message of a fence, by which such rejections are recognised. */
+/** Ends every rejection message, so that a fence's rejections can be recognised. */
 export const fenceRejectionSuffix = '[lockwarden F1 NotTheHolder]';
 
 const stampsOf = (entries: string): string =>
@@ -69,25 +69,21 @@ const refusal = [
   `'; ${fenceRejectionSuffix}'`,
 ].join(' +\n');
 
-/**
- * The renew time that a fence quotes in its rejection message, which shows how fresh that API server's copy of the lock is. Null for fences
- * that earlier lockwarden versions wrote.
- */
+/** Shows how fresh that API server's copy of the lock is. Null for fences that earlier versions wrote. */
 export function renewTimeInRejectionMessage(message: string): string | null {
   return /; last renewed at (\S+); if [^;]+; \[/.exec(message)?.[1] ?? null;
 }
 
 /**
- * The CEL variables of a fence's admission policy. The logic is in variables because Kubernetes type-checks validations: a MicroTime is a
- * timestamp there, but a string at run time.
+ * The logic is in variables because Kubernetes type-checks validations: a MicroTime is a timestamp there, but a string at run time.
  *
  * @param expiredRenewal a renew time whose lease is known to have expired. INVARIANT: the fence lets writes pass only while the lock has
- * exactly that renew time, so the next renewal or takeover puts the fence in force again, whether lockwarden runs or not.
+ * exactly that renew time, so the next renewal or takeover puts it in force again, whether lockwarden runs or not.
  */
 export function fenceCelVariablesFor(expiredRenewal?: string): readonly Variable[] {
   return celVariablesOf({
     isTimed: all(paramLeaseCel.hasRenewTime, paramLeaseCel.hasDuration),
-    // Each managedFields timestamp of the old and new object is a lower bound on the time of this write. A deletion adds none.
+    // Each stamp of the old and new object is a lower bound on the time of this write. A deletion adds none.
     stamps: `${stampsOf(newLeaseCel.entries)} + ${stampsOf(oldLeaseCel.entries)}`,
     hasRunOut: all(
       'variables.isTimed',
@@ -95,7 +91,7 @@ export function fenceCelVariablesFor(expiredRenewal?: string): readonly Variable
     ),
     wasSeenToRunOut:
       expiredRenewal === undefined ? 'false' : `${paramLeaseCel.renewTime} == ${celString(expiredRenewal)}`,
-    // A write that changes nothing does no harm, and gets no new managedFields timestamp by which to tell the lease's age.
+    // Such a write does no harm, and gets no new stamp by which to tell the lease's age.
     changesNothing: 'object == oldObject',
     mayPass: any(
       not('variables.isTimed'),
@@ -107,7 +103,6 @@ export function fenceCelVariablesFor(expiredRenewal?: string): readonly Variable
   });
 }
 
-/** The renew time that a fence's stored admission policy treats as expired; undefined if there is none. */
 export function expiredRenewTimeInFencePolicy(policy: AdmissionPolicy): string | undefined {
   const variable = policy.spec?.variables?.find(({ name }) => name === 'wasSeenToRunOut');
   return / == '([-+.:\dTZ]+)'$/.exec(variable?.expression ?? '')?.[1];

@@ -1,7 +1,4 @@
-/**
- * Supplies the controller of fences with what this replica knows for a fence: who holds the fence's Lease, and which Leases in its
- * namespace are unexpired.
- */
+/** Tells the reconciler what this replica knows: who holds a fence's Lease, and which Leases in its namespace are unexpired. */
 import { KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
 import { readPodByName } from '../../kube-client/pod-reports.ts';
 import type { LockRef } from '../../core/lock.ts';
@@ -22,7 +19,7 @@ type Sources = PickDependencies<'client' | 'clock' | 'memories'>;
 export class FenceLeaseStateReader {
   readonly #sources: Sources;
   readonly #locksIn: (namespace: string) => readonly LockRef[];
-  /** The ServiceAccount of each holder's pod, cached by leadership term, so that the pod is read only once. */
+  /** By leadership term, so that the holder's pod is read only once. */
   readonly #accounts = new WeakMap<object, PodServiceAccountInfo>();
 
   constructor(sources: Sources, locksIn: (namespace: string) => readonly LockRef[]) {
@@ -41,7 +38,7 @@ export class FenceLeaseStateReader {
         const shown = each.kind === 'Lease' ? memories.shown(each, at) : null;
         return shown === null ? [] : leaseIfUnexpired(each.name, shown.state, { ...shown, now });
       });
-    // The Lease's state and last renewal are read together, before the request for the pod, so that they describe one moment.
+    // Read both before the request for the pod, so that they describe one moment.
     const [memory, observation] = [memories.memoryOf(lock), memories.shown(lock, at)?.observation ?? null];
     const account = await this.#accountOf(lock, signal);
     return { holder: fenceLockHolderOf(memory, account, { observation, now }), liveLeases };
@@ -59,8 +56,8 @@ export class FenceLeaseStateReader {
       this.#accounts.set(term, account);
       return account;
     } catch (error) {
-      // If the holder's pod cannot be read, its ServiceAccount counts as unknown, and the next reconciliation tries again. The error must
-      // not keep the fence's admission policy from being written, or from allowing writes again after the lock has expired.
+      // The next reconciliation tries again. The error must not keep the fence from being written, or from allowing writes again after the
+      // lease has expired.
       if (error instanceof KubeError && !signal.aborted) return podServiceAccountInfoOf(null);
       throw error;
     }

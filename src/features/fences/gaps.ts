@@ -1,5 +1,5 @@
 /**
- * Finds the weaknesses of a fence: the cases in which it does not do what its author wants. The LockFence's status and the commands `lint`,
+ * Finds the *gaps* of a fence: the cases in which it does not do what its author wants. The LockFence's status and the commands `lint`,
  * `explain` and `prove` all use this file. Pure.
  */
 import { quoteUntrustedText, releaseCommandLine } from '../../core/message.ts';
@@ -13,7 +13,7 @@ import { kubectlResourceNameOf, canFenceProtectResource, resourcesProtectedBy } 
 import type { ServedResources } from './served.ts';
 
 export interface FenceProtectionGap {
-  /** The kind of the fence's weakness, which is also the `reason` of the LockFence's `Ready` condition. */
+  /** Also the `reason` of the `Ready` condition. */
   readonly kind:
     | 'HolderNotRecognised'
     | 'LongWorkloadName'
@@ -24,10 +24,7 @@ export interface FenceProtectionGap {
     | 'LockRunOut'
     | 'MayImpersonate'
     | 'UnlabelledWrites';
-  /**
-   * Whether this weakness of the fence is a mistake that somebody must correct. The other weaknesses affect few writes, may never matter,
-   * or end with the next election.
-   */
+  /** Whether somebody must correct it. The other gaps affect few writes, may never matter, or end with the next election. */
   readonly isFault: boolean;
   readonly path: YamlFieldPath;
   readonly why: string;
@@ -37,24 +34,21 @@ export interface FenceProtectionGap {
 export interface ClusterStateForFence extends FenceNamespaceLeases {
   readonly served: ServedResources;
   readonly lacksNamespace?: ((name: string) => boolean) | undefined;
-  /** All fences in the namespace of the fence that is being checked. */
+  /** All fences in the same namespace. */
   readonly fences?: readonly LockFence[];
-  /** Whether the ServiceAccount of the fence's candidates may impersonate other users. Null if that could not be checked. */
+  /** Whether the candidates' ServiceAccount may. Null if that could not be checked. */
   readonly mayImpersonate?: boolean | null;
 }
 
-/**
- * A fence, with two values that only its stored admission policy has. If they are absent, the values that `lockwarden fence` would print
- * apply.
- */
+/** Only a stored admission policy has these two values. If they are absent, those that `lockwarden fence` would print apply. */
 export type FenceWithStoredPolicyValues = LockFence & {
-  /** The regular expression by which the fence's admission policy recognises the holder identities of the workload's pods. */
+  /** The regular expression by which the policy recognises the holder identities of the workload's pods. */
   readonly identities?: string | undefined;
-  /** The renew time that the fence's admission policy treats as expired. While the lock has it, the fence rejects nothing. */
+  /** The renew time that the policy treats as expired. While the lock has it, the fence rejects nothing. */
   readonly expiredRenewal?: string | undefined;
 };
 
-/** Finds all weaknesses of a fence. Those that affect the most writes come first, and mistakes before the others. */
+/** The gaps that affect the most writes come first, and faults before the others. */
 export function findFenceProtectionGaps(
   fence: FenceWithStoredPolicyValues,
   facts: ClusterStateForFence,
@@ -123,9 +117,9 @@ function otherLockGaps(
   const candidate = new RegExp(workloadHolderIdentityPattern(workload));
   const other = liveLeases.find(({ name, identity }) => {
     const pod = candidate.exec(identity)?.[0].replace(/[^a-z0-9]$/, '');
-    // A Lease that is named after its holder's pod only shows that this pod is alive, and is not the lock of an election.
+    // A Lease that is named after its holder's pod only shows that this pod is alive, and is no lock.
     if (name === fence.lock || pod === undefined || name.includes(pod)) return false;
-    // If the workload's second Lease has its own fence for other resources, the author has said which lock protects what.
+    // If the second Lease has its own fence for other resources, the author has said which lock protects what.
     const own = fences.filter(({ lock }) => lock === name);
     return own.length === 0 || own.some((each) => fencesConflictOverSameWrites(fence, each));
   });
@@ -159,8 +153,8 @@ function expiryGaps(
 }
 
 /**
- * The weakness of a fence whose ServiceAccount may impersonate other users. It does not count as a mistake, because the program may need
- * the permission, as Flux does, or never use it. The fence still covers the writes without impersonation.
+ * No fault, because the program may need the permission, as Flux does, or never use it. The fence still covers the writes without
+ * impersonation.
  */
 export function impersonationProtectionGapOf({
   candidates,
@@ -224,10 +218,7 @@ function namespaceGaps(
   });
 }
 
-/**
- * The subresources for which admission sees a Scale, an Eviction or a Binding, which lacks the labels of the parent object. A label
- * selector never matches writes to them.
- */
+/** For these subresources, admission sees a Scale, an Eviction or a Binding, which lacks the labels of the parent object. */
 const unlabelled = ['scale', 'eviction', 'binding'];
 
 function labelGaps(

@@ -14,7 +14,7 @@ export interface FencedServiceAccount extends Pick<LockFence, 'namespace' | 'can
 }
 
 /**
- * The RBAC permissions that allow impersonation. The last two are for constrained impersonation.
+ * The last two are for constrained impersonation.
  * SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/user-impersonation/
  */
 const permissions = [
@@ -29,7 +29,7 @@ const namespacedPermissions = permissions.filter(({ resource }) => resource === 
 
 type Rule = Partial<Record<'apiGroups' | 'resources' | 'verbs', readonly string[]>>;
 
-/** Whether an RBAC rule allows impersonation. `resourceNames` are ignored: one name is enough to get past a fence. */
+/** `resourceNames` are ignored: one name is enough to get past a fence. */
 export function allowsImpersonation(rule: Rule, scope: 'cluster' | 'namespace'): boolean {
   const has = (values: readonly string[] | undefined, wanted: string): boolean =>
     values?.some((value) => value === wanted || value === '*') === true;
@@ -54,9 +54,8 @@ export function namespacesOfFence({ namespace, writes }: FencedServiceAccount): 
 }
 
 /**
- * Asks with SubjectAccessReviews whether the fence's ServiceAccount may impersonate. LIMIT: such a request is about one name or all names,
- * so this misses a permission to impersonate only certain names, and a permission in a namespace that the fence does not name. @throws
- * KubeError
+ * LIMIT: a SubjectAccessReview is about one name or all names, so this misses a permission to impersonate only certain names, and one in a
+ * namespace that the fence does not name. @throws KubeError
  */
 export async function checkImpersonationPermission(
   client: KubeClient,
@@ -77,20 +76,20 @@ export async function checkImpersonationPermission(
   return false;
 }
 
-/** LIMIT: how long an impersonation check is cached. Roles change rarely, and a check usually costs six requests or more. */
+/** LIMIT: how long an answer is cached. Roles change rarely, and a check usually costs six requests or more. */
 const answersMs = 300_000;
 /**
- * LIMIT: the timeout of a SubjectAccessReview, and how long no more are sent after one has failed. An authorizer that hangs thus delays the
- * reconciliation of fences by only two seconds in a minute.
+ * LIMIT: after a failed review, no more are sent for `pauseMs`. An authorizer that hangs thus delays fences by only two seconds in a
+ * minute.
  */
 const [timeoutMs, pauseMs] = [2_000, 60_000];
 
-/** Caches whether the ServiceAccounts of fences may impersonate. A failed check never keeps a fence from being enforced. */
+/** A failed check never keeps a fence from being enforced. */
 export class ImpersonationPermissionCache {
   readonly #client: KubeClient;
   readonly #clock: MonotonicClock;
   #answers = new Map<string, boolean>();
-  /** The answers of the previous cache period. They bridge a brief failure, so that a fence's `Ready` condition does not flap. */
+  /** The answers of the previous period bridge a brief failure, so that the `Ready` condition does not flap. */
   #earlier = new Map<string, boolean>();
   #expiresAt = -Infinity;
   #pausedUntil = -Infinity;

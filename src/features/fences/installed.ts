@@ -8,21 +8,15 @@ import { identityStartsWithPodName, podNameLengthMax, workloadPodNamePattern } f
 import type { ServedResources } from './served.ts';
 
 export interface InstalledFence extends LockFence {
-  /**
-   * The regular expression for holder identities in the fence's stored admission policy. Earlier lockwarden versions wrote a different one
-   * for long workload names.
-   */
+  /** The policy's regular expression for holder identities. Earlier versions wrote a different one for long workload names. */
   readonly identities: string;
-  /** The renew time that the fence's admission policy treats as expired. While the lock has it, the fence rejects nothing. */
+  /** The renew time that the policy treats as expired. While the lock has it, the fence rejects nothing. */
   readonly expiredRenewal: string | undefined;
 }
 
 export const fenceObjectsLabelSelector = 'app.kubernetes.io/component=fence';
 
-/**
- * Reconstructs the fences that these admission policies and bindings enforce. A policy without a binding, or a binding without a policy,
- * rejects nothing and gives no fence.
- */
+/** A policy without a binding, or a binding without a policy, rejects nothing and gives no fence. */
 export function installedFences(
   policies: readonly AdmissionPolicy[],
   bindings: readonly AdmissionPolicyBinding[],

@@ -8,28 +8,24 @@ import { hasNamespaceOrLabelSelectors } from './objects.ts';
 import { kubectlResourceNameOf, resourcesProtectedBy } from './resources.ts';
 import type { ServedResources } from './served.ts';
 
-/** LIMIT: the most admission policy bindings for one namespace's fences. It fits two fences with the longest `writes` list. */
+/** LIMIT: fits two fences with the longest `writes` list. */
 export const policyBindingsPerNamespaceMax = 64;
 /**
- * LIMIT: the most API groups, resources, namespaces and labels that the fences of one namespace may name together, because the API server
- * parses the selectors again for each write.
+ * LIMIT: for all API groups, resources, namespaces and labels together, because the API server parses the selectors again for each write.
  */
 export const fenceSpecNamesPerNamespaceMax = 512;
 /**
- * LIMIT: the most admission policy bindings of one namespace's fences that may cover the same write outside that namespace. Each adds about
- * 0.2 ms to the write (`bench/fences.ts`), so together they add a millisecond.
+ * LIMIT: how many of a namespace's bindings may cover the same write outside it. Each adds about 0.2 ms to the write (`bench/fences.ts`),
+ * so together they add a millisecond.
  */
 export const policyBindingsPerWriteMax = 5;
 
-/**
- * The label by which an administrator exempts a namespace from the quota on fences. It goes on lockwarden's own namespace, because tenants
- * can often label theirs.
- */
+/** This label goes on lockwarden's own namespace, because tenants can often label theirs. */
 export function fenceQuotaExemptionLabel(namespace: string): string {
   return `fences.lockwarden.dev/${namespace}`;
 }
 
-/** Counts the API groups, resources, namespaces and labels that a fence's `spec` names. The `spec` need not be valid. */
+/** `spec` need not be valid. */
 export function countNamesInFenceSpec(spec: unknown): number {
   const counts = listAt(spec, 'writes').map(
     (entry) =>
@@ -43,15 +39,12 @@ export const tooManyPolicyBindingsMessage = `the fences of a namespace may have 
 export const tooManyFenceSpecNamesMessage = `the fences of a namespace may name ${fenceSpecNamesPerNamespaceMax} API groups, resources, namespaces and labels together`;
 
 /**
- * The writes outside the fence's own namespace that one admission policy binding covers, as a set of namespaces for each resource. The
- * empty string means all namespaces, or a cluster-scoped resource.
+ * What one binding covers outside the fence's own namespace: a set of namespaces for each resource. The empty string means all namespaces,
+ * or a cluster-scoped resource.
  */
 type Reach = ReadonlyMap<string, ReadonlySet<string>>;
 
-/**
- * Counts how much of a namespace's quota its fences use. Add the fences from the oldest to the newest, so that a new fence displaces no
- * other.
- */
+/** Add a namespace's fences from the oldest to the newest, so that a new fence displaces no other. */
 export class FenceQuota {
   readonly #served: ServedResources;
   #reaches: readonly Reach[] = [];
@@ -61,7 +54,7 @@ export class FenceQuota {
     this.#served = served;
   }
 
-  /** Counts the fence against its namespace's quota and returns null, or describes the limit that it would exceed. */
+  /** Null if the fence fits. Otherwise it is not counted, and the result names the limit. */
   add(fence: LockFence): string | null {
     const names = this.#names + countNamesInFenceSpec(fence);
     if (names > fenceSpecNamesPerNamespaceMax) return tooManyFenceSpecNamesMessage;
@@ -92,7 +85,7 @@ function reachOf(entries: readonly FencedResourceRule[], own: string, served: Se
       .filter((group) => !served.has(group))
       .flatMap((apiGroup) => resources.map((name) => ({ apiGroup, name, isNamespaced: true })));
     for (const { apiGroup, name, isNamespaced } of [...resourcesProtectedBy(entry, served), ...unknown]) {
-      // A cluster-scoped resource other than Namespaces counts as covered everywhere, because no namespace selector restricts it.
+      // No namespace selector restricts a cluster-scoped resource, except Namespaces.
       const covered = isNamespaced || (apiGroup === '' && name === 'namespaces') ? others : new Set(['']);
       if (covered.size > 0) reach.set(kubectlResourceNameOf(apiGroup, name), covered);
     }
@@ -100,7 +93,7 @@ function reachOf(entries: readonly FencedResourceRule[], own: string, served: Se
   return reach;
 }
 
-/** The largest number of admission policy bindings that a single write of this resource can match. */
+/** The most bindings that a single write of this resource can match. */
 function mostCovering(reaches: readonly Reach[], resource: string): number {
   const counts = new Map<string, number>();
   for (const reach of reaches)

@@ -10,7 +10,7 @@ import { fencesConflictOverSameWrites, fencesOverlap } from './overlaps.ts';
 import { readFences } from './parse.ts';
 import { builtInResources } from './resources.ts';
 
-/** Counts and lints the fences in the files. Files that are not valid YAML are skipped. */
+/** Skips files that are not valid YAML. */
 export function lintFences(files: readonly SourceFile[]): {
   fences: number;
   findings: readonly LintFinding[];
@@ -28,7 +28,7 @@ export function lintFences(files: readonly SourceFile[]): {
       const { fence } = parsed;
       const overlapping = [...overlapRemarks(fence, valid)];
       const limit = allowances.get(fence.namespace)?.add(fence) ?? null;
-      // `CostlyFences` (too many fences on the same resources) and an exceeded quota share cause and remedy, so only one is reported.
+      // `CostlyFences` and an exceeded quota share cause and remedy, so only one is reported.
       const isSaid = overlapping.some(({ rule }) => rule === 'CostlyFences');
       const limits = limit === null || isSaid ? [] : [limitRemark(fence, limit)];
       faults.push(
@@ -43,7 +43,7 @@ export function lintFences(files: readonly SourceFile[]): {
   return { fences: read.length, findings: [...faults, ...conflicts] };
 }
 
-/** The lint remarks for those weaknesses of a fence that can be found without access to a cluster. */
+/** Only the gaps that can be found without a cluster. */
 export function* fenceProtectionGapLintRemarks(fence: LockFence): Generator<LintRemark> {
   for (const { kind, path, why, suggestion } of findFenceProtectionGaps(fence, {
     served: builtInResources,
@@ -62,10 +62,7 @@ export function* fenceProtectionGapLintRemarks(fence: LockFence): Generator<Lint
   }
 }
 
-/**
- * `NAMESPACE/NAME` of the workloads in a file that set `hostNetwork`, whose pods therefore have their node's host name. The namespace is
- * empty if the file gives none.
- */
+/** Each as `NAMESPACE/NAME`. The namespace is empty if the file gives none. */
 function hostNetworkWorkloads(file: SourceFile): readonly string[] {
   const read = file.text.includes('hostNetwork') ? readManifests(file) : { manifests: [] };
   return ('manifests' in read ? read.manifests : [])
@@ -109,8 +106,8 @@ function* overlapRemarks(fence: LockFence, all: readonly LockFence[]): Generator
         'protect each resource by one lock, or do not fence pods that share work under several locks',
     };
 
-  // An overlap of two fences does not count as slowing down writes if either has a label selector there, because the API server skips that
-  // fence's binding for objects without the labels.
+  // An overlap does not count if either fence has a label selector there, because the API server skips its binding for objects without the
+  // labels.
   const slowing = others.filter((other) =>
     fencesOverlap(fence, other, (a, b) => (a.objects ?? b.objects) === undefined),
   );

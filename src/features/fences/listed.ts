@@ -29,11 +29,11 @@ export interface ListedFence {
   readonly generation: number | undefined;
   readonly createdAt: string;
   readonly status: FenceStatus | undefined;
-  /** The parsed fence, or the `Ready` condition that says why it is invalid or over the quota. */
+  /** The condition says why the fence is invalid or over the quota. */
   content: LockFence | ReadyCondition;
 }
 
-/** Lists all LockFences of the cluster, by namespace and oldest first. @throws KubeError */
+/** By namespace, and oldest first. @throws KubeError */
 export async function listFences(
   client: KubeClient,
   isUnlimited: (namespace: string) => boolean,
@@ -52,8 +52,7 @@ export async function listFences(
       isLimited && position >= policyBindingsPerNamespaceMax ? tooMany : contentOf(watched, isLimited);
     const generation = object.metadata?.generation;
     fences.splice(position, 0, { namespace, name, generation, createdAt, status: object.status, content });
-    // Each fence needs at least one admission policy binding. So if this older fence pushes a newer one past the namespace's quota of
-    // bindings, the newer one is over the quota whatever its spec is.
+    // Each fence needs at least one binding, so one that is pushed this far back is over the quota whatever its spec is.
     const displaced = fences[policyBindingsPerNamespaceMax];
     if (isLimited && displaced !== undefined) displaced.content = tooMany;
   };
@@ -61,10 +60,7 @@ export async function listFences(
   return byNamespace;
 }
 
-/**
- * LIMIT: a fence that names more API groups, resources, namespaces and labels than this is not validated. It is far over its namespace's
- * quota, and validating it would take too long.
- */
+/** LIMIT: a fence with more names is not validated. It is far over the quota, and that would take too long. */
 const checkedNamesMax = 4 * fenceSpecNamesPerNamespaceMax;
 
 function contentOf(

@@ -27,10 +27,7 @@ const actions: Readonly<Record<Enforcement, readonly string[]>> = {
 
 export const fencePolicyNamePrefix = 'lockwarden-fence-';
 
-/**
- * The name of a fence's admission policy. Fence names have no dots, so the `.N` suffix of its further bindings cannot collide with another
- * fence's name.
- */
+/** Fence names have no dots, so the `.N` suffix of further bindings cannot collide with another fence's name. */
 export function fenceAdmissionPolicyNameOf({
   namespace,
   name,
@@ -40,24 +37,18 @@ export function fenceAdmissionPolicyNameOf({
 
 const conditionName = 'another-pod-holds-the-lock';
 
-/**
- * Whether an admission policy enforces a fence. It is recognised by its name or its match condition, because a deployment tool may have
- * replaced its labels.
- */
+/** Goes by the name or the match condition, because a deployment tool may have replaced the labels. */
 export function isFencePolicy(policy: AdmissionPolicy): boolean {
   if ((policy.metadata?.name ?? '').includes(fencePolicyNamePrefix)) return true;
   return (policy.spec?.matchConditions ?? []).some((each) => each.name === conditionName);
 }
 
-/** Builds the admission policy of a fence, followed by its bindings. Equal fences give equal objects. */
+/** The policy comes first. Equal fences give equal objects. */
 export function fencePolicyAndBindings(fence: LockFence): readonly AdmissionObject[] {
   return fenceObjectsWithExpiredRenewTime(fence, undefined);
 }
 
-/**
- * Builds the admission policy and bindings of a fence. They reject nobody for as long as the lock has the renew time `expiredRenewal`,
- * whose lease is known to have expired.
- */
+/** They reject nobody while the lock has the renew time `expiredRenewal`, whose lease is known to have expired. */
 export function fenceObjectsWithExpiredRenewTime(
   fence: LockFence,
   expiredRenewal: string | undefined,
@@ -90,14 +81,13 @@ function policyOf(fence: LockFence, expiredRenewal: string | undefined): Admissi
   });
 }
 
-/** Whether an item of the fence's `writes` selects namespaces or labels. Each item then needs its own admission policy binding. */
 export function hasNamespaceOrLabelSelectors({ writes }: LockFence): boolean {
   return writes.some(({ namespaces, objects }) => (namespaces ?? objects) !== undefined);
 }
 
 /**
- * The admission policy bindings of a fence: one, or one for each item of `writes` if any has selectors. The API server applies a binding's
- * selectors before it evaluates any CEL.
+ * One binding, or one for each entry of `writes` if any has selectors. The API server applies a binding's selectors before it evaluates any
+ * CEL.
  */
 function bindingsOf(fence: LockFence): readonly AdmissionPolicyBinding[] {
   const { namespace, lock, writes, enforcement = 'Deny' } = fence;
@@ -131,7 +121,7 @@ function ruleOf({ apiGroups = [''], resources }: FencedResourceRule): ResourceRu
   };
 }
 
-/** The resources that no fence covers, because every candidate must be able to take the lock, record Events and get a token. */
+/** Every candidate must be able to take the lock, record Events and get a token. */
 const neverProtected = [
   { apiGroups: ['coordination.k8s.io'], resources: ['leases', 'leasecandidates'] },
   { apiGroups: ['', 'events.k8s.io'], resources: ['events'] },

@@ -2,7 +2,7 @@
 import { selectorMatches } from '../../policy/selector.ts';
 import { fenceWorkloadOf, type FencedResourceRule, type LockFence } from './api.ts';
 
-/** Whether two fences cover some of the same resources, in a pair of `writes` items for which `counts` returns true. */
+/** Only pairs of entries that `counts` accepts are considered. */
 export function fencesOverlap(
   one: LockFence,
   other: LockFence,
@@ -11,10 +11,7 @@ export function fencesOverlap(
   return one.writes.some((a) => other.writes.some((b) => overlap(a, b) && counts(a, b)));
 }
 
-/**
- * Whether two fences with different locks cover the same writes of the same workload. If different pods hold the two locks, the writes of
- * both pods are rejected.
- */
+/** Whether they cover the same writes of one workload by different locks. If different pods hold those, the writes of both are rejected. */
 export function fencesConflictOverSameWrites(one: LockFence, other: LockFence): boolean {
   return (
     candidatesOf(one) === candidatesOf(other) &&
@@ -29,7 +26,7 @@ const candidatesOf = (fence: LockFence): string =>
 const selectsAllOf = (wide: FencedResourceRule, narrow: FencedResourceRule): boolean =>
   selectorMatches({ matchLabels: wide.objects }, narrow.objects ?? {});
 
-/** Whether two `writes` items cover some of the same resources in the same namespaces, whatever their label selectors. */
+/** Ignores label selectors. */
 function overlap(a: FencedResourceRule, b: FencedResourceRule): boolean {
   const intersect = (some?: readonly string[], others?: readonly string[]): boolean =>
     some === undefined || others === undefined || some.some((each) => others.includes(each));

@@ -12,7 +12,7 @@ const schema = jsonSchemaOfKind(lockFenceKindDefinition);
 
 type ParsedFence = { readonly fence: LockFence } | { readonly faults: readonly ErrorAtFieldPath[] };
 
-/** Parses the LockFences in a YAML file, also those inside Lists. Other objects are skipped. */
+/** Also finds those inside Lists, and skips other objects. */
 export function readFences(
   file: SourceFile,
 ):
@@ -31,7 +31,7 @@ export function parseFence(value: unknown): ParsedFence {
   const faults: ErrorAtFieldPath[] = [...unknownFieldErrors(value, schema)];
   if (textAt(value, 'apiVersion') !== apiVersion)
     faults.push({ path: ['apiVersion'], message: `the version must be \`${apiVersion}\`` });
-  // A fence's name is as restricted as a namespace's, because both become part of the names of its admission policy and bindings.
+  // The name is as restricted as a namespace's, because both become part of the names of the admission policy and its bindings.
   if (!isValidName(name, 'namespace')) {
     const message = 'the name must be 1 to 63 lower-case letters, digits and `-`';
     faults.push({ path: ['metadata', 'name'], message });

@@ -5,7 +5,7 @@ import {
   randomPodSuffixPattern,
 } from '../../core/pod-names.ts';
 
-/** LIMIT: the longest pod name that a fence recognises. Identities are made of host names, which are cut at this length. */
+/** LIMIT: identities are made of host names, which are cut at this length. */
 export const podNameLengthMax = 63;
 
 /**
@@ -20,10 +20,7 @@ const hashMax = 10;
  */
 export const workloadNameLengthMax = generatedMax - '-'.length - 3;
 
-/**
- * A pattern for what follows a Deployment's name in the names of its pods. After a long name, Kubernetes cuts off the end of the pod
- * template hash and its `-`.
- */
+/** After a long name, Kubernetes cuts off the end of the pod template hash and its `-`. */
 function deploymentSuffix(workload: string): string {
   const room = generatedMax - `${workload}-`.length;
   const isCut = room <= hashMax && workload.length <= workloadNameLengthMax;
@@ -32,29 +29,25 @@ function deploymentSuffix(workload: string): string {
     : deploymentPodSuffixPattern;
 }
 
-/**
- * A regular expression for the names of a workload's pods. It matches no pod of a Deployment whose name is longer than
- * `workloadNameLengthMax`.
- */
+/** Matches no pod of a Deployment whose name is longer than `workloadNameLengthMax`. */
 export function workloadPodNamePattern(workload: string): string {
   return `^${escaped(workload)}-(${deploymentSuffix(workload)}|${randomPodSuffixPattern}|${statefulSetOrdinalPattern})$`;
 }
 
 /**
- * A regular expression for holder identities that begin with a pod name of the workload. Most clients add nothing, or `_` and a UUID
- * (controller-runtime). Only a Deployment's pod name may be followed by `-`, because after other pod names the result could name another
- * workload (`operator-0-backup`).
+ * Matches identities that begin with a pod name of the workload. Most clients add nothing, or `_` and a UUID (controller-runtime). Only a
+ * Deployment's pod name may be followed by `-`, because after other pod names the result could name another workload (`operator-0-backup`).
  */
 export function workloadHolderIdentityPattern(workload: string): string {
   return `^${escaped(workload)}-(${deploymentSuffix(workload)}([^a-z0-9]|$)|(${randomPodSuffixPattern}|${statefulSetOrdinalPattern})([^-a-z0-9]|$))`;
 }
 
-/** Whether a holder identity begins with this pod's name. It must agree with the CEL test `isOfPod` in expressions.ts. */
+/** Must agree with `isOfPod` in expressions.ts. */
 export function identityStartsWithPodName(pod: string, identity: string): boolean {
   return identity.startsWith(pod) && !/^[a-z0-9]/.test(identity.slice(pod.length));
 }
 
-/** The names of the workloads that a pod of this name may belong to, shortest first. */
+/** Shortest first. */
 export function possibleWorkloadNamesOfPod(pod: string): readonly string[] {
   const prefixes = [2, 1].map((suffixes) => pod.split('-').slice(0, -suffixes).join('-'));
   return prefixes.filter((workload) => new RegExp(workloadPodNamePattern(workload)).test(pod));

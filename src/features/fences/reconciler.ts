@@ -1,6 +1,6 @@
 /**
- * Reconciles the admission policies of all LockFences while this replica is lockwarden's leader. Admission policies that users applied
- * themselves, from the output of `lockwarden fence`, are left alone.
+ * Reconciles the admission policies of all LockFences while this replica leads. Policies that users applied themselves, from the output of
+ * `lockwarden fence`, are left alone.
  */
 import { admissionPolicies, admissionPolicyBindings } from '../../kube-client/resources.ts';
 import { get, patch } from '../../kube-client/requests.ts';
@@ -40,10 +40,7 @@ import {
   type ReadyCondition,
 } from './status.ts';
 
-/**
- * Why all fences reject nothing at present. `Suspended`: an administrator has suspended lockwarden, which the API server notices by itself.
- * `TurnedOff`: the webhook configuration was deleted, so lockwarden rewrites all fences to only audit.
- */
+/** The API server notices `Suspended` by itself. For `TurnedOff`, lockwarden rewrites all fences to only audit. */
 type FencesDisabledReason = keyof typeof stopMessages;
 
 const stopMessages = {
@@ -58,15 +55,15 @@ interface FenceReconcilerOptions {
   readonly nowMs: () => number | null;
   readonly logger: Logger;
   readonly sleep: Sleep;
-  /** The holder of a fence's lock, and the other unexpired Leases in its namespace. Default: nothing is known. */
+  /** Default: nothing is known. */
   readonly leaseFactsOf?: (fence: LockFence, signal: AbortSignal) => Promise<FenceNamespaceLeases>;
-  /** Whether an administrator has exempted a namespace from the quota on fences. Default: none is exempt. */
+  /** Whether a namespace is exempt from the quota. Default: none is. */
   readonly isUnlimited?: (namespace: string) => boolean;
   /** Whether a namespace is known not to exist. Default: every namespace may exist. */
   readonly lacksNamespace?: (name: string) => boolean;
   /** lockwarden's namespace, and whether lockwarden is suspended or turned off. If absent, fences ignore both. */
   readonly stops?: { readonly namespace: string; readonly current: () => FencesDisabledReason | null };
-  /** Resolves once the replica has listed all locks and namespaces. Fences are not reconciled before then. */
+  /** Resolves once the replica has listed all locks and namespaces. */
   readonly synced?: Promise<unknown>;
 }
 
@@ -75,23 +72,23 @@ interface FenceReconcilerOptions {
  * cost an API server next to nothing.
  */
 const tickMs = 10_000;
-/** The label on the admission policies and bindings that lockwarden has generated from a LockFence, and deletes with it. */
+/** Labels the policies and bindings that lockwarden has generated from a LockFence, and deletes with it. */
 const keptBy = 'lockwarden.dev/kept-by';
 /**
- * LIMIT: the pause between two reconciliations is at least this many times as long as listing the LockFences takes. So even if a tenant
- * makes that list slow, lockwarden's leader spends only a fifth of its time on it.
+ * LIMIT: the pause between two passes is at least this many times as long as listing the LockFences takes. So even if a tenant makes that
+ * list slow, the leader spends only a fifth of its time on it.
  */
 const restFactor = 4;
 
-/** The state of one reconciliation of all fences in the cluster. */
+/** One reconciliation of all fences in the cluster. */
 interface Pass {
   readonly term: Term;
   readonly served: ServedResources;
-  /** The valid fences of the namespace that is being reconciled. */
+  /** The valid fences of the current namespace. */
   readonly fences: readonly LockFence[];
   /**
-   * The generated admission policies and bindings that no LockFence has needed so far in this reconciliation, by policy name. They are
-   * deleted at its end, bindings first, so that no binding outlives its policy.
+   * The generated objects that no LockFence has needed so far, by policy name. They are deleted at the end, bindings first, so that no
+   * binding outlives its policy.
    */
   readonly unclaimed: Map<string, readonly AdmissionObject[]>;
 }
@@ -100,7 +97,7 @@ export class FenceReconciler implements LeaderTask {
   readonly #options: FenceReconcilerOptions;
   readonly #reviews: ImpersonationPermissionCache;
   #loop: Loop | null = null;
-  /** Whether lockwarden was suspended or turned off when the fences were last reconciled; null if neither. */
+  /** As of the last pass. */
   #stop: FencesDisabledReason | null = null;
   #lastListMs = 0;
 
@@ -110,7 +107,7 @@ export class FenceReconciler implements LeaderTask {
   }
 
   wake(): void {
-    // Fences are reconciled at once only if lockwarden was suspended, resumed, or turned off or on. Other events do not affect them.
+    // Only a suspension, turning off, or the end of either affects fences.
     if ((this.#options.stops?.current() ?? null) !== this.#stop) this.#loop?.wake();
   }
 
@@ -121,8 +118,7 @@ export class FenceReconciler implements LeaderTask {
       check: () => this.#check(term),
       onError: (error, retryInMs) =>
         logger.warn({ reason: messageOf(error), retryInMs }, 'fences not written'),
-      // After a transient error, the retry waits at least the usual interval between reconciliations. Each one lists three kinds in the
-      // whole cluster, which would burden an API server in trouble.
+      // Wait at least the usual interval: each pass lists three kinds in the whole cluster, which would burden an API server in trouble.
       retryAfterMs: (error) => (isTransientError(error) ? Math.max(tickMs, error.retryAfterMs) : 0),
       sleep,
     });
@@ -135,8 +131,8 @@ export class FenceReconciler implements LeaderTask {
     const startedAt = clock.monotonicMs();
     const byNamespace = await listFences(client, isUnlimited, term.signal);
     const listMs = clock.monotonicMs() - startedAt;
-    // The pause between reconciliations grows only if listing the LockFences was slow twice in a row, as it is with a tenant's large
-    // fences. A single slow list may have waited out an outage, and new fences must not then wait four times as long.
+    // The pause grows only if the list was slow twice in a row, as it is with a tenant's large fences. A single slow list may have waited
+    // out an outage, and new fences must not then wait four times as long.
     const usualListMs = Math.min(listMs, this.#lastListMs);
     this.#lastListMs = listMs;
     const unclaimed = await this.#managedObjects(term.signal);
@@ -173,10 +169,7 @@ export class FenceReconciler implements LeaderTask {
     );
   }
 
-  /**
-   * Writes the admission policy and bindings of one fence, and takes those that it needs off the list of objects to delete. Returns the
-   * fence's `Ready` condition.
-   */
+  /** Writes the objects of one fence, and takes those that it needs out of `unclaimed`. */
   async #keep(listed: ListedFence, allowance: FenceQuota | null, pass: Pass): Promise<ReadyCondition> {
     const { content, namespace } = listed;
     const policyName = fenceAdmissionPolicyNameOf(listed);
@@ -184,8 +177,7 @@ export class FenceReconciler implements LeaderTask {
     const limit = 'lock' in content ? (allowance?.add(content) ?? null) : null;
     if (limit !== null) return fenceOverQuotaCondition(namespace, limit);
     const ready = 'lock' in content ? await this.#enforce(content, pass) : content;
-    // If a LockFence is invalid, or the API server rejects its admission policy, the previous policy stays in force, and so counts against
-    // the namespace's quota.
+    // After a mistake, the previous policy stays in force, and so counts against the quota.
     const isMistake = ready.reason === 'Invalid' || ready.reason === 'Refused';
     if (isMistake && storedVersionsOf(stored).every((fence) => (allowance?.add(fence) ?? null) === null))
       pass.unclaimed.delete(policyName);
@@ -197,8 +189,8 @@ export class FenceReconciler implements LeaderTask {
       unclaimed.get(fenceAdmissionPolicyNameOf(fence))?.map((object) => [kindSlashNameOf(object), object]),
     );
     const leases = await this.#options.leaseFactsOf?.(fence, term.signal);
-    // A renew time that the stored admission policy already treats as expired is kept. It is harmless once the lock has been renewed, and a
-    // replica that has just become leader may not know the lock's state yet.
+    // Keep a renew time that the stored policy already treats as expired. It is harmless once the lock has been renewed, and a new leader
+    // may not know the lock's state yet.
     const expiredRenewal =
       leases?.holder?.expiredRenewal ?? storedVersionsOf([...stored.values()])[0]?.expiredRenewal;
     const desired = this.#desired(fence, expiredRenewal);
@@ -222,7 +214,7 @@ export class FenceReconciler implements LeaderTask {
       const facts = { served, fences, lacksNamespace, mayImpersonate, holder: null, ...leases };
       return readyConditionOf({ ...fence, expiredRenewal }, facts, leases?.holder !== null);
     } catch (error) {
-      // One fence whose admission policy the API server rejects must not keep the others from being reconciled.
+      // One rejected fence must not keep the others from being reconciled.
       if (!isKubeErrorOfKind(error, 'invalid') && !isKubeErrorOfKind(error, 'forbidden')) throw error;
       return notReadyCondition('Refused', error.message);
     }
@@ -285,7 +277,7 @@ export class FenceReconciler implements LeaderTask {
     const conditions = [{ type: 'Ready', ...ready, observedGeneration, lastTransitionTime }];
     term.guard();
     const place = { ...lockFenceResource, namespace, name, subresource: 'status' };
-    // A LockFence that was deleted meanwhile must not keep the other fences from being reconciled.
+    // A LockFence that was deleted meanwhile must not stop the others.
     await patch(client, place, { status: { observedGeneration, conditions } }).catch(
       nullOnErrorKind('not-found'),
     );

@@ -3,8 +3,8 @@ import type { FencedResourceRule } from './api.ts';
 import type { ServedResources, ServedResource } from './served.ts';
 
 /**
- * A pattern for the resources that no fence can cover. Every candidate needs Leases and Events (objects.ts), and the API server never
- * applies admission policies to admission policies or their bindings.
+ * Every candidate needs Leases and Events (objects.ts), and the API server never applies admission policies to admission policies or their
+ * bindings.
  */
 const unprotectable =
   /^(coordination\.k8s\.io\/lease(candidate)?s|(events\.k8s\.io)?\/events|admissionregistration\.k8s\.io\/\w+admissionpolic\w+)$/;
@@ -17,7 +17,7 @@ export interface ProtectedResource extends ServedResource {
   readonly apiGroup: string;
 }
 
-/** The resources that one item of a fence's `writes` covers, among those that the API server is known to serve. */
+/** Only resources that are known to be served. */
 export function resourcesProtectedBy(
   { apiGroups = [''], resources }: FencedResourceRule,
   served: ServedResources,
@@ -30,7 +30,7 @@ export function resourcesProtectedBy(
   );
 }
 
-/** A resource's name as kubectl writes it: `configmaps`, `deployments.apps`. */
+/** Such as `configmaps` or `deployments.apps`. */
 export function kubectlResourceNameOf(apiGroup: string, resource: string): string {
   return apiGroup === '' ? resource : `${resource}.${apiGroup}`;
 }
@@ -49,9 +49,9 @@ function group(
 }
 
 /**
- * The resources that are assumed to exist when no cluster can be asked: the API groups that have not changed since Kubernetes 1.21. Of
- * their subresources, only those whose writes carry no labels are listed.
- * SOURCE: the discovery documents of Kubernetes: https://github.com/kubernetes/kubernetes/tree/master/api/discovery
+ * Assumed when no cluster can be asked: the API groups that have not changed since Kubernetes 1.21. Only the subresources whose writes
+ * carry no labels are listed.
+ * SOURCE: https://github.com/kubernetes/kubernetes/tree/master/api/discovery
  */
 export const builtInResources: ServedResources = new Map([
   [

@@ -8,30 +8,24 @@ import type { LockFence } from './api.ts';
 export interface ServedResource {
   readonly name: string;
   readonly kind?: string;
-  /** The resource's group and version, such as `apps/v1`. */
+  /** Such as `apps/v1`. */
   readonly apiVersion: string;
   readonly isNamespaced: boolean;
   readonly verbs: readonly string[];
   readonly subresources: readonly string[];
 }
 
-/**
- * The resources that the API server serves, by API group and resource name. A group that does not exist has an empty map. A group that is
- * missing from the outer map could not be read.
- */
+/** By API group and resource name. A group that does not exist has an empty map; one that could not be read is missing. */
 export type ServedResources = ReadonlyMap<string, ReadonlyMap<string, ServedResource>>;
 
-/**
- * Reads the resources of the fences' API groups from discovery. It omits groups that get no answer, such as one of an aggregated API server
- * that is down.
- */
+/** Omits groups that get no answer, such as one of an aggregated API server that is down. */
 export async function readServedResources(
   client: KubeClient,
   fences: readonly Pick<LockFence, 'writes'>[],
   signal?: AbortSignal,
 ): Promise<ServedResources> {
   const groups = new Set(fences.flatMap(({ writes }) => writes.flatMap(({ apiGroups = [''] }) => apiGroups)));
-  // Only API groups that exist are asked for their resources, so that made-up group names in a fence cause no requests.
+  // Only groups that exist are asked, so that made-up names in a fence cause no requests.
   const index = [...groups].some((group) => group !== '')
     ? await getApiGroups(client, { signal }).catch(nullIfFailed)
     : null;
@@ -55,7 +49,7 @@ function nullIfFailed(error: unknown): null {
   throw error;
 }
 
-/** The versions of an API group; empty if the group does not exist, and null if discovery has failed. */
+/** Empty if the group does not exist, and null if discovery has failed. */
 function versionsOf(group: string, index: ApiGroupList | null): readonly string[] | null {
   if (group === '') return ['v1'];
   if (index?.groups == null) return null;

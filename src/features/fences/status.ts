@@ -14,7 +14,7 @@ export interface ReadyCondition {
   readonly message: string;
 }
 
-/** The reasons of a LockFence's `Ready` condition that mean that no admission policy was written for its current spec. */
+/** With these reasons, no admission policy was written for the current spec. */
 export const notReadyReasonsWithoutPolicy: readonly string[] = [
   'Invalid',
   'Refused',
@@ -23,8 +23,8 @@ export const notReadyReasonsWithoutPolicy: readonly string[] = [
 ];
 
 /**
- * LIMIT: the message of a fence's `Ready` condition is cut to this length; the first errors are enough. The API server rejects a message
- * over 32 KiB, and that error would keep the other fences from being reconciled.
+ * LIMIT: the first errors are enough. The API server rejects a message over 32 KiB, and that would keep the other fences from being
+ * reconciled.
  */
 const messageMax = 1_024;
 
@@ -46,7 +46,7 @@ const effects: Readonly<Record<Enforcement, string>> = {
 const impersonationUnchecked =
   'whether its ServiceAccount may impersonate was not checked: lockwarden may not create SubjectAccessReviews, or got no answer';
 
-/** The `Ready` condition of a fence whose admission policy is stored. `isHeld` is false only if the lock is known to be free or missing. */
+/** For a fence whose admission policy is stored. `isHeld` is false only if the lock is known to be free or missing. */
 export function readyConditionOf(
   fence: FenceWithStoredPolicyValues,
   facts: ClusterStateForFence,

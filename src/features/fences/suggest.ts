@@ -8,27 +8,27 @@ import { suggestFenceForResources, isBuiltInApiGroup, type FenceProposal } from 
 
 export interface CandidatePodWrite {
   readonly pod: string;
-  /** The pod's role at the time of the write. A pod that has not yet tried to take the lock is a standby too. */
+  /** At the time of the write. A pod that has not yet tried to take the lock is a standby too. */
   readonly role: 'holder' | 'former holder' | 'standby';
   readonly apiGroup: string;
   readonly resource: string;
   readonly place: 'own namespace' | 'other namespace' | 'cluster';
-  /** The result of the candidate's write. `conflict` includes AlreadyExists. `attempt` means a dry run, or any other error. */
+  /** `conflict` includes AlreadyExists. `attempt` means a dry run, or any other error. */
   readonly outcome: 'stored' | 'conflict' | 'attempt';
 }
 
-/** How the candidates of an election wrote one resource: where, and whether a former holder or a standby did so. */
+/** How the candidates wrote one resource. */
 interface Use {
   readonly name: string;
   readonly apiGroup: string;
   readonly resource: string;
-  /** Where present and former holders wrote the resource. */
+  /** Where present and former holders wrote it. */
   readonly places: ReadonlySet<CandidatePodWrite['place']>;
   readonly late: CandidatePodWrite | undefined;
   readonly standby: CandidatePodWrite | undefined;
 }
 
-/** The resources in which operators keep their webhook certificates. Standbys often renew those too, so fencing them is risky. */
+/** Operators keep their webhook certificates in these. Standbys often renew those too, so fencing them is risky. */
 const certificates =
   /^(secrets$|\w+webhookconfigurations\.admissionregistration\.|customresourcedefinitions\.apiextensions\.|apiservices\.apiregistration\.)/;
 
@@ -38,10 +38,7 @@ export const certificateWritesCaveat =
 const standbyAdvice =
   'a fence for what standbys write would block the next rollout, if new pods need those writes. Add such a resource only if their writes are a mistake. If they write other objects than the leader does, add it with `objects` or `namespaces`';
 
-/**
- * Proposes a fence for the resources that holders write, except those that a standby has tried to write too. `namespace` is that of the
- * lock.
- */
+/** Covers what holders write, except what a standby has tried to write too. `namespace` is that of the lock. */
 export function suggestFenceFromObservedWrites(
   namespace: string,
   writes: readonly CandidatePodWrite[],
@@ -72,8 +69,7 @@ function usesOf(writes: readonly CandidatePodWrite[]): readonly Use[] {
   );
   return [...byName].map(([name, each]) => {
     const { apiGroup = '', resource = '' } = each[0] ?? {};
-    // Dry runs and failed writes, other than conflicts, are not counted: they do not show that the resource exists, and a fence that names
-    // an unknown resource is not `Ready`.
+    // An `attempt` does not show that the resource exists, and a fence that names an unknown resource is not `Ready`.
     const work = each.filter(({ role, outcome }) => role !== 'standby' && outcome !== 'attempt');
     const late = each.find(({ role }) => role === 'former holder');
     const standby = each.find(({ role }) => role === 'standby');
@@ -82,8 +78,8 @@ function usesOf(writes: readonly CandidatePodWrite[]): readonly Use[] {
 }
 
 /**
- * Whether the suggested fence covers a resource only in the lock's namespace. That is so for built-in resources that the holders wrote only
- * there, because many other clients write those, and a fence slows down every write that it covers.
+ * Whether to cover the resource only in the lock's namespace. Many other clients write built-in resources, and a fence slows down every
+ * write that it covers.
  */
 function isNarrow({ apiGroup, places }: Use): boolean {
   return isBuiltInApiGroup(apiGroup) && places.size === 1 && places.has('own namespace');
@@ -107,7 +103,7 @@ function lateNote({ name, late }: Use): readonly string[] {
   ];
 }
 
-/** Notes that tell the user where the suggested fence covers less or more than they may expect. */
+/** Where the fence covers less or more than the user may expect. */
 function reachNotes(namespace: string, fenced: readonly Use[]): readonly string[] {
   const note = (applies: (use: Use) => boolean, text: (names: string) => string): readonly string[] => {
     const names = fenced.filter(applies).map(({ name }) => name);

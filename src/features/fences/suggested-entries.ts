@@ -5,27 +5,24 @@ import { countNamesInFenceSpec, fenceSpecNamesPerNamespaceMax } from './limits.t
 
 export interface FenceProposal {
   readonly writes: readonly FencedResourceRule[];
-  /** Sentences for the user that say which resources the suggested fence narrows or omits, and why. */
+  /** Sentences for the user about what the fence narrows or omits, and why. */
   readonly notes: readonly string[];
 }
 
 interface ResourceToFence {
   readonly apiGroup: string;
   readonly resource: string;
-  /** If set, the suggested fence covers the resource only in this namespace. */
+  /** The only namespace to cover. */
   readonly onlyIn?: string;
 }
 
-/** The API groups built into Kubernetes. Other groups that end in `.k8s.io`, such as the Gateway API's, come from CRDs. */
+/** Other groups that end in `.k8s.io`, such as the Gateway API's, come from CRDs. */
 const builtIn =
   /^([^.]*|(admissionregistration|apiextensions|apiregistration|authentication|(rbac\.)?authorization|certificates|coordination|discovery|events|\w+\.apiserver|networking|node|resource|scheduling|storage|storagemigration)\.k8s\.io)$/;
 
 export const isBuiltInApiGroup = (apiGroup: string): boolean => builtIn.test(apiGroup);
 
-/**
- * Builds the `writes` list of a fence for these resources. It names each resource if all fit; otherwise it covers custom API groups with
- * `*`, except those in `exactGroups`.
- */
+/** Names each resource if all fit. Otherwise covers custom API groups with `*`, except those in `exactGroups`. */
 export function suggestFenceForResources(
   wanted: readonly ResourceToFence[],
   exactGroups: readonly string[] = [],
