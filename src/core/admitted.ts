@@ -1,7 +1,7 @@
 /**
- * Tracks the writes to a lock that this webhook replica has allowed. Many are never stored: they lose a race, another webhook rejects them,
- * or the admission request had an outdated old object. So an allowed write counts only once the replica sees its change stored, on the
- * object and resource version that the write was made for.
+ * Tracks the admitted writes to a lock: those that this replica has allowed. Many are never stored: they lose a race, another webhook
+ * rejects them, or their old object was outdated. So one counts only once it is seen stored, on the object and resource version that it was
+ * made for.
  */
 import type { WriteTargetVersion, WriteEffectOnLockMemory, LeaseEndedByOrSuspected } from './decision.ts';
 import type { LockState } from './lock.ts';
@@ -17,18 +17,12 @@ type Writes = readonly AdmittedWrite[];
 
 export const noAdmittedWrites: Writes = [];
 
-/** LIMIT: at most this many allowed writes of each kind are kept per lock. Writes come one at a time, so only a race leaves several. */
+/** LIMIT: writes come one at a time, so only a race leaves several of one kind. */
 const eachSortMax = 8;
-/**
- * LIMIT: an allowed write is forgotten after this time. A watch that is silent for 150 s is replaced by a list, so a write that has not
- * appeared by then was never stored.
- */
+/** LIMIT: a watch that is silent for 150 s is replaced by a list, so a write that has not appeared after this time was never stored. */
 const keptMs = 180_000;
 
-/**
- * Adds a write to the list of writes that this replica has allowed. Each kind of write has its own size limit, so that a flood of failing
- * creations cannot push out a deletion.
- */
+/** Each kind of write has its own limit, so that a flood of failing creations cannot push out a deletion. */
 export function withAdmittedWrite(admitted: Writes, write: AdmittedWrite): Writes {
   const isCreation = (each: AdmittedWrite): boolean => basisOf(each).replaces === 'nothing';
   const alike = admitted.filter((each) => each.kind === write.kind && isCreation(each) === isCreation(write));
@@ -37,8 +31,8 @@ export function withAdmittedWrite(admitted: Writes, write: AdmittedWrite): Write
 }
 
 /**
- * Keeps only the allowed writes that the API server may still store after the given lock state. Writes without a resource version are
- * dropped: they come from audit logs, which show the result of each write before the next write.
+ * The writes that may still be stored after `state`. Those without a resource version are dropped: they come from audit logs, which show
+ * the result of each write before the next.
  */
 export function writesThatMayStillBeStored(admitted: Writes, state: LockState, at: MonotonicMs): Writes {
   const open = admitted.filter((write) => {
@@ -49,10 +43,7 @@ export function writesThatMayStillBeStored(admitted: Writes, state: LockState, a
   return open.length === 0 ? noAdmittedWrites : open;
 }
 
-/**
- * The writes that this replica has allowed which take or renew the lock for the holder in `state`, and which may have been stored since the
- * lock's `previous` state.
- */
+/** The takeovers and renewals for the holder in `state` that may have been stored since `previous`. */
 export function admittedTakeoversAndRenewals(
   admitted: Writes,
   previous: ObservedStoredLock | null,
@@ -65,8 +56,8 @@ export function admittedTakeoversAndRenewals(
 }
 
 /**
- * When this replica allowed the takeover or renewal that the given lock state shows, or null if it allowed no such write. The earliest
- * attempt counts, because a retried write may have been stored the first time.
+ * When the takeover or renewal in `state` was admitted. The earliest attempt counts, because a retried write may have been stored the first
+ * time.
  */
 export function renewalAdmittedAt(
   admitted: Writes,
@@ -81,10 +72,7 @@ export function renewalAdmittedAt(
   );
 }
 
-/**
- * Whether a lock without a holder results from a write that this replica allowed, and that created the lock without a holder or updated an
- * already free lock. Such a state is no sign of a missed holder.
- */
+/** Whether an admitted write created the lock free, or updated it while it was free. Such a state is no sign of a missed holder. */
 export function isFreeLockFromAdmittedWrite(
   admitted: Writes,
   previous: ObservedStoredLock | null,
@@ -96,7 +84,6 @@ export function isFreeLockFromAdmittedWrite(
   );
 }
 
-/** Whether a lock without a holder results from a forced `lockwarden release` that this replica has allowed. */
 export function isFreedByForcedRelease(
   admitted: Writes,
   previous: ObservedStoredLock | null,
@@ -106,7 +93,7 @@ export function isFreedByForcedRelease(
   return isFreeLockFromAdmittedWrite(releases, previous, state);
 }
 
-/** A free lock's times and transition count as one string. A holder that took and released the lock unnoticed usually changes it. */
+/** A holder that took and released the lock unnoticed usually changes this string. */
 export function timesAndTransitionsKeyOf(state: LockState): string {
   return JSON.stringify([
     holderAndRenewTimeOf(state).renewTime,
@@ -115,8 +102,8 @@ export function timesAndTransitionsKeyOf(state: LockState): string {
 }
 
 /**
- * Who deleted, released or shortened the lock in the given state, according to the writes that this replica has allowed; null if there is
- * no such write. Of several allowed writes any may be the stored one, so the least suspicious writer counts.
+ * Who deleted, released or shortened the lock `last`, or null if no such write was admitted. Of several, any may be the stored one, so the
+ * least suspicious writer counts.
  */
 export function whoEndedLease(
   admitted: Writes,
@@ -130,10 +117,7 @@ export function whoEndedLease(
   return enders.length === 0 ? null : enders.reduce(leastSuspiciousDeleter);
 }
 
-/**
- * The newest lock state that any of the given deletions and releases had as the old object of its admission request. Null if all of those
- * are older than `shown`, the lock's last watched state.
- */
+/** Null if all old objects are older than `shown`, the lock's last watched state. */
 export function newestOldObjectOfLeaseEndingWrites(
   ends: readonly AdmittedLeaseEndingWrite[],
   shown: LockState | null,
@@ -157,7 +141,7 @@ function basisOf(write: AdmittedWrite): WriteTargetVersion {
   return write.kind === 'ended' ? { uid: write.state.uid, replaces: write.state.version } : write;
 }
 
-/** Whether a write can have led from the previous to the current lock state, going by the uid and resource version that it replaces. */
+/** Whether a write can have led from `previous` to `state`. */
 function fits(
   { uid, replaces }: WriteTargetVersion,
   previous: ObservedStoredLock | null,

@@ -14,10 +14,7 @@ import type { Enforcement } from './reasons.ts';
 import { formatTimeSpan } from './span.ts';
 import { serverTimestampResolutionMs } from './time.ts';
 
-/**
- * LIMIT: a renew time causes a warning only if it is this far from the API server's time, because clients tolerate clock skew. A minute is
- * more than any NTP error, and less than a time zone mistake of an hour.
- */
+/** LIMIT: clients tolerate clock skew. A minute is more than any NTP error, and less than a time zone mistake. */
 const skewWorthAWarningMs = 60_000;
 
 /**
@@ -28,7 +25,7 @@ export const staleRenewTimeRule: Rule = (context) => {
   const { before, after, now, facts, settings } = context;
   const renewedAt = after?.renewTime?.at ?? null;
   if (after?.renewTime == null || renewedAt === null || now === null) return null;
-  // If the write does not change the renew time, that time says nothing about the writer's clock.
+  // An unchanged renew time says nothing about the writer's clock.
   if (after.renewTime.raw === before?.renewTime?.raw) return null;
   const behindMs = now.min - settings.toleranceMs - renewedAt;
   const behind = `the new renew time is ${offBy(now.min - renewedAt)} behind the API server's clock`;
@@ -45,7 +42,6 @@ export const staleRenewTimeRule: Rule = (context) => {
   return null;
 };
 
-/** Reports a write whose new renew time is far ahead of or behind the API server's time (W1). */
 export const clockSkewRule: Rule = (context) => {
   const { before, after, now } = context;
   const renewedAt = after?.renewTime?.at ?? null;
@@ -60,24 +56,20 @@ export const clockSkewRule: Rule = (context) => {
   return null;
 };
 
-/** Formats how far a client's clock is off. The error is often hours, for example if the client writes local time. */
+/** The error is often hours, for example if the client writes local time. */
 function offBy(ms: number): string {
   return ms < 3_600_000 ? formatDurationInSeconds(ms) : formatTimeSpan(ms);
 }
 
 /** How much longer an expired lock is reserved for candidates with a correct clock: until two leases after its last renewal. */
 function precedenceMs({ transition, expiry }: RuleContext): number {
-  // An expired lock is reserved for candidates with a correct clock only if the time of its last renewal is known. Otherwise the
-  // reservation would never end.
+  // Without a known time of the last renewal, the reservation would never end.
   if (transition !== 'takeover' || !isLeaseWithDurationAndTime(expiry) || expiry.source === 'recorded')
     return 0;
   return Math.max(0, 2 * expiry.leaseDurationMs - expiry.ageMs.min);
 }
 
-/**
- * Limits a violation by a candidate whose clock is behind to a warning, except shortly after the lease has expired, when candidates with a
- * correct clock go first.
- */
+/** A clock that is behind only causes a warning, except while candidates with a correct clock go first. */
 function atMostOf(context: RuleContext): { readonly atMost?: Enforcement } {
   return precedenceMs(context) > 0 ? {} : { atMost: 'Warn' };
 }

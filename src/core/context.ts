@@ -1,4 +1,4 @@
-/** Builds the input that all admission rules share, from a write, the policy settings, and what the replica knows about the lock. */
+/** The input that all rules share, derived from a write, its settings and the facts about the lock. */
 import { expiryOf, leaseMayBeLive, serverTimeBoundsOfWrite, type Expiry } from './expiry.ts';
 import type { KnownHolderPods, DecisionFacts } from './facts.ts';
 import { requesterMayBeRealHolder } from './found-pod.ts';
@@ -22,19 +22,18 @@ export interface RuleContext {
   readonly transition: LockWriteKind;
   readonly before: LockRecord | null;
   readonly after: LockRecord | null;
-  /** Bounds on the API server's time of the write that is being checked, in Unix milliseconds. Null if that time is unknown. */
+  /** The API server's time of this write, in Unix milliseconds. Null if it is unknown. */
   readonly now: Interval | null;
-  /** Whether the lease that the lock showed before the write is live or has expired. */
+  /** The state of the lease that the lock showed before the write. */
   readonly expiry: Expiry;
-  /** Whether a lease is still live that the object does not show, because the lock was deleted, released or shortened. */
+  /** The state of the lease that the object no longer shows, because the lock was deleted, released or shortened. */
   readonly predecessor: Expiry;
-  /** Whether the requester is the lock's current holder, is another pod, or cannot be identified. */
   readonly relation: RequesterRelationToHolder;
-  /** Whether the requester held the lock before it was deleted, released or shortened, is another pod, or cannot be identified. */
+  /** The requester's relation to the holder of `predecessor`. */
   readonly predecessorRelation: RequesterRelationToHolder;
 }
 
-/** Derives the input of the admission rules for one write to a lock. Never throws. */
+/** Never throws. */
 export function ruleContextOf(write: LockWrite, facts: DecisionFacts, settings: Settings): RuleContext {
   const before = lockRecordOf(write.before);
   const after = lockRecordOf(write.after);
@@ -62,7 +61,6 @@ export function ruleContextOf(write: LockWrite, facts: DecisionFacts, settings: 
   };
 }
 
-/** Whether the write must not be rejected: the requester is exempt, or releases the lock as a member of `lockwarden:releasers`. */
 export function requesterMayBreakRules(context: RuleContext): boolean {
   const { write, transition, settings } = context;
   const releases = transition === 'release' || isReleaseCommand(context);
@@ -72,12 +70,12 @@ export function requesterMayBreakRules(context: RuleContext): boolean {
   );
 }
 
-/** Whether the write claims to be from `lockwarden release` and leaves the lock free. Anybody can claim that, so it permits nothing. */
+/** Anybody can claim that a write is from `lockwarden release`, so this permits nothing. */
 export function isReleaseCommand({ write, after }: RuleContext): boolean {
   return (write.releaseReason ?? '') !== '' && after?.holder === null;
 }
 
-/** Whether the write takes a deleted, released or shortened lock under its last holder's identity, while that lease may be live. */
+/** Whether the write takes a deleted, released or shortened lock under its last holder's identity. */
 export function reusesHolderOfDeletedLock({ predecessor, after }: RuleContext): boolean {
   return leaseMayBeLive(predecessor) && after?.holder === predecessor.holder;
 }
@@ -88,20 +86,14 @@ export function lengthensLease({ before, after }: RuleContext): boolean {
   return then !== null && now !== null && now > then;
 }
 
-/**
- * Whether a renewal is unusual enough to check who sent it: it lengthens the lease, the requester's pod last used another holder identity,
- * or another pod has since taken over the requester's identity.
- */
+/** Whether a renewal is unusual enough to check who sent it. */
 export function renewalNeedsHolderCheck(context: RuleContext): boolean {
   const { before, write, facts } = context;
   const isAnother = requesterUsedAnotherIdentity(before?.holder ?? null, write.requester, facts.bindings);
   return isAnother || facts.bindings.requesterSuperseded || lengthensLease(context);
 }
 
-/**
- * Whether the decision on a write to a deleted or released lock must wait for a lookup of the last holder's pod. If that holder's process
- * has ended, its lease needs no more protection.
- */
+/** Whether the decision must wait for a lookup of the last holder's pod. If its process has ended, its lease needs no more protection. */
 export function needsHolderProcessLookup(context: RuleContext): boolean {
   const { predecessor, predecessorRelation, facts } = context;
   const { tombstone, bindings } = facts;

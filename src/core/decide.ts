@@ -1,9 +1,9 @@
 /**
- * Decides whether to allow or reject one write to a lock, given the policy settings and what the replica knows about the lock.
+ * Decides whether to allow or reject one write to a lock.
  *
- * The code is pure and never throws: no clock, no I/O, no state. A decision returns what the replica should remember as its `effect`, and a
- * pod lookup that it needs as its `question`. The same input always gives the same decision, so any decision can be replayed. The
- * specification is docs/semantics.md; test/unit/core/semantics has a test for each of its clauses.
+ * The code is pure and never throws, so any decision can be replayed. A decision returns what the replica should remember as its `effect`,
+ * and a pod lookup that it needs as its `question`. The specification is docs/semantics.md; test/unit/core/semantics has a test for each of
+ * its clauses.
  */
 import { timesAndTransitionsKeyOf } from './admitted.ts';
 import {
@@ -60,11 +60,7 @@ export function decide(write: LockWrite, facts: DecisionFacts, settings: Setting
   return cause === undefined ? decision : decideBy(write, facts, settings, cause.policy);
 }
 
-/**
- * Checks a write against the lock's settings and against every floor.
- *
- * @param responsible the policy to name in all violations, instead of the policies that set the violated rules
- */
+/** Checks a write against the lock's settings and every floor. If `responsible` is given, all violations name that policy. */
 function decideBy(
   write: LockWrite,
   facts: DecisionFacts,
@@ -119,18 +115,15 @@ function violationsIn(
   return found.sort(strictestFirst);
 }
 
-/**
- * Whether a policy reduces a rule violation to a warning, because the write is the holder's own renewal. While the holder's pod is unknown,
- * any requester that may be that pod counts as the holder.
- */
+/** Whether a policy reduces a violation to a warning, because the write may be the holder's own renewal. */
 function isSpared({ reason }: RuleFinding, { settings, transition, relation, facts }: RuleContext): boolean {
   const mayBeHolder = relation === 'own' || (relation === 'unknown' && facts.bindings.holderPod === null);
   return transition === 'renew' && mayBeHolder && settings.sparesHolder?.includes(reason) === true;
 }
 
 /**
- * Merges the violations found under a team's LockPolicy with those found under a floor, keeping one violation for each rule. If both checks
- * would reject the write, the floor's policy is named, because changing the team's policy would not help.
+ * Keeps one violation for each rule. If both the team's policy and the floor would reject the write, the floor's policy is named, because
+ * changing the team's would not help.
  */
 function withViolationsOfFloor(own: readonly Found[], ofFloor: readonly Found[]): readonly Found[] {
   const all = [...own];
@@ -149,9 +142,8 @@ function violationOf(finding: RuleFinding, context: RuleContext): Violation {
   const asked = milderEnforcement(settings.enforcement[finding.reason], finding.atMost ?? 'Deny');
   const exempt = requesterMayBreakRules(context);
   const clause = exempt && finding.clause === 'U15' ? 'U14' : finding.clause;
-  // Two early takeovers are allowed by default: by the pod that wrote the current holder into the lock (U20), and after the holder's
-  // process has ended (U21). Setting their rules to `Deny` rejects them as ordinary thefts (U15). So they do not get `isCapped`, which
-  // means that no policy can reject the write.
+  // `isCapped` means that no policy can reject the write. That is not so for handovers (U20) and dead holders (U21): `Deny` rejects them as
+  // ordinary thefts (U15).
   const isWeak = (finding.atMost ?? 'Deny') !== 'Deny' && clause !== 'U20' && clause !== 'U21';
   const isCapped = exempt || isWeak;
   return {
@@ -190,7 +182,7 @@ function effectOf(context: RuleContext): WriteEffectOnLockMemory | null {
   };
 }
 
-/** What the replica must remember about a write that deletes, releases or shortens a held lock. Null for other writes. */
+/** The effect of a write that deletes, releases or shortens a held lock. Null for other writes. */
 function endingOf(context: RuleContext): WriteEffectOnLockMemory | null {
   const { write, before, transition, relation } = context;
   const state = write.before;
@@ -208,13 +200,9 @@ function endingOf(context: RuleContext): WriteEffectOnLockMemory | null {
   return isSettled || isSuspected(context) ? { kind: 'ended', state, attribution, isEmptying: true } : null;
 }
 
-/**
- * Whether a renewal makes the renewing pod count as the holder's pod from then on. Not every renewal may do so, or a thief could pass for
- * the holder after one harmless renewal.
- */
+/** Whether a renewal makes its pod the holder's pod. Not every one may, or a thief could pass for the holder after one harmless renewal. */
 function carriesOn(holder: string, pod: PodRef, context: RuleContext): boolean {
-  // When two pods share a holder identity, a renewal by the second pod may be allowed for lack of proof. The first pod must still count as
-  // the holder's pod afterwards.
+  // A second pod with the same identity may be allowed to renew for lack of proof. The first must still count as the holder's pod.
   if (isSecondPodWithSameIdentity(context)) return false;
   const { facts, expiry } = context;
   const { bindings } = facts;
@@ -226,8 +214,8 @@ function carriesOn(holder: string, pod: PodRef, context: RuleContext): boolean {
     );
   if (holderPod.uid === pod.uid) return true;
   if (identityRefersToPod(holder, pod, holderPod) || isSharedIdentity(holder, bindings)) return true;
-  // If a policy allows only one pod per holder identity (P5), another pod may renew as soon as the lease may have expired. That pod must
-  // then become the holder's pod, so that the rule protects it.
+  // With one pod per identity (P5), another pod may renew as soon as the lease may have expired. It must then become the holder's pod, so
+  // that the rule protects it.
   const isOver = isOnePodPerIdentityEnforced(context) ? expiry.verdict !== 'live' : !leaseMayBeLive(expiry);
   return identityMayBeResourceUid(holder, holderPod) && (holderProcess === 'ended' || isOver);
 }
@@ -249,8 +237,8 @@ function namesAnotherReplica(holder: string, pod: PodRef): boolean {
 }
 
 /**
- * Whether the write takes or renews the lock, and so shows that the requester's pod uses the written holder identity. Shortening the lease
- * does not count, because some clients release the lock that way.
+ * Whether the write shows that the requester's pod uses the written identity. Shortening the lease does not count, because some clients
+ * release the lock that way.
  */
 function asserts({ transition, write, before, after }: RuleContext): boolean {
   if (transition === 'create-held' || transition === 'acquire' || transition === 'takeover') return true;
@@ -260,8 +248,8 @@ function asserts({ transition, write, before, after }: RuleContext): boolean {
 }
 
 /**
- * Determines who released, shortened or deleted a lock (the holder, the system or somebody else), once a late lookup of the holder's pod
- * has finished. Null for other writes, and if the state of the holder's process is still unknown.
+ * Who released, shortened or deleted a lock, once a late lookup of the holder's pod has finished. Null for other writes, and if the state
+ * of the holder's process is still unknown.
  */
 export function whoEndedLeaseAfterPodLookup(
   write: LockWrite,
@@ -279,19 +267,19 @@ function attributionOf(context: RuleContext): LeaseEndedByOrSuspected {
   if (requesterMayBreakRules(context)) return 'system';
   if (isControlPlaneDeleter(write.requester))
     return mayBeGarbageCollector(write.requester) ? collectedFor(context) : 'system';
-  // If the holder's process has ended, releasing or deleting its lock counts as harmless cleanup, whoever does it.
+  // Once the holder's process has ended, releasing or deleting its lock is harmless, whoever does it.
   if (facts.bindings.holderProcess === 'ended') return 'system';
   if (relation === 'own') return 'holder';
   if (relation === 'foreign') return 'other';
-  // `outlived` means that the process which took the lock has ended, and another pod has renewed since. The holder identity then names a
-  // resource, such as a job, and not a pod. So a release by any pod counts as the holder's own.
+  // The process that took the lock has ended, and another pod has renewed since. So the identity names a resource, such as a job, and a
+  // release by any pod counts as the holder's own.
   if (facts.bindings.holderProcess === 'outlived') return 'holder';
   return facts.bindings.holderProcess === 'unknown' ? 'suspected' : 'unknown';
 }
 
 /**
- * Classifies the garbage collector's deletion of a lock, which never counts as the holder's own. Such deletions are routine, so the lease
- * stays protected only if the holder's process may still run.
+ * The garbage collector's deletions never count as the holder's own. They are routine, so the lease stays protected only if the holder's
+ * process may still run.
  */
 function collectedFor({ relation, facts }: RuleContext): LeaseEndedByOrSuspected {
   if (relation === 'foreign') return 'other';
@@ -310,7 +298,7 @@ function isSuspected(context: RuleContext): boolean {
   );
 }
 
-/** The lookup of the holder's pod that the decision needs. Null if it does not matter whether the holder's process still runs. */
+/** Null if it does not matter whether the holder's process still runs. */
 function questionOf(context: RuleContext): HolderProcessLookup | null {
   const { facts, write, transition, expiry, relation } = context;
   if (isReleaseCommand(context) && needsHolderProcessLookup(context)) return aboutPredecessor(context);
@@ -347,8 +335,8 @@ function aboutPredecessor(context: RuleContext): HolderProcessLookup | null {
 }
 
 /**
- * The pod lookup that could justify an early takeover, by showing that the holder's process has ended (U21), or that the pod which managed
- * the lock for others was replaced (U20). The lookup is optional: without it, the takeover counts as a theft (U15).
+ * The lookup that could justify an early takeover, by showing that the holder's process has ended (U21), or that the pod which managed the
+ * lock for others was replaced (U20). It is optional: without it, the takeover is a theft (U15).
  */
 export function processLookupForEarlyTakeover(
   write: LockWrite,
@@ -365,7 +353,7 @@ export function processLookupForEarlyTakeover(
   return question && { ...question, asksForDeath: true };
 }
 
-/** Builds the request to look up whether the holder's process still runs in `pod`. Null if the lock is free or the pod is unknown. */
+/** Null if the lock is free or the pod is unknown. */
 export function holderProcessLookupFor(
   pod: PodRef | null,
   state: LockState | null,
@@ -377,7 +365,7 @@ export function holderProcessLookupFor(
   return mayBeCarriedOn ? { ...question, mayBeCarriedOn } : question;
 }
 
-/** Whether lockwarden must find out if a lock's deleter is its holder: to reject the deletion, or to keep protecting the deleted lease. */
+/** Whether it matters if the deleter is the holder: to reject the deletion, or to keep protecting the lease. */
 function isAttributed({ write, settings }: RuleContext): boolean {
   if (write.before?.terminating === true) return false;
   if (isControlPlaneDeleter(write.requester)) return mayBeGarbageCollector(write.requester) && !write.dryRun;

@@ -30,28 +30,18 @@ import {
   type ServerMs,
 } from './time.ts';
 
-/**
- * How the time of a lease's last renewal is known. `observed`: this replica saw the write. `stamped`: from the API server's managedFields
- * timestamp. `recorded`: only from the renew time that the holder wrote, which is not trusted.
- */
 export type RenewalTimeSource = 'observed' | 'stamped' | 'recorded';
 
-/**
- * Whether a lock's lease is live, has expired, or is in doubt. Two verdicts have no lease to check: `free` (nobody holds the lock), and
- * `untimed` (the lock is held, but has no duration or no time to count from).
- */
+/** `free`: nobody holds the lock. `untimed`: it is held, but has no duration or no time to count from. */
 export type Expiry = { readonly verdict: 'free' | 'untimed' } | HeldLeaseExpiry;
 
-/**
- * The result of checking whether a held lock's lease has expired. It exists only for a lock with a lease duration, and with either a renew
- * time or an acquire time that has a managedFields timestamp.
- */
+/** Exists only for a lock with a duration, and with a renew time or a stamped acquire time. */
 export interface HeldLeaseExpiry {
   readonly verdict: 'live' | 'expired' | 'doubt';
   readonly holder: string;
-  /** The lock's lease duration, capped at the longest time for which lockwarden protects a lease. */
+  /** Capped at the longest time for which lockwarden protects a lease. */
   readonly leaseDurationMs: number;
-  /** Bounds on the time since the last renewal was stored. `max` is Infinity if there is no upper bound. */
+  /** The time since the last renewal was stored. `max` is Infinity if there is no upper bound. */
   readonly ageMs: Interval;
   readonly source: RenewalTimeSource;
 }
@@ -65,19 +55,14 @@ export function leaseMayBeLive(expiry: Expiry): expiry is HeldLeaseExpiry & { ve
 }
 
 /**
- * LIMIT: a managedFields timestamp is trusted only up to this far in the future. The API servers' clocks in one cluster agree within
- * seconds, so a later timestamp was forged to keep the lock until then.
+ * LIMIT: the API servers' clocks in one cluster agree within seconds, so a stamp further in the future was forged to keep the lock until
+ * then.
  */
 const stampAheadMaxMs = 10_000;
 
 const unboundedAge: Interval = { min: 0, max: Infinity };
 
-/**
- * Decides whether a lock's lease is live, has expired, or is in doubt.
- *
- * @param now bounds on the API server's time of the write that is being checked, in Unix milliseconds, or null when unknown
- * @param toleranceMs how long before the expiry a takeover is already allowed, in milliseconds, at least 0
- */
+/** `now` is the API server's time of the write in Unix milliseconds, or null if it is unknown. */
 export function expiryOf(
   state: LockState | null,
   observation: RenewalObservation | null,
@@ -91,8 +76,7 @@ export function expiryOf(
   if (record.leaseDurationMs === null || time === null) return { verdict: 'untimed' };
   const leaseDurationMs = Math.min(record.leaseDurationMs, protectedLeaseDurationMaxMs);
 
-  // The replica's own observation is ignored for a lock without a renew time. It could not tell a new holder that writes no renew time from
-  // an old holder whose renew time was removed.
+  // Without a renew time, an observation could not tell a new holder that writes none from an old holder whose renew time was removed.
   const seen = renewTime === null ? null : observation;
   const isStamped = stamp !== null && now !== null;
   const isObserved = seen !== null && seen.isOfEarlierPair !== true;
@@ -107,7 +91,7 @@ export function expiryOf(
   return { verdict, holder, leaseDurationMs, ageMs, source };
 }
 
-/** Bounds on the API server's time of a write, from its managedFields timestamp and the replica's estimate. Null without either. */
+/** From the write's stamp and the replica's estimate. Null without either. */
 export function serverTimeBoundsOfWrite(
   stamp: ServerMs | null,
   serverNow: ApiServerTimeBounds | null,
@@ -115,8 +99,7 @@ export function serverTimeBoundsOfWrite(
   if (stamp === null) return serverNow;
   const stamped = oneSecondIntervalFrom(stamp);
   if (serverNow === null) return stamped;
-  // The write's timestamp cannot be reconciled with the replica's estimate of the time: the API servers' clocks differ, or the write was
-  // delayed. Neither is reliable by itself, so the result covers both.
+  // The API servers' clocks differ, or the write was delayed. Neither time is reliable by itself, so the result covers both.
   if (serverNow.isSpread === true || intersect(stamped, serverNow) === null)
     return enclosingInterval(stamped, serverNow);
   return { min: stamp, max: Math.min(stamped.max, serverNow.max) };
@@ -140,8 +123,7 @@ function stampedBounds(
     stamp <= now.max + stampAheadMaxMs &&
     recorded >= stamp - toleranceMs &&
     recorded <= stamp + serverTimestampResolutionMs + toleranceMs;
-  // INVARIANT: the renew time that the client wrote may only increase the lease's maximum age. It never makes a lease younger than the API
-  // server's managedFields timestamp says.
+  // INVARIANT: the client's renew time may only increase the lease's maximum age. It never makes a lease younger than its stamp says.
   if (agrees) return { min: age.min, max: Math.max(age.max, now.max - recorded) };
   return { min: age.min, max: Infinity };
 }
@@ -154,8 +136,8 @@ function ageSince(stamp: ServerMs, now: Interval): Interval {
 }
 
 /**
- * Intersects several estimates of a renewal's age. If two intervals miss each other by no more than the tolerance, the space between them
- * is used: the API server timestamps a write before the replica sees it, and the clocks of API servers may differ.
+ * Intersects estimates of a renewal's age. If two miss each other by no more than the tolerance, the space between them is used: the API
+ * server stamps a write before the replica sees it, and the clocks of API servers may differ.
  */
 function narrow(bounds: readonly Interval[], toleranceMs: number): Interval {
   let narrowed = unboundedAge;

@@ -1,4 +1,4 @@
-/** The types of an admission rule and its result. A rule looks at one write to a lock, and reports at most one violation. */
+/** A rule looks at one write to a lock, and has at most one finding. */
 import type { RuleContext } from './context.ts';
 import type { SpecClauseId } from './decision.ts';
 import type { Enforcement, ViolationReason } from './reasons.ts';
@@ -7,12 +7,12 @@ import type { Enforcement, ViolationReason } from './reasons.ts';
 export interface RuleFinding {
   readonly clause: SpecClauseId;
   readonly reason: ViolationReason;
-  /** Replaces the rule's standard description in the violation message, if that description would be wrong for this write. */
+  /** Replaces the rule's standard description, if that would be wrong for this write. */
   readonly summary?: string;
-  /** Details about this write that the violation message adds in parentheses, as a lower-case phrase. May be empty. */
+  /** A lower-case phrase that the message adds in parentheses. May be empty. */
   readonly detail: string;
   readonly atMost?: Enforcement;
-  /** The policy to name in the violation message, if the violated rule alone does not determine the policy. */
+  /** The policy to name, if the rule alone does not determine it. */
   readonly policy?: string | undefined;
 }
 

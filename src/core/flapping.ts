@@ -5,9 +5,9 @@
 import { formatTimeSpan } from './span.ts';
 import type { MonotonicMs } from './time.ts';
 
-/** LIMIT: a lock's changes of holder are counted in this window, which is about as long as a slow rollout of a few replicas. */
+/** LIMIT: about as long as a slow rollout of a few replicas. */
 export const flappingWindowMs = 600_000;
-/** LIMIT: this many changes of holder in the window count as flapping. A rollout of three replicas causes at most three. */
+/** LIMIT: a rollout of three replicas causes at most three changes of holder. */
 export const flappingHolderChangesMin = 4;
 
 export const flappingSentence = `it changed hands at least ${flappingHolderChangesMin} times in ${formatTimeSpan(flappingWindowMs)} without a release by its holder`;

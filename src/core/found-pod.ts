@@ -1,7 +1,7 @@
 /**
- * Finds the pod of a holder whose takeover no webhook replica saw, because the holder led before lockwarden was installed or while no
- * replica ran. The holder identity usually contains the pod's name. A name is weaker evidence than a ServiceAccount token: the pod may only
- * share the name, may write with a kubeconfig, or may have an operator that writes for it.
+ * Finds the pod of a holder whose takeover no replica saw, because it led before lockwarden was installed or while no replica ran. The
+ * identity usually contains the pod's name. A name is weaker evidence than a token: the pod may only share the name, may write with a
+ * kubeconfig, or may have an operator that writes for it.
  */
 import type { PodRef } from './facts.ts';
 import { mayBeGarbageCollector, requesterPodOf } from './identity.ts';
@@ -21,16 +21,10 @@ import {
 import { isByAnotherFieldManager } from './stamps.ts';
 import { serverTimestampResolutionMs } from './time.ts';
 
-/**
- * Whether a pod that was looked up by name is the holder's pod. `not yet`: the pod is a recreated StatefulSet pod, which continues under
- * the same identity with its next renewal.
- */
+/** `not yet`: a recreated StatefulSet pod, which continues under the same identity with its next renewal. */
 type HolderPodMatch = 'yes' | 'no' | 'not yet';
 
-/**
- * Whether a pod can be the lock's holder: the holder identity contains the pod's name, the pod existed when the identity was written, and
- * the pod still ran at the last renewal.
- */
+/** The identity must contain the pod's name. The pod must have existed when the identity was written, and still run at the last renewal. */
 export function matchPodToHolder(pod: PodProcessStatus, tenancy: HolderAcquireAndRenewTimes): HolderPodMatch {
   const { holder, acquiredAt, renewedAt } = tenancy;
   if (!identityContainsPodName(holder, pod.name) || holderProcessStateOf(pod, tenancy) === 'outlived')
@@ -41,25 +35,22 @@ export function matchPodToHolder(pod: PodProcessStatus, tenancy: HolderAcquireAn
   return existedAt(acquiredAt ?? renewedAt) ? 'yes' : 'no';
 }
 
-/** Whether the requester may be the real holder, although a lookup of the name in the holder identity found another pod. */
+/** Whether the requester may be the holder, although a lookup by name found another pod. */
 export function requesterMayBeRealHolder(found: PodRef, holder: string, write: LockWrite): boolean {
   if (isByAnotherFieldManager(write.before, write.after) || mayBeGarbageCollector(write.requester))
     return false;
   const pod = requesterPodOf(write.requester);
-  // A requester whose token is bound to no pod may still be the holder: the pod in the holder identity may write with a kubeconfig, or the
-  // holder may run in another cluster.
+  // The holder's pod may write with a kubeconfig, or the holder may run in another cluster.
   if (pod === null) return true;
-  // The requester may be a holder with `hostNetwork`, whose identity is its node's name. The pod that was found under that name is then
-  // unrelated.
+  // With `hostNetwork`, a holder's identity is its node's name. The pod found under that name is then unrelated.
   if (identityContainsNodeName(holder, write.requester.pod?.node ?? '')) return true;
-  // The holder identity may also mean the requester's pod: that pod has the same name as the found pod but another namespace, or the
-  // identity contains the names of both pods.
+  // The requester's pod has the found pod's name in another namespace, or the identity contains both names.
   if (
     identityContainsPodName(holder, pod.name) &&
     (pod.name === found.name || !found.name.includes(pod.name))
   )
     return true;
-  // The requester may be an operator that holds the lock in the name of the pod which the identity names. That is ruled out if the
-  // requester is a replica of that pod, or if the identity is `HOST_UUID`, which a process generates for itself.
+  // An operator may hold the lock in the name of the found pod. That is ruled out if the requester is a replica of that pod, or if the
+  // identity is `HOST_UUID`, which a process generates for itself.
   return hostInIdentity(holder) === null && !arePodsOfSameWorkload(pod, found);
 }

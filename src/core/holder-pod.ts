@@ -4,38 +4,31 @@ import type { LockRef } from './lock.ts';
 import { identityContainsPodName, withoutUuids, workloadOf } from './pod-names.ts';
 
 /**
- * How certain it is that a pod is a lock's holder. `seen`: lockwarden saw the pod's token write the holder identity. `found`: the identity
- * names a pod that exists and is old enough. `likely`: the identity contains a name of the form that workloads give to their pods.
- * `possible`: the identity begins with a host name, which may also be a node's or a laptop's. The last two are guesses: the pod need not
- * exist.
+ * `seen`: lockwarden saw the pod's token write the identity. `found`: the identity names a pod that exists and is old enough. `likely`: it
+ * contains a name of the form that workloads give to their pods. `possible`: it begins with a host name, which may also be a node's or a
+ * laptop's. The last two are guesses: the pod need not exist.
  */
 type PodCertainty = 'seen' | 'found' | 'likely' | 'possible';
 
-/** The pod behind a holder identity, and how certain that is. `uid` is empty if the pod's name was only guessed. */
+/** `uid` is empty if the name was only guessed. */
 interface ResolvedHolderPod extends PodRef {
   readonly certainty: PodCertainty;
 }
 
 /**
- * LIMIT: a longer holder identity is neither searched for a pod name nor shared between webhook replicas. client-go's identities are a host
- * name (64 characters) and a UUID, and four times a host name's length is not a name any more.
+ * LIMIT: a longer identity is neither searched for a pod name nor shared between replicas. client-go's identities are a host name (64
+ * characters) and a UUID, and four times a host name's length is not a name any more.
  */
 export const holderIdentityLengthMax = 256;
 /**
- * LIMIT: at most this many pod names are guessed from a holder identity, because looking up each name costs a request. The usual identities
- * give one name, and those with a prefix or a suffix up to three.
+ * LIMIT: looking up a guessed name costs a request. The usual identities give one name, and those with a prefix or a suffix up to three.
  */
 const namesMax = 4;
 
 /** Static pods hold these locks. They are called `COMPONENT-NODE`, and their holder identities begin with the node's name. */
 const controlPlaneLocks: readonly string[] = ['kube-scheduler', 'kube-controller-manager'];
 
-/**
- * The pod behind a lock's holder: the known pod, or else a guess from the holder identity. Null if the identity contains no possible pod
- * name.
- *
- * @param known the pod that webhook replicas have seen writing or have looked up for this holder, if any
- */
+/** The pod that replicas have seen or looked up (`known`), or else a guess. Null if the identity contains no possible pod name. */
 export function resolveHolderPod(
   lock: Pick<LockRef, 'namespace' | 'name'>,
   holder: string,
@@ -48,7 +41,7 @@ export function resolveHolderPod(
   return { namespace: lock.namespace, name, uid: '', certainty: isLikely ? 'likely' : 'possible' };
 }
 
-/** The pod names that can be guessed from a holder identity, the most likely first. */
+/** The most likely first. */
 export function possiblePodNamesInIdentity(holder: string): readonly string[] {
   if (holder.length > holderIdentityLengthMax) return [];
   const [first = [], ...later] = withoutUuids(holder)
@@ -59,17 +52,17 @@ export function possiblePodNamesInIdentity(holder: string): readonly string[] {
   const names = [whole, ...others.filter((each) => workloadOf(each) !== null)].filter(
     (each) => /^[-a-z0-9]+$/.test(each) && /[a-z]/.test(each) && identityContainsPodName(holder, each),
   );
-  // Guessed names that look like a Deployment's pod name are ranked first, because no other text has that form by chance.
+  // No other text has the form of a Deployment's pod name by chance.
   const ofDeployments = names.filter((each) => workloadOf(each)?.kind === 'Deployment');
   return [...new Set([...ofDeployments, ...names])].slice(0, namesMax);
 }
 
-/** The prefixes of a dash-separated name, longest first: `a-b-c` gives `a-b-c`, `a-b` and `a`. */
+/** `a-b-c` gives `a-b-c`, `a-b` and `a`. */
 function beginningsOf(parts: readonly string[]): readonly string[] {
   return parts.map((_, cut) => parts.slice(0, parts.length - cut).join('-'));
 }
 
-/** The proper suffixes of a dash-separated name, longest first: `a-b-c` gives `b-c` and `c`. */
+/** `a-b-c` gives `b-c` and `c`. */
 function endingsOf(parts: readonly string[]): readonly string[] {
   return parts.slice(1).map((_, cut) => parts.slice(cut + 1).join('-'));
 }

@@ -3,13 +3,13 @@ import { lockKindApiInfo, lockKinds, type LockKind } from './lock.ts';
 
 const all = lockKinds.map((kind) => lockKindApiInfo[kind]);
 
-/** Regular expression fragments that match any lock kind, as alternatives without enclosing parentheses. */
+/** Alternatives for regular expressions, without enclosing parentheses. */
 export const lockKindPatterns = {
-  /** Matches the lower-case singular name of any lock kind, as in `lease/NAME`. */
+  /** As in `lease/NAME`. */
   singular: lockKinds.join('|').toLowerCase(),
-  /** Matches the resource name of any lock kind, as in an API path: `leases`. */
+  /** As in an API path: `leases`. */
   resource: all.map(({ resource }) => resource).join('|'),
-  /** Matches any lock kind's resource with its API group, as in the API server's errors: `leases.coordination.k8s.io`. */
+  /** As in the API server's errors: `leases.coordination.k8s.io`. */
   qualified: all
     .map(({ group, resource }) => (group === '' ? resource : `${resource}.${group}`))
     .join('|')
@@ -18,7 +18,7 @@ export const lockKindPatterns = {
 
 const shortForms = lockKinds.map((kind) => `${kind.toLowerCase()}/NAME`);
 
-/** The text `lease/NAME, configmap/NAME or endpoints/NAME`, which help and error messages use to say how to name a lock. */
+/** `lease/NAME, configmap/NAME or endpoints/NAME` */
 export const lockArgumentFormsText = `${shortForms.slice(0, -1).join(', ')} or ${shortForms.at(-1)}`;
 
 export function lockResourcesByApiGroup(

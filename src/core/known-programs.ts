@@ -1,38 +1,34 @@
 /**
- * The table of third-party programs that break lease semantics by design, and get built-in exceptions. Each program is recognised only by
- * names, never by content that a writer can put into a lock. A `*` at the end of a name stands for any text.
- * test/unit/core/thefts/known-programs.test.ts checks each program.
+ * Third-party programs that break lease semantics by design, and get built-in exceptions. Each is recognised only by names, never by
+ * content that a writer can put into a lock. A `*` at the end of a name stands for any text. test/unit/core/thefts/known-programs.test.ts
+ * checks each program.
  */
 
 interface Program {
-  /** The namespace in which the program is usually installed. */
+  /** Where the program is usually installed. */
   readonly namespace: string;
-  /** The names of this program's locks that are ordinary leader elections. They get no exception, and stay protected. */
+  /** Its locks that are ordinary leader elections, and stay protected. */
   readonly elections: readonly string[];
-  /** Links to the source code that shows how the program breaks lease semantics. */
+  /** Source code that shows how it breaks lease semantics. */
   readonly sources: readonly string[];
 }
 
-/** A program whose candidates take live locks from each other by design. Such takeovers only cause warnings. */
+/** Its candidates take live locks from each other. Such takeovers only cause warnings. */
 interface TakingByPriority extends Program {
   readonly habit: 'TakesByPriority';
   readonly locks: readonly string[];
-  /**
-   * A broader name pattern for the locks that this program's candidates may take from a live holder. The pattern applies only in the
-   * namespace where the program is usually installed.
-   */
+  /** A broader pattern, which applies only in the program's usual namespace. */
   readonly locksAtHome?: string;
 }
 
-/** A program that uses some Leases for other purposes than leader election. lockwarden does not check those Leases. */
+/** It uses some Leases for other purposes than elections. Those are not checked. */
 interface ElectingNobody extends Program {
   readonly habit: 'ElectsNobody';
   readonly locks: readonly string[];
 }
 
 /**
- * A program that writes Leases on behalf of nodes, as Longhorn does. Its ServiceAccount only gets a warning when it replaces a live holder
- * or removes a lease's times.
+ * It writes Leases on behalf of nodes. Its ServiceAccount only gets a warning when it replaces a live holder or removes a lease's times.
  */
 interface KeepingForNodes extends Program {
   readonly habit: 'KeepsForNodes';
@@ -45,7 +41,7 @@ export const knownRuleBreakingPrograms = {
   Istio: {
     habit: 'TakesByPriority',
     namespace: 'istio-system',
-    // Istio's locks are listed one by one, because other programs' locks begin with `istio-` too. Some names end with the revision.
+    // Listed one by one, because other programs' locks begin with `istio-` too. Some names end with the revision.
     locks: [
       'istio-analyze-leader',
       'istio-clustertrustbundle-controller-election',
@@ -78,8 +74,7 @@ export const knownRuleBreakingPrograms = {
     habit: 'KeepsForNodes',
     namespace: 'longhorn-system',
     account: 'longhorn-service-account',
-    // The ordinary leader elections of Longhorn's managers and CSI sidecars, which stay protected. The Leases that Longhorn overwrites
-    // belong to shared volumes, and have the volume's name.
+    // The elections of its managers and CSI sidecars. The Leases that Longhorn overwrites have the names of shared volumes.
     elections: ['longhorn-manager-*', 'driver-longhorn-io', 'external-*'],
     sources: [
       'https://github.com/longhorn/longhorn-share-manager/blob/master/pkg/server/share_manager.go',
@@ -97,7 +92,6 @@ export function knownProgramsWithBehavior<Habit extends KnownRuleBreakingProgram
   );
 }
 
-/** Whether a name matches any of the given patterns, in which a final `*` stands for any text. */
 export function matchesAnyName(names: readonly string[], name: string): boolean {
   return names.some((each) => (each.endsWith('*') ? name.startsWith(each.slice(0, -1)) : each === name));
 }

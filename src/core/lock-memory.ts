@@ -1,10 +1,9 @@
 /**
- * Everything that one webhook replica remembers about one lock: an immutable record, and a pure function that applies an event to that
- * record.
+ * Everything that one replica remembers about one lock: an immutable record, and a pure function that applies an event to it.
  *
- * A holder's lease belongs to the lock's name, not to its object. Only time, the holder, or proof that the holder's process has ended can
- * end the lease, so the lease outlives the object, whoever deleted that. docs/ARCHITECTURE.md gives an overview, `recall.ts` reads the
- * record, and test/search tries every order of the events.
+ * A lease belongs to the lock's name, not to its object. Only time, the holder, or proof that the holder's process has ended can end it, so
+ * it outlives the object, whoever deleted that. docs/ARCHITECTURE.md gives an overview, `recall.ts` reads the record, and test/search tries
+ * every order of the events.
  */
 import * as writes from './admitted.ts';
 import type { LeaseEndedBy, WriteEffectOnLockMemory, LeaseEndedByOrSuspected } from './decision.ts';
@@ -35,33 +34,24 @@ import {
 import type { Interval, MonotonicMs } from './time.ts';
 
 export interface LockMemory {
-  /** The object that is currently stored under the lock's name, as this replica last saw it. Null if there is no such object. */
+  /** The object as this replica last saw it. Null if there is none. */
   readonly stored: ObservedStoredLock | null;
-  /** The lock's last lease, if the lock was deleted, released or shortened since. The next takeover or renewal clears this field. */
+  /** The last lease, if the lock was deleted, released or shortened since. The next takeover or renewal clears it. */
   readonly ending: DeletedOrReleasedLease | null;
-  /** Who deleted the lock (the holder, the system or somebody else), for as long as a finalizer keeps the object terminating. */
+  /** Who deleted the lock, for as long as a finalizer keeps the object. */
   readonly deleter: LeaseEndedByOrSuspected | null;
-  /** The resource version of the lock's last takeover or renewal. 0 if this replica has seen neither. */
+  /** The version of the last takeover or renewal. 0 if this replica has seen neither. */
   readonly heldAt: ResourceVersion;
-  /** Before this resource version, a holder may have taken and released the lock without this replica's watch showing it. */
+  /** Before this version, a holder may have taken and released the lock without the watch showing it. */
   readonly unseenUntil: ResourceVersion;
-  /** The writes to the lock that this replica has allowed. They prove nothing until the replica sees them stored. */
+  /** The writes that this replica has allowed. They prove nothing until it sees them stored. */
   readonly admitted: readonly writes.AdmittedWrite[];
-  /**
-   * The information that this replica shares with the other replicas: which pod took the lock and who deleted it, from writes that this
-   * replica allowed and then saw stored.
-   */
+  /** What this replica shares with the others, from writes that it allowed and then saw stored. */
   readonly own: SharedLockFacts;
-  /**
-   * All that this replica knows about which pods held the lock and who deleted it: its own observations, merged with those that other
-   * replicas have shared.
-   */
+  /** Its own facts, merged with those of the other replicas. */
   readonly known: SharedLockFacts;
   readonly renewTimes: RecentRenewTimesByHolder;
-  /**
-   * When the replica last learnt something about the lock that it must remember for a while even if the object is gone. Null if there is
-   * nothing of that kind.
-   */
+  /** When the replica last learnt something that it must remember for a while, even if the object is gone. Null if never. */
   readonly learntAt: MonotonicMs | null;
 }
 
@@ -78,10 +68,7 @@ export const emptyLockMemory: LockMemory = {
   learntAt: null,
 };
 
-/**
- * Bounds on the API server's time of an event. While they are null, a lock's deletion or release cannot be shared with other replicas,
- * because the latest expiry of its lease cannot be computed.
- */
+/** While it is null, an ending cannot be shared, because the latest expiry of its lease cannot be computed. */
 interface ServerTime {
   readonly serverNow: Interval | null;
 }
@@ -89,29 +76,26 @@ interface ServerTime {
 type Moment = ServerTime & { readonly at: MonotonicMs };
 
 export type LockMemoryEvent =
-  /** This replica has allowed a write to the lock. The write may still fail to be stored. */
+  /** This replica has allowed a write, which may still fail. */
   | { readonly kind: 'admitted'; readonly effect: WriteEffectOnLockMemory; readonly at: MonotonicMs }
-  /** A watch, a list or the old object of an admission request shows a stored state of the lock. */
+  /** A watch, a list or the old object of an admission request shows a stored state. */
   | ({ readonly kind: 'shown'; readonly state: LockState; readonly source: LockStateSource } & Moment)
-  /** The lock object was deleted. `state` is the object's last state, or null if only its absence was noticed. */
+  /** `state` is the deleted object's last state, or null if only its absence was noticed. */
   | ({ readonly kind: 'gone'; readonly state: LockState | null } & Moment)
-  /** A lookup of the holder's pod has finished after the admission response, and tells who deleted, released or shortened the lock. */
+  /** A lookup of the holder's pod has finished after the admission response, and tells who ended the lease. */
   | ({ readonly kind: 'attributed'; readonly state: LockState; readonly by: LeaseEndedBy } & ServerTime)
-  /** The holder's pod was found by looking up the pod name in the holder identity. */
+  /** The holder's pod was found by the name in its identity. */
   | { readonly kind: 'found'; readonly stored: ObservedStoredLock; readonly pod: PodRef }
-  /** Another replica, or this one before its restart, has shared which pods held the lock or who deleted it. */
+  /** From another replica, or from this one before its restart. */
   | { readonly kind: 'shared'; readonly facts: SharedLockFacts; readonly at: MonotonicMs }
-  /** The lock's namespace was deleted. Its processes have ended with it, so no lease needs protection. */
+  /** The namespace's processes have ended with it, so no lease needs protection. */
   | { readonly kind: 'namespace deleted' }
   /** etcd was restored from a backup, so that resource versions continue from the older `version`. */
   | { readonly kind: 'restored'; readonly version: ResourceVersion };
 
 type EventOf<Kind> = Extract<LockMemoryEvent, { kind: Kind }>;
 
-/**
- * LIMIT: a replica shares at most this many records of which pod wrote which holder identity. Other replicas only need the current holder's
- * pod and the pods that it replaced.
- */
+/** LIMIT: other replicas only need the current holder's pod, and the pods that it replaced. */
 const ownAssertionsMax = 4;
 
 export function nextLockMemory(memory: LockMemory, event: LockMemoryEvent): LockMemory {
@@ -138,8 +122,7 @@ export function nextLockMemory(memory: LockMemory, event: LockMemoryEvent): Lock
       return revoked({ ...memory, ending: null, deleter: null, admitted });
     }
     case 'restored': {
-      // The writes that this replica has allowed are remembered across an etcd restore, because they may have been stored after the
-      // restore.
+      // Admitted writes are kept, because they may have been stored after the restore.
       const { admitted, known, learntAt } = memory;
       return { ...emptyLockMemory, admitted, known: facts.factsUpToVersion(known, event.version), learntAt };
     }
@@ -163,23 +146,20 @@ function shown(before: LockMemory, event: EventOf<'shown'>): LockMemory {
 }
 
 /**
- * Forgets the remembered lock object if the lock was recreated, or etcd was restored. Unlike a watch, a list or an admission request can
- * show the new object without the events that led to it.
+ * Forgets the object if the lock was recreated, or etcd was restored. Unlike a watch, a list or a request can show the new object without
+ * the events that led to it.
  */
 function withoutOtherObject(memory: LockMemory, event: EventOf<'shown'>): LockMemory {
   const { state, source } = event;
   const last = memory.stored?.state;
   if (last === undefined || source === 'watch') return memory;
   if (last.uid !== state.uid) return gone(memory, { ...event, kind: 'gone', state: null });
-  // A list response never has an older resource version of the lock than was seen before, unless etcd was restored from a backup.
+  // A list never has an older version than was seen before, unless etcd was restored.
   const hasGoneBack = source === 'list' && state.version !== null && state.version < (last.version ?? 0);
   return hasGoneBack ? nextLockMemory(memory, { kind: 'restored', version: state.version }) : memory;
 }
 
-/**
- * Updates the memory of a lock with a newly stored state. A release or a shortened lease is remembered together with its writer, and a
- * takeover or renewal clears that record.
- */
+/** Takes in a newly stored state. A release or a shortened lease becomes the ending, and a takeover or renewal clears that. */
 function withPromise(memory: LockMemory, stored: ObservedStoredLock, source: LockStateSource): LockMemory {
   const { stored: previous, admitted } = memory;
   const { state, holder, version } = stored;
@@ -206,9 +186,8 @@ function withPromise(memory: LockMemory, stored: ObservedStoredLock, source: Loc
 }
 
 /**
- * Who counts as the deleter of a terminating lock that a finalizer keeps. If the lease is renewed after the deletion began, the holder has
- * not given up the lock, whoever began the deletion. The write that removes the finalizer cannot decide this, because it may be part of an
- * ordinary renewal.
+ * Who counts as the deleter of a terminating lock. If the lease is renewed after the deletion began, the holder has not given up the lock,
+ * whoever began it. The write that removes the finalizer cannot decide this, because it may be part of an ordinary renewal.
  */
 function deleterOf(
   { stored: previous, deleter, admitted }: LockMemory,
@@ -227,8 +206,7 @@ function gone(memory: LockMemory, { state, at, serverNow }: EventOf<'gone'>): Lo
   const previous = memory.stored;
   const promise =
     state === null ? previous : nextStoredLock(previous, state, 'list', { min: -Infinity, max: at });
-  // If a deleted lock ever had a holder, the replica keeps its record of the lock. It can then recognise that a late report from another
-  // replica is older than the last holder.
+  // The memory of a lock that had a holder is kept, to recognise that a late fact from another replica is older than that holder.
   const learntAt = memory.heldAt > 0 ? at : memory.learntAt;
   const ends = writes
     .admittedLeaseEndingWrites(memory.admitted)
@@ -237,8 +215,8 @@ function gone(memory: LockMemory, { state, at, serverNow }: EventOf<'gone'>): Lo
   const without = { ...memory, stored: null, deleter: null, admitted, learntAt };
   if (promise?.holder == null) return without;
   const isShown = previous?.state.uid === promise.state.uid && isSameRenewal(previous, promise);
-  // If the watch has missed the lock's deletion, it may also have missed a renewal or a release. The old objects of the allowed writes may
-  // then be newer than the last watched state.
+  // If the watch has missed the deletion, it may also have missed a renewal or a release. The old objects of admitted writes may then be
+  // newer than the last watched state.
   const last =
     state === null ? writes.newestOldObjectOfLeaseEndingWrites(ends, promise.state) : previous?.state;
   const ender = last && writes.whoEndedLease(ends, last, state === null ? undefined : 'deleted');
@@ -264,15 +242,14 @@ function attributed(memory: LockMemory, { state, by, serverNow }: EventOf<'attri
   return published({ ...memory, admitted, ending: { ...ending, by } }, serverNow);
 }
 
-/** Records which pod took or renewed the lock, by matching the stored state with the writes that this replica has allowed. */
+/** Records which pod took or renewed the lock, by matching the stored state with the admitted writes. */
 function withAuthors(
   memory: LockMemory,
   previous: ObservedStoredLock | null,
   source: LockStateSource,
 ): LockMemory {
   const { stored, admitted, known } = memory;
-  // If this renewal was already seen stored, no second pod is recorded as its writer: another request with the same content is a retry or a
-  // forgery.
+  // A renewal that was already seen stored gets no second author: another request with the same content is a retry or a forgery.
   if (stored?.holder == null || (previous !== null && isSameRenewal(previous, stored))) return memory;
   const isNewHolder = previous?.holder !== stored.holder;
   const knownPod = isNewHolder ? null : podIfSeenWritingLock(holderPodOf(previous, known.asserted, Infinity));
@@ -285,9 +262,8 @@ function withAuthors(
   const authors = exact.filter((write) => isTaking(write) || isNews(write));
   const renewed = authors.reduce((each, { pod }) => withAuthor(each, stored, pod), memory);
   if (!isNewHolder || exact.some(isTaking)) return renewed;
-  // The holder has renewed since it took the lock, so the stored state matches none of the takeovers that this replica has allowed. The
-  // replica guesses that the last of them was stored, but only while it answers an admission request, because the guess then goes into a
-  // temporary copy of its record of the lock.
+  // The holder has renewed since it took the lock, so the state matches no admitted takeover. The replica guesses that the last one was
+  // stored, but only while it answers a request, because the guess then goes into a temporary copy of the memory.
   const taking = source === 'request' ? claims.findLast(isTaking) : undefined;
   if (taking === undefined && authors.length === 0) return memory;
   const heldFrom = versionPlus(stored.version, -1);
@@ -309,20 +285,16 @@ function withAuthor(
     ...facts.acquireTimeAndTransitionsOf(lockRecordOf(state)),
   };
   const told = withOwn(memory, { asserted: [assertion], deleted: null });
-  // A lock state without a resource version is ordered by a local counter, which means nothing to other replicas. So the pod that wrote
-  // such a state is not shared with them.
+  // A state without a resource version is ordered by a local counter, which means nothing to other replicas. So its author is not shared.
   return state.version === null ? { ...told, own: memory.own } : told;
 }
 
-/**
- * Shares with the other replicas who deleted, released or shortened the lock, once that is known. A release by the holder is not shared,
- * because the other replicas assume that by default.
- */
+/** Shares who ended the lease, once that is known. A release by the holder is not shared, because the other replicas assume that. */
 function published(memory: LockMemory, serverNow: Interval | null): LockMemory {
   const { promise, by = null, isEmptying } = memory.ending ?? {};
   if (promise === undefined || by === null || by === 'suspected') return memory;
-  // If the lock is terminating, the other replicas are told even of a release by the holder itself. Otherwise a replica that missed the
-  // release would treat the object's disappearance as a possible theft.
+  // Of a terminating lock, even the holder's release is shared. Otherwise a replica that missed it would treat the object's disappearance
+  // as a possible theft.
   if (isEmptying === true && by !== 'other' && !promise.state.terminating) return memory;
   const deleted = facts.deletionFactOf(
     promise.state,
@@ -333,20 +305,14 @@ function published(memory: LockMemory, serverNow: Interval | null): LockMemory {
   return withOwn(memory, { asserted: [], deleted });
 }
 
-/**
- * Applies a forced release, which ends the protection of a deleted or released lock's earlier lease. The other replicas are always told,
- * whatever they have seen of that lease.
- */
+/** A forced release ends the protection of the last lease. The other replicas are always told, whatever they have seen of it. */
 function freed(memory: LockMemory, serverNow: Interval | null): LockMemory {
   const ending = memory.ending && ({ ...memory.ending, by: 'system' } as const);
   const deleted = ending && facts.deletionFactOf(ending.promise.state, 'system', null, serverNow);
   return revoked(withOwn({ ...memory, ending }, { asserted: [], deleted }));
 }
 
-/**
- * Marks the lock's last deletion, which the replicas have shared, as harmless so that it keeps no candidate out. This happens only if this
- * replica knows that the lock had a holder again afterwards, or that the holder gave up the lock itself.
- */
+/** Revokes the shared deletion if the lock has had a holder since, or the holder gave it up itself. */
 function corrected(memory: LockMemory): LockMemory {
   const { ending, heldAt, known } = memory;
   const { deleted } = known;
@@ -359,8 +325,8 @@ function corrected(memory: LockMemory): LockMemory {
 }
 
 /**
- * Tells the other replicas that a lock's deletion, which was shared earlier, is harmless. Otherwise those replicas, and replicas that start
- * later, would keep rejecting candidates because of the deletion.
+ * Shares that a deletion is harmless. Otherwise the other replicas, and those that start later, would keep rejecting candidates because of
+ * it.
  */
 function revoked(memory: LockMemory): LockMemory {
   const deleted = memory.known.deleted && facts.deletionFactThatKeepsNobodyOut(memory.known.deleted);

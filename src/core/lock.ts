@@ -1,6 +1,6 @@
 /**
- * The model of a lock, independent of its Kubernetes kind: the election record that clients write, the API server's managedFields
- * timestamps, and a write that would change them. `src/core/locks` translates Kubernetes objects into these types.
+ * The model of a lock of any kind: the election record that clients write, the API server's stamps (managedFields timestamps), and a write
+ * that would change them. `src/core/locks` translates Kubernetes objects into these types.
  */
 import type { ResourceVersion } from './resource-version.ts';
 import type { ServerMs } from './time.ts';
@@ -9,20 +9,17 @@ interface KindTraits {
   readonly group: string;
   readonly version: string;
   readonly resource: string;
-  /** The other names that kubectl accepts for this kind, beside the singular and the resource name. */
+  /** The other names that kubectl accepts, beside the singular and the resource. */
   readonly aliases: readonly string[];
   readonly plural: string;
   /**
-   * Where a kind of lock keeps its election record. `spec`: in the fields of a Lease, and every object of the kind is a lock. `annotation`:
-   * in the leader annotation of older clients; most objects of such a kind are not locks, so lockwarden reads only their metadata.
+   * `spec`: every object of the kind is a lock. `annotation`: the leader annotation of older clients; most objects of such a kind are not
+   * locks, so lockwarden reads only their metadata.
    */
   readonly recordIn: 'spec' | 'annotation';
 }
 
-/**
- * The API group, resource and names of each kind of object that clients use for leader election. Other code should consult this table, and
- * test for `'Lease'` only for features that no other kind has, such as fences.
- */
+/** Other code should consult this table, and test for `'Lease'` only for features that no other kind has, such as fences. */
 export const lockKindApiInfo = {
   Lease: {
     group: 'coordination.k8s.io',
@@ -65,7 +62,7 @@ export function kindOfResource(resource: string): LockKind | null {
   return lockKinds.find((kind) => lockKindApiInfo[kind].resource === resource) ?? null;
 }
 
-/** Identifies a lock. The reference stays the same if the object is deleted and recreated. */
+/** Stays the same if the object is deleted and recreated. */
 export interface LockRef {
   readonly kind: LockKind;
   readonly namespace: string;
@@ -73,9 +70,8 @@ export interface LockRef {
 }
 
 /**
- * A renew or acquire time that a client wrote into a lock. The time comes from the client's clock and is not trusted. `raw` is the exact
- * text, for equality tests. The parsed time is null if the text is ambiguous, such as a time without a UTC offset, as the Python client
- * writes into annotations.
+ * A renew or acquire time. It comes from the client's clock and is not trusted. `raw` is the exact text, for equality tests. `at` is null
+ * if the text is ambiguous, such as the times without a UTC offset that the Python client writes into annotations.
  */
 export interface ClientWrittenTime {
   readonly raw: string;
@@ -87,21 +83,21 @@ export interface ClientWrittenTime {
  * SOURCE: https://github.com/kubernetes/client-go/blob/master/tools/leaderelection/resourcelock/interface.go (LeaderElectionRecord)
  */
 export interface LockRecord {
-  /** The holder's identity, which is never the empty string. Null means that the lock is free. */
+  /** Never empty. Null if the lock is free. */
   readonly holder: string | null;
-  /** The lease duration: the time within which the holder must renew, in milliseconds, greater than 0. */
+  /** Greater than 0. */
   readonly leaseDurationMs: number | null;
   readonly renewTime: ClientWrittenTime | null;
   readonly acquireTime: ClientWrittenTime | null;
-  /** The number of changes of holder, as the clients count them in the lock. Many clients do not count. */
+  /** Changes of holder, as the clients count them. Many do not. */
   readonly transitions: number | null;
-  /** The candidate to which a coordinated leader election wants the holder to yield. It affects no admission decision. */
+  /** To whom a coordinated leader election wants the holder to yield. It affects no decision. */
   readonly preferredHolder?: string;
 }
 
 /**
- * The lease duration that client-go, the Java clients and `lockwarden release` write when they release a lock. Programs that use a Lease as
- * a mutex usually leave the duration unchanged.
+ * What client-go, the Java clients and `lockwarden release` write on release. Programs that use a Lease as a mutex usually leave the
+ * duration unchanged.
  */
 export const releasedLeaseDurationMs = 1_000;
 
@@ -132,8 +128,8 @@ export function isSameAcquireTime(earlier: string | null, later: string | null):
 }
 
 /**
- * LIMIT: a lock is protected for at most a day after its renewal, so that every rejection ends eventually. The longest leases of real
- * programs last an hour (node maintenance), but a typo can create one of 68 years.
+ * LIMIT: a day, so that every rejection ends eventually. The longest leases of real programs last an hour (node maintenance), but a typo
+ * can create one of 68 years.
  */
 export const protectedLeaseDurationMaxMs = 86_400_000;
 
@@ -146,35 +142,32 @@ export const emptyLockRecord: LockRecord = {
 };
 
 /**
- * The result of parsing an object's election record: `record`, `none` (a ConfigMap or Endpoints without the leader annotation), or
- * `unreadable` (clients in different languages would read the record differently, or not at all). `why` is a short human-readable phrase.
+ * `none`: a ConfigMap or Endpoints without the leader annotation. `unreadable`: clients in different languages would read the record
+ * differently, or not at all. `why` is a short phrase.
  */
 export type LockRecordParseResult =
   | { readonly kind: 'record'; readonly record: LockRecord }
   | { readonly kind: 'none' }
   | { readonly kind: 'unreadable'; readonly why: string };
 
-/** The parts of a `metadata.managedFields` entry that show which field manager wrote the lock's holder and renew time, and when. */
+/** What lockwarden reads of one `metadata.managedFields` entry. */
 export interface ManagedFieldsStamp {
-  /** Identifies a managedFields entry within its list: the manager, operation, apiVersion and subresource, joined into one string. */
+  /** Identifies the entry by its manager, operation, apiVersion and subresource. */
   readonly key: string;
   readonly manager: string;
-  /** When the API server last wrote this managedFields entry, rounded down to whole seconds. Null if it has no readable time. */
+  /** When the API server last wrote the entry, rounded down to whole seconds. Null if that is unreadable. */
   readonly at: ServerMs | null;
-  /** Whether this managedFields entry owns the renew time: `spec.renewTime` of a Lease, or else the leader annotation. */
+  /** `spec.renewTime` of a Lease, or else the leader annotation. */
   readonly ownsRenewTime: boolean;
-  /** Whether this managedFields entry owns the holder: `spec.holderIdentity` of a Lease, or else the leader annotation. */
+  /** `spec.holderIdentity` of a Lease, or else the leader annotation. */
   readonly ownsHolder: boolean;
-  /**
-   * Set if this managedFields entry of a Lease also owns metadata, such as labels. A change of that metadata updates the entry's timestamp
-   * without a renewal.
-   */
+  /** The entry of a Lease also owns metadata, such as labels, whose change moves the stamp without a renewal. */
   readonly ownsMetadata?: true;
 }
 
 /**
- * A lock's managedFields. `count` is the length of the whole list. If the list is too long, `entries` has only a part of it, with the
- * owners of the renew time and the holder first.
+ * `count` is the length of the whole list. If that is too long, `entries` has only a part, with the owners of the renew time and the holder
+ * first.
  */
 export interface ManagedFieldsStamps {
   readonly entries: readonly ManagedFieldsStamp[];
@@ -189,31 +182,28 @@ export interface ManagedFieldsStamps {
  */
 export const managedFieldsEntriesMax = 64;
 
-/** Builds managedFields whose only entry says that the lock was renewed at the given time. The list is empty if that is null. */
 export function managedFieldsStampsForRenewalAt(at: ServerMs | null): ManagedFieldsStamps {
   if (at === null) return { entries: [], count: 0 };
   return { entries: [{ key: '', manager: '', at, ownsRenewTime: true, ownsHolder: true }], count: 1 };
 }
 
-/** The parsed state of a lock object at one resource version. */
 export interface LockState {
-  /** The lock's `metadata.uid`. Empty if the object is only about to be created. */
+  /** Empty if the object is only about to be created. */
   readonly uid: string;
-  /** The lock's `metadata.resourceVersion`. Null if it is absent or not a number. */
+  /** Null if it is absent or not a number. */
   readonly version: ResourceVersion | null;
   readonly reading: LockRecordParseResult;
   readonly stamps: ManagedFieldsStamps;
-  /** `metadata.creationTimestamp`, in whole seconds. Only the API server can write it. Null if it is absent. */
+  /** In whole seconds. Only the API server can write it. Null if it is absent. */
   readonly createdAt: ServerMs | null;
-  /** Whether the lock's `metadata.deletionTimestamp` is set. */
   readonly terminating: boolean;
 }
 
-/** The authenticated user of a write. The user name does not identify the holder, because candidates usually share a ServiceAccount. */
+/** The user name does not identify the holder, because candidates usually share a ServiceAccount. */
 export interface Requester {
   readonly username: string;
   readonly groups: readonly string[];
-  /** The pod that the requester's ServiceAccount token is bound to, or null. Tokens name the pod's node since Kubernetes 1.30. */
+  /** The pod that the token is bound to. Tokens name its node since Kubernetes 1.30. */
   readonly pod: { readonly name: string; readonly uid: string; readonly node?: string } | null;
 }
 
@@ -225,19 +215,19 @@ export interface LockWrite {
   readonly after: LockState | null;
   readonly requester: Requester;
   readonly dryRun: boolean;
-  /** The reason that the user gave to `lockwarden release`, if the write comes from it. It is logged, and grants no permission. */
+  /** Given if the write comes from `lockwarden release`. It is logged, and grants no permission. */
   readonly releaseReason?: string;
 }
 
-/** The lower-case name of each lock kind, as kubectl takes it. The names are computed once, because every renewal needs one. */
+/** Computed once, because every renewal needs one. */
 const kindWords = new Map(lockKinds.map((kind) => [kind, kind.toLowerCase()]));
 
-/** The text form of a lock reference in messages and logs: `lease/ns/name`. */
+/** `lease/ns/name` */
 export function describeLock(lock: LockRef): string {
   return `${kindWords.get(lock.kind)}/${lock.namespace}/${lock.name}`;
 }
 
-/** Parses a lock reference of the form `lease/namespace/name`. Neither namespaces nor names can contain a slash. */
+/** Parses `lease/ns/name`. Neither namespaces nor names can contain a slash. */
 export function parseLockRef(text: string): LockRef {
   const [first, second] = [text.indexOf('/'), text.lastIndexOf('/')];
   const kind = lockKinds.find((each) => text.slice(0, first) === kindWords.get(each)) ?? 'Lease';
@@ -246,7 +236,7 @@ export function parseLockRef(text: string): LockRef {
 
 export interface LockRecordWithHolderUser {
   readonly record: LockRecord;
-  /** The user who acquired the lock, as the API server authenticated it. Null if that user is not known. */
+  /** Who acquired the lock. Null if that is unknown. */
   readonly requester: Requester | null;
 }
 

@@ -8,22 +8,19 @@ import { describeLock, testNamespacePrefix, type LockRef } from './lock.ts';
 import { violationReasonDescriptions } from './reasons.ts';
 import type { RuleFinding } from './finding.ts';
 
-/** LIMIT: a violation message is cut to this length. The API server does not truncate Status messages, but logs and Events do. */
+/** LIMIT: the API server does not truncate Status messages, but logs and Events do. */
 const messageMaxLength = 1024;
-/** LIMIT: a rejection message should fit in two lines of a terminal, because a rejected candidate logs it every few seconds. */
+/** LIMIT: two lines of a terminal, because a rejected candidate logs the message every few seconds. */
 const rejectionMaxLength = 240;
-/**
- * LIMIT: text that a message quotes from a lock is cut to this length. Holder identities are host names with a suffix (253 + 37
- * characters), and longer text is not meant for people to read.
- */
+/** LIMIT: identities are host names with a suffix (253 + 37 characters), and longer text is not meant for people to read. */
 const quotedMaxLength = 300;
 
-/** The phrases of a violation message that stand between the lock's name and the rule's name. Empty phrases are left out. */
+/** The phrases between the lock's name and the rule's name. Empty ones are left out. */
 type Wording = readonly string[];
 
 /**
- * Builds the one-sentence message for a rule violation, which ends with the rule and the policy. The message is ASCII except for text from
- * users: terminals have any locale, and one character beyond Latin-1 doubles the size at which V8 stores and copies the response.
+ * The message is ASCII except for text from users: terminals have any locale, and one character beyond Latin-1 doubles the size at which V8
+ * stores and copies the response.
  */
 export function violationMessageFor(finding: RuleFinding, context: RuleContext): string {
   const { write, settings } = context;
@@ -36,7 +33,7 @@ export function violationMessageFor(finding: RuleFinding, context: RuleContext):
   const room = (isShort ? rejectionMaxLength : messageMaxLength) - rule.length;
   let chosen: Wording = [];
   for (chosen of wordingsOf(finding, context, isRejected)) if (sentence(chosen).length <= room) break;
-  // Programs parse the rule's name from the end of a violation message, so a message that is too long is cut before that part.
+  // Programs parse the rule's name from the end, so a long message is cut before it.
   const text = sentence([...chosen, settings.note]);
   const textMax = messageMaxLength - rule.length;
   return `${text.length <= textMax ? text : truncateText(text, textMax - 3)}${rule}`;
@@ -49,8 +46,8 @@ function rejects({ reason, atMost = 'Deny' }: RuleFinding, context: RuleContext)
 }
 
 /**
- * Yields ever shorter versions of a violation message. The caller takes the first that fits its length limit, or else the last. If the
- * rejection leaves the lock without a leader, every version names the command that fixes that.
+ * Yields ever shorter versions; the caller takes the first that fits, or else the last. If the rejection leaves the lock without a leader,
+ * every version names the command that fixes that.
  */
 function* wordingsOf(finding: RuleFinding, context: RuleContext, isRejected: boolean): Iterable<Wording> {
   const { clause, summary = violationReasonDescriptions[finding.reason], detail } = finding;
@@ -67,13 +64,12 @@ function* wordingsOf(finding: RuleFinding, context: RuleContext, isRejected: boo
     if (advice !== '' && clause === 'U11') yield [held(quotedMaxLength), expires, advice];
   }
   yield [what, held(quotedMaxLength), wayOut];
-  // The shortest messages omit the rule's standard description, because the rule's name in brackets says the same.
+  // The shortest versions omit the rule's standard description, because its name says the same.
   const essence = finding.summary === undefined || detail === '' ? detail : what;
   if (essence === '') yield [summary, held(48), wayOut];
   for (const lengthMax of [64, 40, 20])
     yield [essence, held(lengthMax), essence === '' ? expires : '', wayOut];
-  // This last version is used only if no version of the message fits the length limit. Abbreviating the holder identity further would then
-  // gain nothing.
+  // Used only if no version fits. Abbreviating the identity would then gain nothing.
   if (essence + wayOut !== '') yield [essence || summary, held(quotedMaxLength), expires, wayOut];
 }
 
@@ -91,8 +87,8 @@ function releaseAdvice({ clause }: RuleFinding, context: RuleContext): string {
 }
 
 /**
- * The command to suggest when a rejection keeps a candidate from a lock that nobody holds. For a deleted lock that is a forced release. For
- * a rule that a policy configures (P1 to P5) it is `lockwarden suspend`, because a release would not help.
+ * The command that helps if a rejection keeps a candidate from a lock that nobody holds. If a policy configures the rule (P1 to P5), a
+ * release would not.
  */
 function lockoutAdvice({ clause, reason }: RuleFinding, { write, expiry, after }: RuleContext): string {
   if (after?.holder == null) return '';
@@ -104,20 +100,17 @@ function lockoutAdvice({ clause, reason }: RuleFinding, { write, expiry, after }
     : '';
 }
 
-/** Cuts untrusted text, such as a holder identity, to a readable length, and marks the cut with `...`. */
 export function truncateText(text: string, lengthMax = quotedMaxLength): string {
   return text.length <= lengthMax ? text : `${text.slice(0, lengthMax)}...`;
 }
 
-/** Quotes untrusted text from a lock for a message: shortened, with control characters escaped, in backticks. */
 export function quoteUntrustedText(text: string): string {
   const cut = truncateText(text);
   return `\`${cut.replace(/[\p{C}`]/gu, (character) => `\\u{${character.codePointAt(0)?.toString(16) ?? ''}}`)}\``;
 }
 
-/** The phrases with which a violation message describes the lease. All are empty if the lock is free or has no duration or time. */
+/** The phrases that describe the lease. All are empty if the lock is free or untimed. */
 interface PromiseWords extends Record<'term' | 'renewed' | 'evidence' | 'expires', string> {
-  /** Builds the phrase `held by HOLDER`. With `lengthMax`, the holder identity is abbreviated to that length. */
   readonly held: (lengthMax?: number) => string;
 }
 
@@ -138,8 +131,8 @@ function promiseOf({ clause }: RuleFinding, { expiry, predecessor }: RuleContext
 }
 
 /**
- * Abbreviates a holder identity by dropping the UUID after the pod's name. If the name is still too long, its middle is cut, because the
- * pod names of one workload differ at the end.
+ * Drops the UUID after the pod's name. If the name is still too long, its middle is cut, because the pod names of one workload differ at
+ * the end.
  */
 function abbreviated(holder: string, lengthMax: number): string {
   const name = holder.replace(/(?<=.[_-])[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/, '...');
@@ -164,7 +157,7 @@ function waitOf(expiry: HeldLeaseExpiry): string {
   return `${Math.max(1, Math.ceil((expiry.leaseDurationMs - expiry.ageMs.min) / 1000))} s`;
 }
 
-/** Formats a duration for a message, rounded to a tenth of a second: `12.5 s`. */
+/** Rounds to a tenth: `12.5 s`. */
 export function formatDurationInSeconds(ms: number): string {
   return `${Math.round(ms / 100) / 10} s`;
 }

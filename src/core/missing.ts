@@ -1,7 +1,6 @@
 /**
- * Finds out whether a webhook replica should wait briefly before it decides on a write, because information that could change the decision
- * is on its way. A thief can delete and recreate a lock faster than a watch event or another replica's report arrives.
- * `src/webhook/judge/update-waiter.ts` does the waiting.
+ * Finds out whether a replica should wait briefly, because something that could change its decision is on its way. A thief can delete and
+ * recreate a lock faster than a watch event or another replica's report arrives. `src/webhook/judge/update-waiter.ts` does the waiting.
  */
 import { admittedLeaseEndingWrites } from './admitted.ts';
 import {
@@ -25,9 +24,8 @@ import { holderPodsOf } from './stored.ts';
 import type { MonotonicMs } from './time.ts';
 
 /**
- * The information that a replica should wait for before it decides on a write. `event`: the watch has yet to show an earlier write.
- * `deletion`: the request creates a lock that the watch still shows, so either the watch is behind, or the creation will fail. `fact`:
- * another replica has yet to share which pod took the lock, or who deleted it.
+ * `event`: the watch has yet to show an earlier write. `deletion`: the request creates a lock that the watch still shows, so either the
+ * watch is behind, or the creation will fail. `fact`: another replica has yet to share which pod took the lock, or who deleted it.
  */
 export type MissingDecisionInput = 'event' | 'deletion' | 'fact';
 
@@ -37,18 +35,15 @@ export interface DecisionInputs {
   readonly settings: Settings;
 }
 
-/**
- * LIMIT: another replica's report about a write is expected for at most this long. Such reports arrive in about 50 ms, so after three
- * seconds probably no replica got the admission request.
- */
+/** LIMIT: another replica's report arrives in about 50 ms, so after three seconds probably no replica got the admission request. */
 const expectedMs = 3_000;
 /**
- * LIMIT: all replicas are assumed to know of a lock's new holder after this time. That is five times as long as one replica needs to tell
- * the others through a ConfigMap. Their watch on the lock is faster still, and either source is enough.
+ * LIMIT: all replicas are assumed to know of a new holder after this time, which is five times as long as sharing it through a ConfigMap
+ * takes. Their watch on the lock is faster still, and either source is enough.
  */
 const spreadMs = 250;
 
-/** The information to wait for before deciding on a write that arrived at the given time. Null if the replica can decide at once. */
+/** Null if the replica can decide at once. */
 export function decisionInputToWaitFor(
   memory: LockMemory,
   given: DecisionInputs,
@@ -64,9 +59,8 @@ export function decisionInputToWaitFor(
 }
 
 /**
- * How long to delay the answer when somebody other than the holder deletes a lock that was only just taken, so that the other webhook
- * replicas first learn of the holder. A replica that knew of neither the holder nor the deletion would treat the recreated lock as new, and
- * allow the theft.
+ * The answer is delayed when somebody other than the holder deletes a lock that was only just taken, so that the other replicas first learn
+ * of the holder. One that knew of neither the holder nor the deletion would treat the recreated lock as new, and allow the theft.
  */
 export function deletionResponseDelayMs(memory: LockMemory, { effect }: Decision, at: MonotonicMs): number {
   if (effect?.kind !== 'ended' || effect.isEmptying === true) return 0;
@@ -75,7 +69,7 @@ export function deletionResponseDelayMs(memory: LockMemory, { effect }: Decision
   return Math.max(0, Math.min(shownAt, at) + spreadMs - at);
 }
 
-/** Whether a write needs no waiting for more information: it is an ordinary renewal, or is allowed whatever the replica learns. */
+/** An ordinary renewal, or a write that is allowed whatever the replica learns. */
 function isHarmless(context: RuleContext): boolean {
   const { write, transition, before, after, relation, settings } = context;
   if (transition === 'unchanged' || transition === 'unheld') return true;
@@ -92,17 +86,14 @@ function isHarmless(context: RuleContext): boolean {
   return requesterMayBreakRules(context) || !Object.values(settings.enforcement).includes('Deny');
 }
 
-/**
- * Whether the admission request's old object is older than a version that this replica has seen. The API server cannot store such a write,
- * and repeats the admission request with the current object.
- */
+/** The API server cannot store a write whose old object is outdated, and repeats the request with the current one. */
 function isOvertaken({ stored, ending }: LockMemory, { before }: LockWrite): boolean {
   return (before?.version ?? Infinity) < ((stored ?? ending?.promise)?.version ?? 0);
 }
 
 /**
- * Whether the watch should have shown the request's old object seconds ago, so that waiting for the watch is useless. The age of a
- * ConfigMap or Endpoints says nothing, because the object may have got its leader annotation only just now.
+ * Whether the watch should have shown the old object seconds ago, so that waiting is useless. The age of a ConfigMap or Endpoints says
+ * nothing, because it may have got its leader annotation only just now.
  */
 function isOutOfSight({ stored }: LockMemory, { write: { lock, before }, facts }: DecisionInputs): boolean {
   if (before === null || before.uid === stored?.state.uid) return false;
@@ -112,16 +103,16 @@ function isOutOfSight({ stored }: LockMemory, { write: { lock, before }, facts }
 
 function lacksEvent(memory: LockMemory, { write, expiry, facts }: RuleContext, at: MonotonicMs): boolean {
   const [{ stored }, { before }] = [memory, write];
-  // The watch skips a ConfigMap or Endpoints without the leader annotation, so such an object counts as a missing lock.
+  // The watch skips a ConfigMap or Endpoints without the leader annotation, so that counts as a missing lock.
   if (before === null || before.reading.kind === 'none')
     return stored !== null || hasUnshownHolder(memory, at);
   if (before.version === null || before.version === stored?.version) return false;
   if (expiry.verdict === 'doubt' || facts.tombstone !== null) return true;
-  // Most changes of holder need not wait for the watch, because the request's old object shows a released or expired lease.
+  // Most changes of holder need not wait, because the old object shows a released or expired lease.
   return before.uid !== stored?.state.uid && expiry.verdict !== 'expired';
 }
 
-/** Whether another replica or an admission request has just revealed a holder, although this replica's watch shows no object yet. */
+/** Whether another replica or a request has just revealed a holder, although the watch shows no object yet. */
 function hasUnshownHolder({ known, admitted, heldAt, learntAt }: LockMemory, at: MonotonicMs): boolean {
   const knownUpTo = laterVersion(known.deleted?.version ?? 0, heldAt);
   const isTold = known.asserted.some(({ version, pod }) => version > knownUpTo && pod?.isFound !== true);
@@ -131,10 +122,7 @@ function hasUnshownHolder({ known, admitted, heldAt, learntAt }: LockMemory, at:
   );
 }
 
-/**
- * Whether the replica still waits to learn which pod a new holder runs in. For a deleted lock, that pod is also needed to confirm that
- * somebody other than the holder deleted it.
- */
+/** Whether a new holder's pod is still to be learnt. For a deleted lock, it is also needed to confirm that somebody else deleted it. */
 function lacksAuthor({ stored, ending, known }: LockMemory, context: RuleContext, at: MonotonicMs): boolean {
   const isSuspected =
     context.facts.tombstone?.attribution === 'suspected' && leaseMayBeLive(context.predecessor);
@@ -148,7 +136,7 @@ function lacksDeleter(
   at: MonotonicMs,
 ): boolean {
   if (ending?.by !== null || ending.isEmptying || !leaseMayBeLive(context.predecessor)) return false;
-  // A holder that recreates its own deleted lock only continues its lease, so it does not matter who deleted the lock.
+  // A holder that recreates its own lock only continues its lease, whoever deleted it.
   if (reusesHolderOfDeletedLock(context) && context.predecessorRelation === 'own') return false;
   const { deleted } = known;
   const { state, version } = ending.promise;

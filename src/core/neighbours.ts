@@ -2,7 +2,7 @@
 import { canaryLeaseName } from './canary.ts';
 import type { LockRef } from './lock.ts';
 
-/** lockwarden's own Leases: its leader election, the canary that tests the webhook, and the heartbeat that the stand-in reads. */
+/** lockwarden's leader election, its canary and its heartbeat. */
 const ownLeases: readonly string[] = ['lockwarden', canaryLeaseName, 'lockwarden-guard'];
 
 export function isForeignLockInOwnNamespace(

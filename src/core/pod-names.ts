@@ -1,13 +1,12 @@
-/** Helpers that find pod names, node names and UUIDs in a holder identity, and that infer a pod's workload from its name. */
+/** Finds pod names, node names and UUIDs in a holder's identity, and infers a pod's workload from its name. */
 
 const uuidPattern = /[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}/gi;
 
-/** The UUIDs in a text, in lower case. */
+/** In lower case. */
 export function uuidsIn(text: string): readonly string[] {
   return (text.match(uuidPattern) ?? []).map((each) => each.toLowerCase());
 }
 
-/** Replaces each UUID in a text with `_`. */
 export function withoutUuids(text: string): string {
   return text.replace(uuidPattern, '_');
 }
@@ -22,14 +21,14 @@ export function hostInIdentity(holder: string): string | null {
   return hostAndUuid.exec(holder)?.[1] ?? null;
 }
 
-/** The host name that a process in the pod sees. LIMIT: a host name has at most 63 characters, so a longer pod name is cut. */
+/** LIMIT: a host name has at most 63 characters, so a longer pod name is cut. */
 export function hostNameOf(podName: string): string {
   return podName.slice(0, 63);
 }
 
-/** Whether an identity contains a pod's name with no letter or digit next to it: `web-1` is in `web-1.shop.svc`, but not in `web-10`. */
+/** No letter or digit may stand next to the name: `web-1` is in `web-1.shop.svc`, but not in `web-10`. */
 export function identityContainsPodName(holder: string, podName: string): boolean {
-  // `indexOf` always finds an empty string, so the search for an empty pod name would never end.
+  // `indexOf` always finds an empty string, so the search would never end.
   if (podName === '') return false;
   const name = hostNameOf(podName);
   const isInWord = (character: string | undefined): boolean => /^[a-z0-9]$/i.test(character ?? '');
@@ -38,7 +37,7 @@ export function identityContainsPodName(holder: string, podName: string): boolea
   return false;
 }
 
-/** Whether a holder identity contains a node's name. Only the first DNS label counts, because the host name is often just that. */
+/** Only the first DNS label counts, because the host name is often just that. */
 export function identityContainsNodeName(holder: string, node: string): boolean {
   const [label = ''] = node.split('.');
   return identityContainsPodName(holder, /^\d+$/.test(label) ? node : label);
@@ -53,7 +52,7 @@ export const randomPodSuffixPattern = '[bcdfghjklmnpqrstvwxz2456789]{5}';
 export const deploymentPodSuffixPattern = `[4-9bcdf]{6,10}-${randomPodSuffixPattern}`;
 export const statefulSetOrdinalPattern = '[0-9]{1,4}';
 
-/** The workload that a pod's name suggests. `Generated` stands for DaemonSets, Jobs and all other owners that use `generateName`. */
+/** `Generated` stands for DaemonSets, Jobs and all other owners that use `generateName`. */
 export interface Workload {
   readonly kind: 'Deployment' | 'Generated' | 'StatefulSet';
   readonly name: string;
@@ -67,7 +66,7 @@ const suffixes = [
   ['StatefulSet', new RegExp(`-${statefulSetOrdinalPattern}$`)],
 ] as const;
 
-/** The workload that a pod's name suggests. Null if no workload gives such a name to its pods. */
+/** Null if no workload gives such a name to its pods. */
 export function workloadOf(podName: string): Workload | null {
   for (const [kind, suffix] of suffixes) {
     const at = podName.search(suffix);
@@ -81,7 +80,6 @@ interface NamedPod {
   readonly name: string;
 }
 
-/** Whether two pods belong to the same workload, as far as their namespaces and names show. */
 export function arePodsOfSameWorkload(a: NamedPod, b: NamedPod): boolean {
   const [ofA, ofB] = [workloadOf(a.name), workloadOf(b.name)];
   return a.namespace === b.namespace && ofA !== null && ofA.kind === ofB?.kind && ofA.name === ofB.name;

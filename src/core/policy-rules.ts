@@ -1,13 +1,12 @@
 /**
- * The admission rules that a policy can configure: allowed lease durations, allowed candidates, the form of the holder identity, and custom
- * conditions (P1 to P4 in docs/semantics.md). Without such a policy, the rules report nothing.
+ * The rules that report nothing unless a policy configures them: lease durations, candidates, the form of the identity, and custom
+ * conditions (P1 to P4 in docs/semantics.md).
  */
 import type { Rule } from './finding.ts';
 import { quoteUntrustedText, formatDurationInSeconds } from './message.ts';
 import type { CompiledPolicyCondition } from './settings.ts';
 import { lockWriteForCelOf, type LockWriteForCel } from './view.ts';
 
-/** Reports a write that takes or lengthens a lease with a duration outside the bounds that the policy sets (P1). */
 export const durationBoundsRule: Rule = ({ after, settings }) => {
   const { min, max } = settings.leaseDurationMs;
   const durationMs = after?.leaseDurationMs ?? null;
@@ -24,7 +23,6 @@ export const durationBoundsRule: Rule = ({ after, settings }) => {
   return null;
 };
 
-/** Reports a requester that takes the lock although the policy does not list its ServiceAccount as a candidate (P2). */
 export const forbiddenCandidateRule: Rule = ({ write, settings }) => {
   const { usernames } = settings.candidates;
   if (usernames === null || usernames.includes(write.requester.username)) return null;
@@ -35,7 +33,6 @@ export const forbiddenCandidateRule: Rule = ({ write, settings }) => {
   };
 };
 
-/** Reports a new holder identity that does not match the requester's pod name, or the holder expression, as the policy demands (P3). */
 export const holderMustMatchPodRule: Rule = (context) => {
   const { write, after, settings } = context;
   const { holder: rule, holderCondition } = settings.candidates;
@@ -53,7 +50,6 @@ export const holderMustMatchPodRule: Rule = (context) => {
     : unmet(holderCondition, lockWriteForCelOf(context), { clause: 'P3', reason: 'HolderMismatch' });
 };
 
-/** Reports the first of the policy's custom CEL conditions that a write does not meet (P4). */
 export const policyConditionsRule: Rule = (context) => {
   let view: LockWriteForCel | undefined;
   for (const condition of context.settings.conditions) {
@@ -82,9 +78,7 @@ function unmet(
   };
 }
 
-/**
- * Whether a holder identity is the pod's name, or begins with it. A separator must follow the name: `web-1` is no prefix of `web-10_uuid`.
- */
+/** A separator must follow the name: `web-1` is no prefix of `web-10_uuid`. */
 function matchesPod(rule: 'PodName' | 'PodNamePrefix', holder: string, pod: string): boolean {
   if (holder === pod) return true;
   return rule === 'PodNamePrefix' && holder.startsWith(pod) && !/^[a-z0-9]/.test(holder.slice(pod.length));

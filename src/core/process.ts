@@ -8,38 +8,38 @@ import type { LockState, ClientWrittenTime } from './lock.ts';
 import { identityContainsPodName, hostInIdentity, uuidsIn } from './pod-names.ts';
 import { serverTimeOfLastRenewal, lockRecordOf } from './stamps.ts';
 
-/** When one container of the holder's pod started and ended. Times are Unix milliseconds on the node's clock. */
+/** Times are Unix milliseconds on the node's clock. */
 export interface ContainerRunStatus {
   readonly name: string;
-  /** When the container's last finished run ended, according to the container runtime. Null if the runtime reported no end. */
+  /** When the last finished run ended. Null if the container runtime reported no end. */
   readonly endedAt: number | null;
-  /** Whether the container is terminated, and has neither been restarted nor is waiting for a restart. */
+  /** Terminated, and neither restarted nor waiting for a restart. */
   readonly isOver: boolean;
-  /** When the container's current run started. Null if the container is not known to be running. */
+  /** Null if the container is not known to be running. */
   readonly runningSince: number | null;
 }
 
 export interface PodProcessStatus {
   readonly name: string;
   readonly uid: string;
-  /** When the pod was created, by the API server's clock. */
+  /** By the API server's clock. */
   readonly createdAt: number | null;
-  /** When the API server last stored a change of the pod's container statuses, by managedFields. Null if there is no timestamp. */
+  /** When the container statuses last changed, by managedFields. Null if there is no timestamp. */
   readonly reportedAt?: number | null;
-  /** Whether the Pod object has been deleted, so that the other fields describe its last known state. */
+  /** The other fields then describe the pod's last known state. */
   readonly isDeleted: boolean;
-  /** Whether no container of the pod will be restarted, because the pod is being deleted or is in a final phase. */
+  /** No container will be restarted, because the pod is being deleted or is in a final phase. */
   readonly isLast: boolean;
   readonly isScheduled: boolean;
-  /** Whether the pod has succeeded by finishing its work, and not because it was told to stop. */
+  /** The pod has succeeded by finishing its work, and not because it was told to stop. */
   readonly hasCompleted?: boolean;
-  /** The pod's containers that may run the leader election. Those that end by design, such as init containers, are left out. */
+  /** The containers that may run the election. Those that end by design, such as init containers, are left out. */
   readonly containers: readonly ContainerRunStatus[];
-  /** The UUIDs in the pod's metadata and spec. A holder identity that is built from them survives a container restart. */
+  /** From the pod's metadata and spec. An identity that is built from them survives a container restart. */
   readonly uuids: readonly string[];
-  /** Whether the pod has a `RestartAllContainers` rule. The kubelet then removes ended containers, which hides when they ended. */
+  /** With a `RestartAllContainers` rule, the kubelet removes ended containers, which hides when they ended. */
   readonly restartsAll: boolean;
-  /** The host names that the pod's processes may see, besides the pod's name. Null if they see the node's unknown host name. */
+  /** What the pod's processes may see besides the pod's name. Null if they see the node's unknown host name. */
   readonly hostNames: readonly string[] | null;
 }
 
@@ -50,39 +50,38 @@ export interface HolderAcquireAndRenewTimes {
   readonly renewedAt: number | null;
   /** How far the holder's clock was ahead of the API server's at the last renewal. */
   readonly aheadMs?: number;
-  /** Whether one field manager wrote the holder identity and another renews the lock, as when an operator picks the leader. */
+  /** One field manager wrote the identity and another renews, as when an operator picks the leader. */
   readonly isAppointed?: boolean;
-  /** The name of the container that runs the leader election in the holder's pod. Null if it could be any container. */
+  /** The container that runs the election. Null if it could be any. */
   readonly container?: string | null;
   /**
-   * Set if a policy rejects other pods that use this holder identity (P5). The end of the holder's pod then proves that the holder's
-   * process has ended, even if the identity is not unique.
+   * A policy rejects other pods with this identity (P5). The end of the pod then proves the holder's end, even if the identity is not
+   * unique.
    */
   readonly isExclusive?: true;
 }
 
 /**
- * The kinds of proof that a holder's process has ended. `PodEnded`: every process of the pod has ended, and none will be started.
- * `ContainerEnded`: the process that generated the holder identity has ended, though its container may run again. `NeverStarted`: the pod
- * was deleted before it was scheduled.
+ * `PodEnded`: every process of the pod has ended, and none will be started. `ContainerEnded`: the process that generated the identity has
+ * ended, though its container may run again. `NeverStarted`: the pod was deleted before it was scheduled.
  */
 export type ProcessEndProof = 'PodEnded' | 'ContainerEnded' | 'NeverStarted';
 
 type ProcessEndVerdict = { readonly proof: ProcessEndProof } | { readonly proof: null; readonly why: string };
 
 /**
- * LIMIT: a container's start or end counts as later than the lock's acquire time only with this margin, because container times have whole
- * seconds, and clocks can jump. A run that ended within seconds of the acquire time may not be the run that took the lock.
+ * LIMIT: container times have whole seconds, and clocks can jump. So a run that started or ended within seconds of the acquire time may not
+ * be the run that took the lock.
  */
 const marginMs = 5_000;
 const resolutionMs = 1_000;
 
 /**
- * A lock's holder with its acquire and renew times, corrected for a slow client clock. Null if the lock is free.
+ * Null if the lock is free.
  *
  * A time that is too early makes an earlier run of a container look like the holder, and some clients write local time with a `Z`. So both
- * times are moved forward by as much as the renew time is behind the API server's managedFields timestamp. Without that timestamp they are
- * unknown. Python's client writes times without a zone, so only the managedFields timestamp tells when it renewed.
+ * times are moved forward by as much as the renew time is behind its stamp, and are unknown without a stamp. Python's client writes times
+ * without a zone, so only the stamp tells when it renewed.
  */
 export function holderAcquireAndRenewTimesOf(state: LockState): HolderAcquireAndRenewTimes | null {
   const record = lockRecordOf(state);
@@ -102,13 +101,13 @@ export function holderAcquireAndRenewTimesOf(state: LockState): HolderAcquireAnd
   };
 }
 
-/** How far the written renew time is behind the write's managedFields timestamp; negative if ahead. Null if either is missing. */
+/** How far the renew time is behind its stamp; negative if ahead. Null if either is missing. */
 export function holderClockBehindMs(state: LockState): number | null {
   const [stampedAt, writtenAt] = [serverTimeOfLastRenewal(state), lockRecordOf(state)?.renewTime?.at ?? null];
   return stampedAt === null || writtenAt === null ? null : stampedAt - writtenAt;
 }
 
-/** Whether a pod is the holder's: it took the lock, or is a recreated StatefulSet pod that goes on renewing under the same name. */
+/** The pod took the lock, or is a recreated StatefulSet pod that goes on renewing under the same name. */
 export function isHolderPod(
   report: PodProcessStatus,
   taker: KnownPod,
@@ -119,7 +118,6 @@ export function isHolderPod(
   return hasRenewed && report.name === taker.name && identitySurvivesPodRecreation(holder, taker.name);
 }
 
-/** Whether a recreated pod of the same name would use the same holder identity. */
 export function identitySurvivesPodRecreation(holder: string, podName: string): boolean {
   return identityContainsPodName(holder, podName) && uuidsIn(holder).length === 0;
 }
@@ -133,8 +131,8 @@ export function proveHolderProcessEnded(
 }
 
 /**
- * Whether the pod took the lock, never renewed it, and completed successfully. Such a pod may be a pipeline step that takes a lock for
- * later steps. Those steps may release the lock, but the holder does not count as dead.
+ * A pod that took the lock, never renewed it, and completed may be a pipeline step that takes a lock for later steps. Those may release it,
+ * but the holder does not count as dead.
  */
 export function podCompletedLeavingLockHeld(
   { hasCompleted = false }: PodProcessStatus,
@@ -145,15 +143,15 @@ export function podCompletedLeavingLockHeld(
   );
 }
 
-/** Checks whether a pod's status proves that the holder's process has ended, assuming that no other pod uses its identity. */
+/** Assumes that no other pod uses the holder's identity. */
 function endInPod(pod: PodProcessStatus, tenancy: HolderAcquireAndRenewTimes): ProcessEndVerdict {
   if (pod.isDeleted && !pod.isScheduled) return { proof: 'NeverStarted' };
   const electors = electorsOf(pod, tenancy);
   if (electors.length === 0) return unproven('the pod tells of no container');
   const isRenewedSince = (each: ContainerRunStatus): boolean => hasEndedBefore(each, tenancy);
   const isOver = pod.isLast && electors.every((each) => each.isOver);
-  // A container that ended before the lock's last renewal cannot have made that renewal. If all containers have ended for good, another
-  // container may have been the holder. If the pod still runs, the container may have restarted and renewed, so nothing is proven.
+  // A container that ended before the last renewal cannot have made it. If all containers have ended for good, another one may have been
+  // the holder. If the pod still runs, the container may have restarted and renewed, so nothing is proven.
   if (isOver ? electors.every(isRenewedSince) : electors.some(isRenewedSince))
     return unproven('the lock was renewed after a container had ended');
   return isOver ? { proof: 'PodEnded' } : containerEnd(pod, electors, tenancy);
@@ -165,14 +163,14 @@ function hasEndedBefore({ endedAt }: ContainerRunStatus, { renewedAt }: HolderAc
 
 const sharedName = 'its identity does not belong to one pod, so another pod may renew under it';
 
-/** A pod's name and uid, which are known without fetching the pod, plus its UUIDs and host names if it was fetched. */
+/** The UUIDs and host names are known only if the pod was fetched. */
 type KnownPod = Pick<PodProcessStatus, 'name' | 'uid'> &
   Partial<Pick<PodProcessStatus, 'uuids' | 'hostNames'>>;
 
 /**
- * Whether other pods may renew the lock under the same holder identity, which lockwarden would not see. That is possible for the name of a
- * component or a node, and for a UUID from the pod's spec, which other pods may have been given too. It is also possible if the pod wrote
- * the identity for another process, as with `HOST_UUID` of another host.
+ * Whether other pods may renew under the same identity, which lockwarden would not see. That is possible for the name of a component or a
+ * node, for a UUID from the pod's spec, which other pods may have been given too, and if the pod wrote the identity for another process, as
+ * with `HOST_UUID` of another host.
  */
 export function mayBeSharedIdentity(
   { name, uid, uuids = [], hostNames = null }: KnownPod,
@@ -185,7 +183,7 @@ export function mayBeSharedIdentity(
   return isAppointed || isElsewhere || !uuidsIn(holder).some((each) => each === uid || !uuids.includes(each));
 }
 
-/** Whether a holder identity contains a UUID that the process generated, so that a container restart gives a new identity. */
+/** Whether it contains a UUID that the process generated, so that a container restart gives a new identity. */
 export function isIdentityOfOneProcess({ uid, uuids = [] }: KnownPod, holder: string): boolean {
   return uuidsIn(holder).some((each) => each !== uid && !uuids.includes(each));
 }
@@ -224,8 +222,8 @@ function containerEnd(
 }
 
 /**
- * Whether a container's end time is later than the moment at which the kubelet reported it. The node's clock was ahead then, as it can be
- * after a boot. Such a time would make an earlier run of the container look as if it had ended after the present one took the lock.
+ * Whether a container's end is later than the kubelet's report of it. The node's clock was ahead then, as it can be after a boot. An
+ * earlier run would look as if it had ended after the present one took the lock.
  */
 function isPostdated(
   { endedAt }: ContainerRunStatus,
@@ -239,7 +237,7 @@ function unproven(why: string): ProcessEndVerdict {
   return { proof: null, why };
 }
 
-/** Why lockwarden could not prove the end of the holder's process if it crashed now. Null if no obstacle is known. */
+/** Null if no obstacle is known. */
 export function whyHolderCrashIsUnprovable(
   pod: KnownPod | PodProcessStatus,
   tenancy: HolderAcquireAndRenewTimes,
@@ -247,7 +245,7 @@ export function whyHolderCrashIsUnprovable(
   const { holder, acquiredAt, container = null } = tenancy;
   if (mayBeSharedIdentity(pod, tenancy)) return sharedName;
   if ('containers' in pod) {
-    // A pod has no container statuses until its kubelet has reported, so an empty list does not mean that the container is missing.
+    // A pod has no container statuses until its kubelet has reported.
     const isMissing = pod.containers.length > 0 && electorsOf(pod, tenancy).length === 0;
     if (container !== null && isMissing) return `its pod has no container ${container}`;
     if (pod.restartsAll) return 'its pod has a RestartAllContainers rule, which hides the end of a container';
@@ -258,9 +256,9 @@ export function whyHolderCrashIsUnprovable(
 }
 
 /**
- * The state of the holder's process. `ended`: the pod's status proves the end. `running`: the pod exists, and nothing proves an end.
- * `abandoned`: the pod was deleted before its processes were reported as ended, as in a forced deletion; its token is rejected, but the
- * process may keep working for a while. `outlived`: the process that took the lock has ended, but somebody has renewed the lock since.
+ * `ended`: the pod's status proves the end. `running`: the pod exists, and nothing proves an end. `abandoned`: the pod was deleted before
+ * its processes were reported as ended, as in a forced deletion; its token is rejected, but the process may keep working for a while.
+ * `outlived`: the process that took the lock has ended, but somebody has renewed since.
  */
 export type HolderProcessState = 'running' | 'ended' | 'abandoned' | 'outlived' | 'unknown';
 
@@ -270,7 +268,7 @@ export function holderProcessStateOf(
 ): HolderProcessState {
   if (report === null) return 'unknown';
   if (proveHolderProcessEnded(report, tenancy).proof !== null) return 'ended';
-  // The holder's process in the looked-up pod has ended, but a process in another pod may hold the lock under the same identity.
+  // This pod's process has ended, but another pod may hold the lock under the same identity.
   if (endInPod(report, tenancy).proof !== null) return 'unknown';
   const hasTakerEnded = endInPod(report, { ...tenancy, renewedAt: tenancy.acquiredAt }).proof !== null;
   if (hasTakerEnded && electorsOf(report, tenancy).every((each) => hasEndedBefore(each, tenancy)))

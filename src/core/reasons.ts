@@ -1,6 +1,6 @@
-/** Lists all admission rules by their reason codes, with the default action for each. `docs/semantics.md` specifies every rule. */
+/** All rules by their reason codes, with the default action for each. docs/semantics.md specifies them. */
 
-/** The code of an admission rule, such as `PrematureTakeover`. It appears in rejections, logs and metrics, and never changes. */
+/** It appears in rejections, logs and metrics, and never changes. */
 export type ViolationReason = keyof typeof violationReasonDescriptions;
 
 /** What a rule violation causes: a rejection (`Deny`), a warning to the client (`Warn`), or only a record (`Audit`). */
@@ -14,7 +14,6 @@ export function milderEnforcement(a: Enforcement, b: Enforcement): Enforcement {
   return enforcementSeverity[a] <= enforcementSeverity[b] ? a : b;
 }
 
-/** The one-line description of each admission rule, for violation messages. */
 export const violationReasonDescriptions = {
   PrematureTakeover: "another identity takes the lock before the holder's lease has expired",
   PrematureRecreation: 'a live lock was deleted, and another identity takes it before its lease has expired',
@@ -45,7 +44,7 @@ export const violationReasonDescriptions = {
 
 export const allViolationReasons = Object.keys(violationReasonDescriptions) as readonly ViolationReason[];
 
-/** The action for each rule in the default profile, `Compatible`. Rules that a policy must configure first are set to `Deny`. */
+/** The default profile. Rules that a policy must configure first are set to `Deny`. */
 export const compatibleEnforcementProfile: Readonly<Record<ViolationReason, Enforcement>> = {
   PrematureTakeover: 'Deny',
   PrematureRecreation: 'Deny',
@@ -74,7 +73,7 @@ export const compatibleEnforcementProfile: Readonly<Record<ViolationReason, Enfo
   CouldNotJudge: 'Warn',
 };
 
-/** The action for each rule in the profile `Strict`, for client-go and similar clients. It also rejects what client-go never writes. */
+/** For client-go and similar clients. It also rejects what client-go never writes. */
 export const strictEnforcementProfile: Readonly<Record<ViolationReason, Enforcement>> = {
   ...compatibleEnforcementProfile,
   DeadHolderTakeover: 'Deny',

@@ -1,7 +1,7 @@
 /**
- * Extracts the input for an admission decision from what the replica remembers about a lock. The watch may be behind the admission request,
- * so a copy of the memory is first updated with the request's old object. The copy is discarded: the old object may be outdated, and
- * anybody who reaches the webhook's port can forge an AdmissionReview.
+ * Reads the facts for a decision from the memory of a lock. The watch may be behind the request, so a copy of the memory is first updated
+ * with the request's old object. The copy is discarded: the old object may be outdated, and anybody who reaches the webhook's port can
+ * forge an AdmissionReview.
  */
 import {
   renewalAdmittedAt,
@@ -33,16 +33,10 @@ import {
 } from './stored.ts';
 import type { Interval, MonotonicMs } from './time.ts';
 
-/**
- * LIMIT: the watch counts as behind if it has not shown a lock this long after the lock's creation timestamp. That timestamp is up to a
- * second early, and a working watch shows an object within milliseconds.
- */
+/** LIMIT: a creation timestamp is up to a second early, and a working watch shows an object within milliseconds. */
 const shownWithinMs = 2_000;
 
-/**
- * Collects what the replica knows about a lock, as the input for deciding on one write. `voidBefore` is when a clock last jumped; durations
- * that began earlier have no reliable upper bound.
- */
+/** `voidBefore` is when a clock last jumped; durations that began earlier have no reliable upper bound. */
 export function decisionFactsFromLockMemory(
   memory: LockMemory,
   write: LockWrite,
@@ -65,7 +59,7 @@ export function decisionFactsFromLockMemory(
   };
 }
 
-/** A copy of the replica's memory of a lock, as it will be once the watch has reached the admission request's old object. */
+/** The memory as it will be once the watch has reached the request's old object. */
 export function lockMemoryCaughtUpToRequest(
   memory: LockMemory,
   before: LockState | null,
@@ -75,8 +69,8 @@ export function lockMemoryCaughtUpToRequest(
     state.version === view.stored?.version && state.uid === view.stored.state.uid
       ? view
       : nextLockMemory(view, { kind: 'shown', state, source: 'request', at, serverNow: null });
-  // An AdmissionReview may be forged. So if this replica has allowed the deletion of an object that its watch has not shown yet, that
-  // deletion is taken into account only if it lets candidates take the lock, and never to reject one.
+  // A review may be forged. So an admitted deletion of an object that the watch has not shown yet counts only if it lets candidates take
+  // the lock, and never to reject one.
   const ends = admittedLeaseEndingWrites(memory.admitted)
     .filter(
       ({ state, attribution }) =>
@@ -90,17 +84,14 @@ export function lockMemoryCaughtUpToRequest(
   const isShown = ended === null || (memory.stored !== null && isSameLockVersion(ended, memory.stored.state));
   const view = isShown ? memory : show(memory, ended);
   if (before !== null) return show(view, before);
-  // A request to create the lock does not prove that the old object is gone: admission runs before the check for a name conflict.
+  // A creation does not prove that the old object is gone: admission runs before the check for a name conflict.
   const { stored, heldAt, known } = view;
   const isTold = known.deleted?.uid === stored?.state.uid && (known.deleted?.version ?? 0) >= heldAt;
   const mayBeGone = stored !== null && (ended !== null || isTold || stored.state.terminating);
   return mayBeGone ? nextLockMemory(view, { kind: 'gone', state: null, at, serverNow: null }) : view;
 }
 
-/**
- * The lease from before the lock was deleted, released or shortened, if that lease may still keep other candidates out. Null if there is no
- * such lease, or a later holder has replaced it.
- */
+/** The ending that may still keep other candidates out. Null if there is none, or a later holder has replaced it. */
 function guardingEnding(
   memory: LockMemory,
   at: MonotonicMs,
@@ -112,11 +103,10 @@ function guardingEnding(
   if (ending === null) return null;
   const { promise, spentBy } = ending;
   if (spentBy !== null && serverNow !== null && serverNow.min >= spentBy) return null;
-  // The remembered lease of a deleted or released lock is ignored if the stored object is older than that lease, or has a new lease of its
-  // own.
+  // It is ignored if the stored object is older, or has a new lease of its own.
   if (stored !== null && (stored.state.version ?? Infinity) < promise.version) return null;
   if (stored?.holder != null && !isLeaseShortened(promise.state, stored.state)) return null;
-  // The remembered lease is obsolete if another replica has reported a later holder, which this replica's watch has not shown yet.
+  // Another replica has reported a later holder, which the watch has not shown yet.
   const isHeldSince = known.asserted.some(
     ({ uid, version, pod }) =>
       version > promise.version && (uid !== promise.state.uid || pod?.isFound !== true),
@@ -131,8 +121,8 @@ function tombstoneOf(
   voidBefore: MonotonicMs | null,
 ): LeaseTombstone | null {
   if (isEndedByHolderOrSystem(by)) return null;
-  // A free lock that still has a renew or acquire time suggests a holder that this replica has missed, but only if the object was
-  // recreated. A lock that was merely released still has the times of its known holder.
+  // A free lock with a renew or acquire time suggests a missed holder, but only if it was recreated. One that was merely released still has
+  // the times of its known holder.
   const mayBeOver = unseenUntil > promise.version && stored?.state.uid !== promise.state.uid;
   return {
     state: promise.state,
@@ -144,16 +134,15 @@ function tombstoneOf(
 }
 
 /**
- * Whether the watch should have shown the request's old object long ago. The replica may then have missed a holder, because some clients
- * clear all fields when they release a lock.
+ * Whether the watch should have shown the old object long ago. The replica may then have missed a holder, because some clients clear all
+ * fields when they release a lock.
  */
 function isWatchBehind(
   { stored }: LockMemory,
   before: LockState | null,
   serverNow: Interval | null,
 ): boolean {
-  // The watch skips a ConfigMap or Endpoints without the leader annotation, so missing such an object does not mean that the watch is
-  // behind.
+  // The watch skips a ConfigMap or Endpoints without the leader annotation.
   if (before?.reading.kind !== 'record' || before.uid === stored?.state.uid) return false;
   return (serverNow?.min ?? -Infinity) - (before.createdAt ?? Infinity) > shownWithinMs;
 }
@@ -168,8 +157,8 @@ function bindingsFor(
   const held = write.before !== null && stored?.holder != null ? stored : null;
   const authors = held === null ? [] : holderPodsOf(held, asserted);
   const holderPod = lastKnownWriterPod(authors);
-  // If the holder's pod is unknown, it proves nothing that the requester's pod once used another identity. The same pod may have taken the
-  // lock under a new identity, in a write that another webhook replica checked.
+  // If the holder's pod is unknown, it proves nothing that the requester's pod once used another identity. It may have taken the lock under
+  // a new one, in a write that another replica checked.
   const isAuthorKnown =
     held === null
       ? ending !== null && (ending.holderPod !== null || holderPodsOf(ending.promise, asserted).length > 0)
@@ -184,7 +173,7 @@ function bindingsFor(
   };
 }
 
-/** Bounds on the age of the renewal in an admission request's old object, which this replica's watch may not have shown yet. */
+/** The age of the renewal in the request's old object, which the watch may not have shown yet. */
 function observationFor(
   { stored, admitted }: LockMemory,
   before: LockState,

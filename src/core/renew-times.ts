@@ -5,21 +5,18 @@
 import type { LockState } from './lock.ts';
 import { lockRecordOf } from './stamps.ts';
 
-/** The recent renew times of a lock's recent holders, in Unix milliseconds. The oldest holder and the oldest time come first. */
+/** In Unix milliseconds. The oldest holder and the oldest time come first. */
 export type RecentRenewTimesByHolder = readonly {
   readonly holder: string;
   readonly times: readonly number[];
 }[];
 
 /**
- * LIMIT: at most this many renew times are kept per holder, which is half a minute of client-go's renewals. A replay of an older time is
- * caught anyway, because the new lease would already have expired (S1).
+ * LIMIT: half a minute of client-go's renewals. A replay of an older time is caught anyway, because the new lease would already have
+ * expired (S1).
  */
 const timesMax = 16;
-/**
- * LIMIT: renew times are kept for at most this many holders of a lock. A replayed renew time matters for two lease durations, and a lock
- * rarely has more holders in that time.
- */
+/** LIMIT: a replayed time matters for two lease durations, and a lock rarely has more holders in that time. */
 const holdersMax = 4;
 
 export function withRenewTime(known: RecentRenewTimesByHolder, state: LockState): RecentRenewTimesByHolder {

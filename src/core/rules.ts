@@ -1,6 +1,6 @@
 /**
- * The admission rules, and the table of which rules apply to each kind of write (takeover, renewal, release and so on). A kind of write
- * that is missing from the table does not compile. docs/semantics.md specifies each rule.
+ * The rules, and the table of which apply to each kind of write. A kind that is missing from the table does not compile. docs/semantics.md
+ * specifies each rule.
  */
 import { clockSkewRule, staleRenewTimeRule } from './clock-rules.ts';
 import {
@@ -51,8 +51,8 @@ const prematureTakeover: Rule = (context) => {
     case 'doubt':
       return { clause: 'U13', reason: 'UncertainExpiry', detail: '' };
     case 'untimed':
-      // A Lease with neither a duration nor a renew time is not a leader election, so its takeover causes no warning. Some programs use
-      // such Leases as a name registry, or as locks that never expire.
+      // A Lease with neither a duration nor a renew time is no leader election. Some programs use such Leases as a name registry, or as
+      // locks that never expire.
       if (before?.leaseDurationMs == null && before?.renewTime == null) return null;
       return { clause: 'U12', reason: 'UntimedRecord', detail: 'its holder promised no time' };
     case 'free':
@@ -70,10 +70,6 @@ function takeoverOfLiveLock(context: RuleContext): RuleFinding {
   return { clause: 'U15', reason: 'PrematureTakeover', summary, detail: '' };
 }
 
-/**
- * The phrases with which a violation message says how a live lease was ended: `released` if the lock is still the same object, or else
- * `deleted`.
- */
 const endings = {
   deleted: {
     summary: 'it was deleted while held',
@@ -103,17 +99,13 @@ const prematureRecreation: Rule = (context) => {
   return { ...early, detail: words.byUnknown, atMost: 'Warn' };
 };
 
-/**
- * Checks a write of an unparsable election record to a deleted or released lock as if the write named a new holder, because some client may
- * read a holder in that record.
- */
+/** An unreadable record is checked as if it named a new holder, because some client may read one in it. */
 const unreadableRecreation: Rule = (context) =>
   context.write.after?.reading.kind === 'unreadable' ? prematureRecreation(context) : null;
 
 /**
- * Rejects `lockwarden release` while the remembered lease of a deleted or released lock keeps candidates out, because the command would
- * seem to work and change nothing. A requester that may force a release gets a warning instead, which tells the command that candidates
- * were being kept out.
+ * Rejects `lockwarden release` while a tombstone keeps candidates out, because the command would seem to work and change nothing. A
+ * requester that may force a release gets a warning instead, which tells the command that candidates were being kept out.
  */
 const releaseOfKeptName: Rule = (context) => {
   if (!isReleaseCommand(context) || context.settings.enforcement.PrematureRecreation !== 'Deny') return null;
@@ -127,10 +119,7 @@ function wasEndedByOther({ facts: { tombstone, bindings }, predecessorRelation }
   return holderProcess === 'running' || (holderProcess === 'outlived' && predecessorRelation === 'foreign');
 }
 
-/**
- * Reports a new Lease while a ConfigMap or Endpoints lock of the same name is live (C4). A client that migrates between lock kinds writes
- * both under one identity, so there is no warning if both have the same holder.
- */
+/** A client that migrates between kinds of lock writes both under one identity, so there is no warning if both have the same holder. */
 const besideAnotherKind: Rule = ({ facts, write, after, now, settings }) => {
   for (const { kind, state, observation } of facts.namesakes ?? []) {
     const other = expiryOf(state, observation, now, settings.toleranceMs);
@@ -181,9 +170,8 @@ const foreignRelease: Rule = (context) => {
       holderProcess === 'abandoned' ? "the holder's pod was deleted, but its process may run on" : '';
     return { clause, reason: 'ForeignRelease', detail };
   }
-  // When an exempt person releases another holder's lock, the release is recorded as a violation, but never rejected, so the holder's pod
-  // need not be looked up. A `system:` user is not recorded if the holder's pod is unknown, because a control plane component may be
-  // releasing its own lock.
+  // An exempt person's release of another holder's lock is recorded but never rejected, so the holder's pod need not be looked up. A
+  // `system:` user is not recorded if that pod is unknown, because a control plane component may be releasing its own lock.
   const { username, pod } = write.requester;
   const isPerson = pod === null && (holderPod !== null || !username.startsWith('system:'));
   if (requesterMayBreakRules(context) && isPerson && holderProcess !== 'ended')
@@ -217,14 +205,14 @@ function isLateRelease({ transition, write, before, after, facts: { bindings } }
   const holder = before?.holder ?? '';
   if (transition !== 'release' || after?.leaseDurationMs !== releasedLeaseDurationMs) return false;
   if (bindings.holderPod !== null && isIdentityOfOnePod(holder, bindings.holderPod)) return false;
-  // If the holder identity names the requester's pod, that pod has become the holder again, and is releasing its own lock.
+  // The requester's pod has become the holder again, and releases its own lock.
   if (identityContainsPodName(holder, write.requester.pod?.name ?? '')) return false;
   return requesterUsedAnotherIdentity(holder, write.requester, bindings);
 }
 
 /**
- * Whether the requester once held the lock under its node's name, and the current holder identity does not contain that name. All pods on a
- * node can use the node's name, so a release by such a requester only causes a warning.
+ * Whether the requester once held the lock under its node's name, which the current identity does not contain. All pods on a node can use
+ * that name, so the release only causes a warning.
  */
 function wentByItsNode({ write, before, facts: { bindings } }: RuleContext): boolean {
   const node = write.requester.pod?.node ?? '';
@@ -250,18 +238,14 @@ const foreignRenewal: Rule = (context) => {
   if (!requesterSuperseded || holderPod === null) return null;
   const detail = `pod ${holderPod.name} goes by the same identity`;
   if (relation === 'foreign') return { clause: 'U8', reason: 'DuplicateIdentity', detail };
-  // If two pods renew under an identity that is not tied to one pod, that only causes a warning. The identity may name a component, node or
-  // job for which any pod may write, or two candidates that cannot be told apart.
+  // Only a warning: an identity that is not tied to one pod may name a component, node or job for which any pod may write, or two
+  // candidates that cannot be told apart.
   return isSharedIdentity(holder, facts.bindings)
     ? { clause: 'U8', reason: 'DuplicateIdentity', detail, atMost: 'Warn' }
     : null;
 };
 
-/**
- * Checks that a renewal comes from the holder's pod, by two rules: against renewals by a pod that is not the holder, and against a second
- * pod with the holder's identity. Both rules may report the same problem, so only one violation is returned, and a rejection is preferred
- * to a warning.
- */
+/** Both rules may report the same problem, so only one finding is returned, and a rejection is preferred to a warning. */
 const wrongRenewer: Rule = (context) => {
   const foreign = foreignRenewal(context);
   return foreign !== null && foreign.atMost === undefined
@@ -283,8 +267,8 @@ const planted: Rule = (context) =>
     : findPlantedManagedFields(context.write, mayAddEntry(context));
 
 /**
- * Whether the requester may add one entry to a lock's managedFields that has already reached the size limit. Holders and new holders need
- * an entry of their own, or the lock would be stuck for ever.
+ * Whether the requester may add one entry to managedFields that are already at the limit. Holders and new holders need their own, or the
+ * lock would be stuck for ever.
  */
 function mayAddEntry({ transition, relation }: RuleContext): boolean {
   if (relation === 'own' || (transition === 'renew' && relation === 'unknown')) return true;
@@ -294,8 +278,8 @@ function mayAddEntry({ transition, relation }: RuleContext): boolean {
 const falsified: Rule = (context) => {
   const { write, expiry, relation, transition, facts, settings } = context;
   if (!leaseMayBeLive(expiry) || restoresManagedFieldsFromBackup(context)) return null;
-  // A requester that may be the holder is allowed to move the managedFields timestamp back, because its write may reach an API server whose
-  // clock is far behind. An impostor gains nothing from that, because it could release the lock anyway.
+  // A possible holder may move the stamp back, because its write may reach an API server whose clock is far behind. An impostor gains
+  // nothing, because it could release the lock anyway.
   const mayBeHolder = relation === 'own' || (relation === 'unknown' && transition !== 'unchanged');
   return findForgedManagedFieldsTimes(
     write,
@@ -316,7 +300,7 @@ const oddTransitions: Rule = ({ write, before, after, transition }) => {
   if (write.requester.username === apiServerUser) return null;
   const then = before?.transitions ?? null;
   const now = after?.transitions ?? null;
-  // Many clients never write the transition count, so a missing count is no violation.
+  // Many clients never write the count.
   if (then === null || now === null) return null;
   const expected = transition === 'takeover' || transition === 'acquire' ? then + 1 : then;
   return now === expected
@@ -329,7 +313,6 @@ const acquireTimeChanged: Rule = ({ before, after }) =>
     ? null
     : { clause: 'W4', reason: 'AcquireTimeChanged', detail: '' };
 
-/** Applies the policy's bounds on the lease duration (P1) to a renewal that lengthens the lease. */
 const newDurationOutOfBounds: Rule = (context) =>
   lengthensLease(context) ? durationBoundsRule(context) : null;
 
@@ -400,23 +383,15 @@ const rulesOf: Readonly<Record<LockWriteKind, readonly Rule[]>> = {
   delete: [liveLockDeleted, policyConditionsRule],
 };
 
-/**
- * The ids of the clauses in docs/semantics.md that check a lock's times and transition count, and so make sense only in a leader election.
- */
+/** The clauses that check a lock's times and transition count. */
 const aboutElections: readonly SpecClauseId[] = ['U12', 'S2', 'W1', 'W2', 'W3', 'W4'];
 
-/**
- * Whether a violation about a lock's times or transition count should be dropped because the lock has no lease duration. Such an object is
- * not a leader election, and its fields mean whatever its program wants.
- */
+/** A lock without a duration is no leader election, and its fields mean whatever its program wants. */
 function isMoot({ clause }: RuleFinding, { before, after }: RuleContext): boolean {
   return before?.leaseDurationMs == null && after?.leaseDurationMs == null && aboutElections.includes(clause);
 }
 
-/**
- * Runs the admission rules for this kind of write, in order. Deletions by the API server, the garbage collector and the namespace
- * controller skip all rules, or deleting a namespace could hang forever.
- */
+/** Deletions by the control plane skip all rules, or deleting a namespace could hang forever. */
 export function applyRules(context: RuleContext): readonly RuleFinding[] {
   if (context.transition === 'delete' && isControlPlaneDeleter(context.write.requester)) return [];
   const found: RuleFinding[] = [];

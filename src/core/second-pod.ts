@@ -1,11 +1,10 @@
 /**
- * The optional rule of one pod per holder identity (P5): if several pods use the same identity, the first pod keeps the lock. A client that
- * finds its own identity in the lock believes that it leads, so the second pod never makes a takeover. It just renews, and stays a standby
- * for as long as those renewals are rejected.
+ * The optional rule of one pod per identity (P5): if several pods use the same identity, the first keeps the lock. A client that finds its
+ * own identity in the lock believes that it leads, so the second pod never makes a takeover. It just renews, and stays a standby for as
+ * long as that is rejected.
  *
- * INVARIANT: the webhook replicas never reject both pods, although they may disagree about which pod came first. So a replica rejects a pod
- * only after reading the ConfigMap that all replicas share during that admission request, and only in favour of the one pod that the
- * ConfigMap names.
+ * INVARIANT: the replicas never reject both pods, although they may disagree about which came first. So a replica rejects a pod only after
+ * reading their shared ConfigMap during that request, and only in favour of the one pod that it names.
  */
 import { requesterMayBreakRules, type RuleContext } from './context.ts';
 import type { Expiry } from './expiry.ts';
@@ -16,27 +15,24 @@ import { isSameAcquireTime, releasedLeaseDurationMs } from './lock.ts';
 import { quoteUntrustedText } from './message.ts';
 import type { SharedLockFacts } from './shared-facts.ts';
 
-/**
- * Whether the rule of one pod per holder identity (P5) applies to a write: the policy turns the rule on, and the write renews or releases a
- * leader election lock in the way that its holder would.
- */
+/** The rule applies to writes that renew or release an election's lock in the way that its holder would. */
 export function isOnePodPerIdentityEnforced({ settings, transition, before, after }: RuleContext): boolean {
   if (settings.onePodPerIdentity !== true || settings.enforcement.DuplicateIdentity !== 'Deny') return false;
-  // Leases that pods share on purpose are not checked for a duplicate identity. Leases that only signal liveness have no acquire time or
-  // transition count, and writers that take turns change those fields.
+  // Pods share some Leases on purpose. Those that only signal liveness have no acquire time or transition count, and writers that take
+  // turns change those fields.
   if (before?.acquireTime == null || before.transitions === null || before.transitions !== after?.transitions)
     return false;
   if (transition === 'renew')
     return isSameAcquireTime(before.acquireTime.raw, after.acquireTime?.raw ?? null);
-  // Releases are checked too: a second client-go pod whose renewals are rejected gives up and releases the lock, with a lease duration of
-  // one second. That would free the first pod's lock.
+  // A second client-go pod whose renewals are rejected gives up and releases the lock, with a duration of one second. That would free the
+  // first pod's lock.
   return (
     (transition === 'release' || transition === 'shorten') &&
     after.leaseDurationMs === releasedLeaseDurationMs
   );
 }
 
-/** The pod that holds the live lock, if the requester is another pod with the same identity, and a policy forbids that (P5). */
+/** The pod that holds the live lock, if the requester is a forbidden second pod. */
 export function firstPodWithIdentity(context: RuleContext): PodRef | null {
   const { write, expiry, relation, facts } = context;
   const { holderPod, isHolderPodOutdated = false } = facts.bindings;
@@ -46,24 +42,17 @@ export function firstPodWithIdentity(context: RuleContext): PodRef | null {
   return isOtherPod && holderPod?.isFound !== true ? holderPod : null;
 }
 
-/**
- * Whether the lease of the first of two pods with the same identity counts as live. If the lease is about to expire, the second pod may
- * take the lock. If the lease's age is merely unknown, the first pod keeps the lock.
- */
+/** If the lease is about to expire, the second pod may take the lock. If its age is merely unknown, the first pod keeps it. */
 function seemsLive(expiry: Expiry): boolean {
   return expiry.verdict === 'live' || (expiry.verdict === 'doubt' && expiry.ageMs.max === Infinity);
 }
 
-/** Whether the requester is a forbidden second pod with the holder's identity, and nothing proves that the first pod has ended. */
 export function isSecondPodWithSameIdentity(context: RuleContext): boolean {
   const { holderProcess } = context.facts.bindings;
   return firstPodWithIdentity(context) !== null && holderProcess !== 'ended' && holderProcess !== 'outlived';
 }
 
-/**
- * The last pod that was seen taking or renewing a lock, according to the ConfigMap that webhook replicas share. The result depends on
- * nothing else, so that all replicas agree on the pod.
- */
+/** The last pod that was seen taking or renewing the lock. It depends on the shared facts alone, so that all replicas agree. */
 export function holderPodInSharedFacts({ asserted }: SharedLockFacts): PodRef | null {
   return asserted.findLast(({ pod }) => pod !== null && pod.isFound !== true)?.pod ?? null;
 }

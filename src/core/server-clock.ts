@@ -15,48 +15,42 @@ import {
   type ServerMs,
 } from './time.ts';
 
-/**
- * LIMIT: the estimate of the API server's clock uses at most this many `Date` headers. Eight samples span 80 seconds at most, in which a
- * drift of 100 ppm moves the clocks by 8 ms.
- */
+/** LIMIT: eight samples span 80 seconds at most, in which a drift of 100 ppm moves the clocks by 8 ms. */
 const samplesMax = 8;
 /**
- * LIMIT: a `Date` header that is further than this from the estimate counts as a clock jump, and not as skew between API servers. The API
- * servers of a cluster share an etcd, whose leases already require clocks within seconds of each other.
+ * LIMIT: a sample further than this from the estimate is a clock jump, and not skew. The API servers of a cluster share an etcd, whose
+ * leases already require clocks within seconds of each other.
  */
 const skewMaxMs = 5000;
 
 export interface ApiServerClockEstimate {
-  /** The latest measurements of the API server's clock minus the monotonic clock, in milliseconds, oldest first. */
+  /** The API server's clock minus the monotonic clock, in milliseconds, oldest first. */
   readonly samples: readonly Interval[];
-  /** Bounds on the API server's clock minus the monotonic clock, combined from all samples. Null before the first sample. */
+  /** All samples combined. Null before the first. */
   readonly offset: Interval | null;
-  /** When a clock jump was last noticed, or null. Monotonic times from before the jump cannot be compared with later ones. */
+  /** When a clock jump was last noticed. Monotonic times from before it cannot be compared with later ones. */
   readonly steppedAt: MonotonicMs | null;
-  /**
-   * An interval that covers the offsets of all API servers' clocks from the monotonic clock, while those clocks are known to differ. It is
-   * then used in place of the measurements from `Date` headers.
-   */
+  /** Covers the offsets of all API servers while their clocks are known to differ, and then replaces the samples. */
   readonly spread?: Interval | null;
 }
 
 /**
- * Bounds on the API server's current time, in Unix milliseconds. `isSpread` is set if the bounds cover several API servers whose clocks
- * differ, so that a timestamp from one server must not narrow them.
+ * In Unix milliseconds. `isSpread`: the bounds cover several API servers whose clocks differ, so one server's timestamp must not narrow
+ * them.
  */
 export type ApiServerTimeBounds = Interval & { readonly isSpread?: true };
 
 export const unknownApiServerClock: ApiServerClockEstimate = { samples: [], offset: null, steppedAt: null };
 
-/** Updates the estimate of the API server's clock with a response's `Date` header, which has whole seconds. */
+/** The header has whole seconds. */
 export function withDateHeaderSample(
   clock: ApiServerClockEstimate,
   sentAt: MonotonicMs,
   receivedAt: MonotonicMs,
   date: ServerMs,
 ): ApiServerClockEstimate {
-  // `Date` headers are ignored while the API servers' clocks are known to differ. The differences would look like clock jumps, which
-  // discard the observed renewal times that can still prove a lease to be live.
+  // The differences between API servers would look like clock jumps, which discard the observed renewals that can still prove a lease to be
+  // live.
   if (clock.spread) return clock;
   const sample = { min: date - receivedAt, max: date + serverTimestampResolutionMs - sentAt };
   if (clock.offset !== null && apart(clock.offset, sample) > skewMaxMs)
@@ -65,7 +59,7 @@ export function withDateHeaderSample(
   return { ...clock, samples, offset: offsetOf(samples) };
 }
 
-/** Bounds on the API server's time at a moment of the monotonic clock, in Unix milliseconds. Null before the first measurement. */
+/** Null before the first sample. */
 export function serverTimeAt(clock: ApiServerClockEstimate, at: MonotonicMs): ApiServerTimeBounds | null {
   if (clock.spread) return { min: at + clock.spread.min, max: at + clock.spread.max, isSpread: true };
   const { offset } = clock;

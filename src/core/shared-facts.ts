@@ -20,85 +20,70 @@ import { compareVersions, type ResourceVersion } from './resource-version.ts';
 import { lockRecordOf, startOfLease } from './stamps.ts';
 import { serverMs, type Interval, type ServerMs } from './time.ts';
 
-/**
- * LIMIT: a replica keeps at most this many records per lock of which pod wrote which holder identity. That is enough for the pods of one
- * election (rarely over five) and their recent predecessors.
- */
+/** LIMIT: enough for the pods of one election (rarely over five) and their recent predecessors. */
 export const holderPodFactsMax = 16;
 
-/**
- * A lock's acquire time and transition count, which clients update on a change of holder. If either differs between two states of a lock,
- * the states belong to different leadership terms.
- */
+/** Clients update both on a change of holder. If either differs between two states of a lock, they belong to different terms. */
 export interface AcquireTimeAndTransitions {
-  /** The acquire time, exactly as the client wrote it. */
+  /** Exactly as the client wrote it. */
   readonly acquireTime: string | null;
   readonly transitions: number | null;
 }
 
 /**
- * A record, shared between webhook replicas, of which pod is behind a holder identity: the pod took the lock under that identity, or
- * renewed it after another pod had. If no replica saw such a write, the pod was looked up by its name, and is marked `isFound`.
+ * Which pod is behind an identity: it took the lock under that identity, or renewed it after another pod had. If no replica saw such a
+ * write, the pod was looked up by name, and is marked `isFound`.
  */
 export interface HolderPodFact extends AcquireTimeAndTransitions {
-  /** The uid of the lock object that the pod wrote to, which tells a recreated lock from the earlier one. */
+  /** The lock's uid, which tells a recreated lock from the earlier one. */
   readonly uid: string;
-  /** The lock's resource version at which the pod's write was seen stored. */
+  /** The version at which the pod's write was seen stored. */
   readonly version: ResourceVersion;
   readonly holder: string;
-  /** The pod that sent the write. Null means that the requester's token is bound to no pod, not that the pod is unknown. */
+  /** Null means that the requester's token is bound to no pod, not that the pod is unknown. */
   readonly pod: PodRef | null;
 }
 
-/** A report, shared between replicas, that a lock was deleted, released or shortened while its lease may have been live. */
+/** A lock was deleted, released or shortened while its lease may have been live. */
 export interface LockDeletionFact {
   readonly uid: string;
-  /** The resource version of the deletion. For a released or shortened lock, the last resource version that showed the whole lease. */
+  /** The version of the deletion. For a released or shortened lock, the last one that showed the whole lease. */
   readonly version: ResourceVersion;
   readonly attribution: LeaseEndedBy;
   readonly holderPod: PodRef | null;
-  /**
-   * The deleted lock's last holder. The next three fields are that holder's lease duration, its renew time, and the API server's
-   * managedFields timestamp of that renewal.
-   */
+  /** The last holder. The next three fields describe its last renewal. */
   readonly holder: string;
   readonly leaseDurationMs: number;
   readonly renewTime: ClientWrittenTime;
   readonly stampedAt: ServerMs | null;
-  /** The time by which the deleted lock's lease has certainly expired, on the API server's clock. */
+  /** When the lease has certainly expired. */
   readonly spentBy: ServerMs;
 }
 
-/** What replicas share about one lock. `asserted` lists which pod wrote which holder identity, oldest resource version first. */
+/** `asserted` has the oldest version first. */
 export interface SharedLockFacts {
   readonly asserted: readonly HolderPodFact[];
-  /** The lock's latest deletion, release or shortening that a replica has shared. Null if there is none. */
+  /** The latest deletion, release or shortening. */
   readonly deleted: LockDeletionFact | null;
 }
 
 export const noSharedLockFacts: SharedLockFacts = { asserted: [], deleted: null };
 
-/** The kinds of writer that may have deleted or released a lock, ordered from the most to the least likely to be a thief. */
+/** From the most to the least likely to be a thief. */
 const bySuspicion: readonly LeaseEndedByOrSuspected[] = ['other', 'suspected', 'unknown', 'system', 'holder'];
 
-/**
- * Of two possible deleters of a lock, returns the one that is less likely to be a thief. Any of several attempts to delete an object may be
- * the one that succeeded, so the benefit of the doubt applies.
- */
+/** Any of several attempts to delete an object may be the one that succeeded, so the benefit of the doubt applies. */
 export function leastSuspiciousDeleter<T extends LeaseEndedByOrSuspected>(a: T, b: T): T {
   return bySuspicion.indexOf(a) > bySuspicion.indexOf(b) ? a : b;
 }
 
-/** Marks a lock's deletion as harmless, so that the deleted lease keeps no candidate out. Null if it is harmless already. */
+/** Marks a deletion so that it keeps no candidate out. Null if it is harmless already. */
 export function deletionFactThatKeepsNobodyOut(deleted: LockDeletionFact): LockDeletionFact | null {
   const attribution = leastSuspiciousDeleter<LeaseEndedBy>(deleted.attribution, 'system');
   return attribution === deleted.attribution ? null : { ...deleted, attribution };
 }
 
-/**
- * Merges two sets of shared information about a lock, keeping the later deletion and the latest `max` records of holder pods. Returns the
- * first set itself if the second adds nothing.
- */
+/** Keeps the later deletion, and the latest `max` facts about pods. Returns `a` itself if `b` adds nothing. */
 export function mergeSharedLockFacts(
   a: SharedLockFacts,
   b: SharedLockFacts,
@@ -113,7 +98,7 @@ export function mergeSharedLockFacts(
   return isNew ? { asserted, deleted } : a;
 }
 
-/** Drops the shared records that are newer than the given resource version, after etcd was restored from a backup that ends there. */
+/** Drops the newer facts, after etcd was restored from a backup that ends at `version`. */
 export function factsUpToVersion(
   { asserted, deleted }: SharedLockFacts,
   version: ResourceVersion,
@@ -122,23 +107,23 @@ export function factsUpToVersion(
   return { asserted: asserted.filter(isLeft), deleted: deleted !== null && isLeft(deleted) ? deleted : null };
 }
 
-/** A holder, and the range of resource versions in which to search for the pods that wrote during its current term. */
+/** The versions in which to search for the pods that wrote during a holder's current term. */
 export interface HolderTermVersionRange extends AcquireTimeAndTransitions {
   readonly uid: string;
   readonly holder: string;
-  /** The holder took the lock after this resource version. */
+  /** The holder took the lock after this version. */
   readonly after: ResourceVersion;
   readonly upTo: ResourceVersion;
   /**
-   * From this resource version on, the watch would have shown any change of holder. Before it, only a different acquire time or transition
-   * count can reveal such a change.
+   * From this version on, the watch would have shown any change of holder. Before it, only a different acquire time or transition count can
+   * reveal one.
    */
   readonly seenFrom: ResourceVersion;
 }
 
 /**
- * The shared records of which pods took or renewed the lock during the holder's current term, oldest first. Empty if the pods are unknown.
- * A record of another holder, or with a different acquire time or transition count, marks the end of an earlier term.
+ * Oldest first, and empty if the pods are unknown. A fact with another holder, acquire time or transition count marks the end of an earlier
+ * term.
  */
 export function holderPodFactsOfTerm(
   asserted: readonly HolderPodFact[],
@@ -150,10 +135,10 @@ export function holderPodFactsOfTerm(
   const before = within.findLastIndex((each) => each.holder !== span.holder || !continues(each, span));
   const all = within.slice(before + 1);
   const term = all.filter(({ pod }) => pod?.isFound !== true);
-  // A pod that was only looked up by name counts as the holder's pod only if no replica saw any pod write during this leadership term.
+  // A pod that was only looked up by name counts only if no replica saw any pod write during this term.
   if (term.length < 2) return term.length === 0 ? all.slice(-1) : term;
-  // Each resource version comes from one write. If two pods are recorded for the same version, one of them lost a race with identical
-  // content, or sent a forged AdmissionReview. Then only a pod whose name is in the holder identity counts.
+  // Each version comes from one write. If two pods are recorded for it, one lost a race with identical content, or forged a review. Then
+  // only a pod whose name is in the identity counts.
   const hasTwin = (each: HolderPodFact): boolean =>
     term.some((other) => other !== each && other.version === each.version);
   const likely = term.filter(
@@ -170,12 +155,7 @@ export function lastIdentityOfPod(asserted: readonly HolderPodFact[], podUid: st
   return asserted.findLast(({ pod }) => pod?.uid === podUid)?.holder ?? null;
 }
 
-/**
- * Builds the record that tells other replicas about a lock's deletion or release. Null if the lock had no holder, lease duration or time,
- * or if its resource version or the API server's time is unknown.
- *
- * @param serverNow bounds on the API server's time of the deletion
- */
+/** Null if the lock had no holder, duration or time, or if its version or `serverNow`, the time of the deletion, is unknown. */
 export function deletionFactOf(
   state: LockState,
   attribution: LeaseEndedBy,
@@ -201,7 +181,7 @@ export function deletionFactOf(
   };
 }
 
-/** Rebuilds enough of a deleted lock's last state, from a replica's report, to check whether its lease has expired. */
+/** Rebuilds enough of the lock's last state to check whether its lease has expired. */
 export function lockStateFromDeletionFact({
   uid,
   version,
@@ -232,10 +212,7 @@ function continues(each: HolderPodFact, span: HolderTermVersionRange): boolean {
   );
 }
 
-/**
- * Whether two acquire times, or two transition counts, can belong to the same leadership term. A missing value matches anything, because
- * many clients write neither field.
- */
+/** A missing value matches anything, because many clients write neither an acquire time nor a transition count. */
 function agree<T>(
   earlier: T | null,
   later: T | null,
@@ -254,7 +231,7 @@ function laterDeletion(a: LockDeletionFact | null, b: LockDeletionFact | null): 
   return isNew ? { ...a, attribution, holderPod, spentBy } : a;
 }
 
-/** Picks one of two holder pods that replicas report for a deletion. The order by uid is arbitrary, but the same in every replica. */
+/** The order by uid is arbitrary, but the same in every replica. */
 function laterPod(a: PodRef | null, b: PodRef | null): PodRef | null {
   if (a === null || b === null) return a ?? b;
   return b.uid > a.uid ? b : a;

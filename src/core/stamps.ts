@@ -16,9 +16,8 @@ import type {
 import { serverTimestampResolutionMs, type ServerMs } from './time.ts';
 
 /**
- * The earliest timestamp among the managedFields entries that own the lock's renew time, or null if there is none. The renewal was stored
- * no later than that, but maybe earlier, because the same manager may have written another field since. Entries without a time are skipped;
- * a forced apply of identical values leaves such an entry.
+ * The earliest stamp of the entries that own the renew time. The renewal was stored no later than that, but maybe earlier, because the same
+ * manager may have written another field since. Entries without a time are skipped; a forced apply of identical values leaves one.
  */
 export function renewTimeManagedFieldsTime(stamps: ManagedFieldsStamps): ServerMs | null {
   return earliestStamp(stamps, 'ownsRenewTime');
@@ -33,17 +32,14 @@ function earliestStamp(stamps: ManagedFieldsStamps, field: 'ownsRenewTime' | 'ow
   return earliest;
 }
 
-/**
- * The API server's managedFields timestamp of a lock's last renewal. An object that was restored from a backup may have timestamps from
- * before its creation; the creation time is returned then.
- */
+/** An object that was restored from a backup may have stamps from before its creation. The creation time counts then. */
 export function serverTimeOfLastRenewal({ stamps, createdAt }: LockState): ServerMs | null {
   return notBeforeCreation(renewTimeManagedFieldsTime(stamps), createdAt);
 }
 
 /**
- * The time in the lock from which its lease counts, with the API server's managedFields timestamp of that write. That is the renew time,
- * unless the lock has none, or a takeover has left the previous holder's renew time in place. Then it is the acquire time.
+ * The time from which the lease counts, with its stamp. That is the renew time, unless the lock has none, or a takeover has left the
+ * previous holder's in place. Then it is the acquire time.
  */
 export function startOfLease(state: LockState): {
   readonly time: ClientWrittenTime | null;
@@ -74,8 +70,7 @@ export function isRenewTimeSetBack(before: LockState, after: LockState): boolean
 }
 
 function notBeforeCreation(stamp: ServerMs | null, createdAt: ServerMs | null): ServerMs | null {
-  // A managedFields timestamp that is older than the object shows a restore from a backup. One second is tolerated, because on a normal
-  // create the timestamp may be that much earlier than the creation timestamp.
+  // A stamp that is older than the object shows a restore. On a normal create, it may be one second earlier than the creation timestamp.
   const isRestored = stamp !== null && createdAt !== null && stamp < createdAt - serverTimestampResolutionMs;
   return isRestored ? createdAt : stamp;
 }
@@ -98,10 +93,7 @@ export function managedFieldsEntryOfWrite(
   return null;
 }
 
-/**
- * Whether a lock's managedFields shows that its last write was a renewal: no other field manager has written in the second of the last
- * renewal, or later.
- */
+/** No other field manager has written in the second of the last renewal, or later. */
 export function isLastWriteARenewal({ stamps }: LockState): boolean {
   const renewedAt = renewTimeManagedFieldsTime(stamps);
   return (
@@ -122,7 +114,7 @@ export function isByAnotherFieldManager(before: LockState | null, after: LockSta
   return holders.length > 0 && stamped.length > 0 && !stamped.some(isOfHolder);
 }
 
-/** The election record of a lock state. Null if there is no state, or its record is missing or unreadable. */
+/** Null if there is no state, or its record is missing or unreadable. */
 export function lockRecordOf(state: LockState | null): LockRecord | null {
   return state?.reading.kind === 'record' ? state.reading.record : null;
 }

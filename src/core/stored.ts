@@ -16,46 +16,42 @@ import {
 } from './stamps.ts';
 import { serverTimestampResolutionMs, type Interval, type MonotonicMs, type ServerMs } from './time.ts';
 
-/** A holder and a renew time, which together identify one renewal. The age of a lease is measured from when this pair was stored. */
+/** Together they identify one renewal. The age of a lease counts from when this pair was stored. */
 interface HolderAndRenewTime {
   readonly holder: string | null;
   readonly renewTime: string | null;
 }
 
 /**
- * The replica's knowledge of when the current holder's leadership term began, mostly as resource versions. If the lock was seen in a list
- * and not in a watch event, a change of holder may have been missed.
+ * When the current holder's term began. If the lock was seen in a list and not in a watch event, a change of holder may have been missed.
  */
 export interface ObservedLeadershipTerm extends AcquireTimeAndTransitions {
-  /** The holder's leadership term began after this resource version. */
+  /** The term began after this version. */
   readonly after: ResourceVersion;
-  /** The first resource version at which this replica saw the current holder in the lock. */
+  /** The first version at which this replica saw the holder. */
   readonly heldFrom: ResourceVersion;
-  /** From this resource version on, this replica has missed no change of the lock's holder. */
+  /** From this version on, this replica has missed no change of holder. */
   readonly seenFrom: ResourceVersion;
-  /** When this replica first saw the current holder in the lock, on the monotonic clock. */
+  /** When this replica first saw the holder, on the monotonic clock. */
   readonly shownAt: number;
 }
 
 export interface ObservedStoredLock extends HolderAndRenewTime {
   readonly state: LockState;
-  /** The lock's resource version. For a lock state without one, a local counter that preserves the order of the states. */
+  /** For a state without a resource version, a local counter that preserves the order. */
   readonly version: ResourceVersion;
-  /** Bounds on when the current holder and renew time were stored, on the monotonic clock. `min` is -Infinity if it is unknown. */
+  /** When the current renewal was stored, on the monotonic clock. `min` is -Infinity if it is unknown. */
   readonly since: Interval;
   readonly stampedAt: ServerMs | null;
   readonly term: ObservedLeadershipTerm;
-  /** The resource version of the last renewal or takeover that came after the lease had expired. 0 if the watch has shown none. */
+  /** The last renewal or takeover that came after the lease had expired. 0 if the watch has shown none. */
   readonly resumedAt: ResourceVersion;
 }
 
-/** Where a replica saw a lock's state. A watch shows every change; a list or an admission request's old object may skip some. */
+/** A watch shows every change; a list or an admission request's old object may skip some. */
 export type LockStateSource = 'watch' | 'list' | 'request';
 
-/**
- * Updates the remembered state of a lock with a newly seen state. If the holder and renew time are unchanged, the observed time of the
- * renewal is kept. Otherwise `since` bounds when the new renewal was stored.
- */
+/** `since` bounds when `state` was stored, and is used only if that shows a new renewal. */
 export function nextStoredLock(
   before: ObservedStoredLock | null,
   state: LockState,
@@ -66,8 +62,7 @@ export function nextStoredLock(
   const { holder, renewTime } = holderAndRenewTimeOf(state);
   const isSame = previous?.holder === holder && previous.renewTime === renewTime;
   const known = previous?.version ?? 0;
-  // Without resource versions, a local counter orders the lock's states. It advances by two, so that a write which this replica has not
-  // seen can be placed between two states.
+  // The local counter advances by two, so that a write which this replica has not seen can be placed between two states.
   const version = laterVersion(known, state.version ?? versionPlus(known, isSame ? 0 : 2));
   if (isSame) return { ...previous, state, version };
   if (previous !== null && isRenewTimeSetBack(previous.state, state)) {
@@ -88,10 +83,7 @@ export function nextStoredLock(
   return { state, holder, renewTime, version, since, stampedAt, term, resumedAt };
 }
 
-/**
- * Whether the lock's previous lease had expired by the time of the next write. Only the API server's managedFields timestamps are compared,
- * so that all replicas agree. Those have whole seconds, so a lease with one second left counts as expired too.
- */
+/** Only stamps are compared, so that all replicas agree. They have whole seconds, so a lease with one second left counts as expired too. */
 function hasRunOut(previous: ObservedStoredLock | null, at: ServerMs | null): boolean {
   if (previous === null || at === null) return false;
   const silentMs = at - (serverTimeOfLastRenewal(previous.state) ?? Infinity);
@@ -111,8 +103,7 @@ function termFrom(
   const earlier = previous?.holder === (record?.holder ?? null) ? previous.term : null;
   if (earlier !== null && source !== 'list') return earlier;
   const { acquireTime, transitions } = acquireTimeAndTransitionsOf(record);
-  // A list may skip changes. If it shows the same holder with a different acquire time or transition count, the holder may have lost the
-  // lock and taken it again.
+  // A list may skip changes. With a different acquire time or transition count, the same holder may have lost the lock and taken it again.
   const goesOn = earlier?.transitions === transitions && isSameAcquireTime(earlier.acquireTime, acquireTime);
   const { heldFrom, shownAt } = goesOn ? earlier : { heldFrom: version, shownAt: at };
   const after = earlier?.after ?? (source === 'watch' ? versionPlus(version, -1) : (previous?.version ?? 0));
@@ -129,8 +120,8 @@ export function isSameRenewal(a: HolderAndRenewTime, b: HolderAndRenewTime): boo
 }
 
 /**
- * The pods that took or renewed the lock for its current holder, oldest first. An item is null if the writer's token was bound to no pod.
- * The list is empty if the writers are unknown.
+ * The pods that took or renewed the lock for its current holder, oldest first. An item is null if the token was bound to no pod. Empty if
+ * the writers are unknown.
  */
 export function holderPodsOf(
   { state, holder, version, term }: ObservedStoredLock,
@@ -167,8 +158,8 @@ export function isHolderPodFactOutdated(
 }
 
 /**
- * The pod whose write made the current holder the holder, or null if that pod is unknown. The first recorded write of the holder's term
- * counts as that takeover, unless the lock already showed the holder before that write.
+ * The first recorded write of the term counts as the takeover, unless the lock already showed the holder before it. Null if the pod is
+ * unknown.
  */
 export function podThatTookLock(
   { state, holder, version, term }: ObservedStoredLock,
@@ -179,7 +170,7 @@ export function podThatTookLock(
   return first !== undefined && first.version <= term.heldFrom ? podIfSeenWritingLock(first.pod) : null;
 }
 
-/** Returns the pod if a replica saw it write to the lock. Null if the pod was only looked up by the name in the holder identity. */
+/** Null if the pod was only looked up by name. */
 export function podIfSeenWritingLock(pod: PodRef | null): PodRef | null {
   return pod?.isFound === true ? null : pod;
 }
@@ -188,17 +179,14 @@ export function lastKnownWriterPod(authors: readonly (PodRef | null)[]): PodRef 
   return authors.findLast((each) => each !== null) ?? null;
 }
 
-/**
- * Bounds on the age of a renewal at the given moment, on the monotonic clock. `voidBefore` is when a clock last jumped; a renewal from
- * before that has no maximum age.
- */
+/** `voidBefore` is when a clock last jumped. */
 export function renewalObservationOf(
   { since, stampedAt }: Pick<ObservedStoredLock, 'since' | 'stampedAt'>,
   at: MonotonicMs,
   voidBefore: MonotonicMs | null,
 ): RenewalObservation {
-  // If the monotonic clock may have stopped since the renewal, it has counted too little time. The renewal's minimum age stays valid, but
-  // its maximum age is unknown.
+  // If the monotonic clock may have stopped since the renewal, it has counted too little. The minimum age stays valid, but the maximum is
+  // unknown.
   const max = voidBefore === null || since.min >= voidBefore ? at - since.min : Infinity;
   return { ageMs: { min: Math.max(0, at - since.max), max }, stampedAt };
 }

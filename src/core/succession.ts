@@ -21,10 +21,7 @@ export const longhornServiceAccountName = knownRuleBreakingPrograms.Longhorn.acc
 
 const keepersForNodes = knownProgramsWithBehavior('KeepsForNodes');
 
-/**
- * Whether the write comes from a known program, such as Longhorn, that manages this Lease on behalf of a node. The program's ServiceAccount
- * counts only in the Lease's own namespace, because anybody can create an account of that name elsewhere.
- */
+/** The program's ServiceAccount counts only in the Lease's own namespace, because anybody can create one of that name elsewhere. */
 export function isLeaseManagedForNode({ write, before, facts, settings }: RuleContext): boolean {
   const { lock, requester } = write;
   if (settings.enforcement.HandedOn === 'Deny' || lock.kind !== 'Lease') return false;
@@ -32,9 +29,8 @@ export function isLeaseManagedForNode({ write, before, facts, settings }: RuleCo
     ({ account }) => requester.username === `system:serviceaccount:${lock.namespace}:${account}`,
   );
   if (program === undefined || matchesAnyName(program.elections, lock.name)) return false;
-  // A program that manages Leases for nodes also has ordinary leader elections, which must stay protected even if the table of known
-  // programs does not list them. They are recognised by a holder identity that names a host or a pod, or by candidates that belong to the
-  // same workload.
+  // The program's ordinary elections must stay protected even if the table does not list them. They are recognised by an identity that
+  // names a host or a pod, or by candidates of the same workload.
   const [holder, pod, { holderPod }] = [before?.holder ?? '', requesterPodOf(requester), facts.bindings];
   if (hostInIdentity(holder) !== null || identityContainsPodName(holder, holderPod?.name ?? '')) return false;
   return (
@@ -42,10 +38,7 @@ export function isLeaseManagedForNode({ write, before, facts, settings }: RuleCo
   );
 }
 
-/**
- * Whether an early takeover is a legitimate handover: the requester's pod manages the lock on behalf of others, and replaces a holder that
- * this pod, or its predecessor, wrote itself.
- */
+/** The requester's pod manages the lock for others, and replaces a holder that it, or its predecessor, wrote itself. */
 export function isHandoverByPodManagingLock(context: RuleContext): boolean {
   const { write, before, after, facts, settings } = context;
   if (settings.enforcement.HandedOn === 'Deny') return false;
@@ -56,7 +49,7 @@ export function isHandoverByPodManagingLock(context: RuleContext): boolean {
   return !mayBeItself(before?.holder ?? '', after?.holder ?? '', pod, write.requester.pod?.node ?? '');
 }
 
-/** Matches an IP address, or a host name that is derived from an IP address, such as `ip-10-0-0-1`. */
+/** An IP address, or a host name that is derived from one, such as `ip-10-0-0-1`. */
 const address = /\d[-.]\d{1,3}[-.]\d{1,3}[-.]\d|:[0-9a-f]{0,4}:/;
 
 /**
@@ -91,8 +84,7 @@ export function mayBeSuccessorOfPodManagingLock({
  */
 function mayBeItself(holder: string, next: string, pod: PodRef, node: string): boolean {
   if (identityContainsPodName(holder, pod.name) || identityContainsPodName(next, pod.name)) return true;
-  // A process with `hostNetwork` uses its node's name as its identity. So if the old and the new holder identity both contain the name of
-  // the requester's node, both may be the requester's own.
+  // With `hostNetwork`, a process uses its node's name, so both identities may be the requester's own.
   if (uuidsIn(holder).length === 0)
     return identityContainsPodName(holder, node) && identityContainsPodName(next, node);
   // A restarted process generates a new UUID for its `HOST_UUID` identity, but keeps its host name.
@@ -100,16 +92,12 @@ function mayBeItself(holder: string, next: string, pod: PodRef, node: string): b
   return host === null || nextHost === null || host === nextHost || host === node;
 }
 
-/**
- * Whether an early takeover would be allowed if a lookup showed that the process in the holder's pod has ended. That requires a holder
- * identity which belongs to that pod alone.
- */
+/** That requires an identity which belongs to the holder's pod alone. */
 export function isTakeoverAllowedIfHolderDead({ before, facts, settings }: RuleContext): boolean {
   const { holderPod, takenBy } = facts.bindings;
   if (settings.enforcement.DeadHolderTakeover === 'Deny') return false;
   if (holderPod === null || before?.holder == null) return false;
-  // An admission decision can look up the state of only one pod. So if the lock also has a remembered lease from before a deletion or
-  // release, the takeover is allowed only if that lease and the current one belong to the same pod.
+  // A decision can look up only one pod. So a tombstone and the current lease must belong to the same pod.
   if (facts.tombstone !== null && facts.tombstone.holderPod?.uid !== holderPod.uid) return false;
   if (identityContainsPodName(before.holder, holderPod.name)) return true;
   return isIdentityOfOnePod(before.holder, holderPod) && takenBy?.uid === holderPod.uid;

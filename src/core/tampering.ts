@@ -27,14 +27,14 @@ const mergedManager = 'ancient-changes';
 const adoptedManager = 'before-first-apply';
 
 /**
- * LIMIT: a backup tool may restore at most this many managedFields entries on a lock. The API server keeps only ten update entries, and few
- * managers use server-side apply. The rest of the overall limit is left for later writers.
+ * LIMIT: the API server keeps only ten update entries, and few managers use server-side apply. The rest of the overall limit is left for
+ * later writers.
  */
 const restoredManagedFieldsMax = managedFieldsEntriesMax / 2;
 
 /**
- * Whether a write harmlessly replaces a lock's managedFields, as backup tools do after creating an object. While the lease may be live,
- * that is harmless only if the lock has not been renewed since its creation.
+ * Backup tools replace managedFields after creating an object. While the lease may be live, that is harmless only if the lock has not been
+ * renewed since its creation.
  */
 export function restoresManagedFieldsFromBackup({ write, transition, expiry, facts }: RuleContext): boolean {
   const { before, after, requester } = write;
@@ -49,8 +49,8 @@ export function restoresManagedFieldsFromBackup({ write, transition, expiry, fac
 }
 
 /**
- * Whether a write restores managedFields from a backup: the lock has not been renewed since its creation, and all new entries are older
- * than the lock. That hides no renewal, because the lease then counts from the creation timestamp, which nobody can forge.
+ * The lock has not been renewed since its creation, and all new entries are older than the lock. That hides no renewal, because the lease
+ * then counts from the creation timestamp, which nobody can forge.
  */
 function bringsBackup({ createdAt, stamps }: LockState, after: LockState): boolean {
   const stamp = renewTimeManagedFieldsTime(stamps);
@@ -64,10 +64,7 @@ function bringsBackup({ createdAt, stamps }: LockState, after: LockState): boole
   return after.stamps.entries.every(({ at }) => at === null || at < createdAt);
 }
 
-/**
- * Whether a lock's lease, going by the renew time in it, had already expired when the object was created. That is true of a lock restored
- * from a backup, and of a lock created by a candidate whose clock is behind.
- */
+/** True of a lock that was restored from a backup, or created by a candidate whose clock is behind. */
 function wasStaleWhenCreated(state: LockState): boolean {
   const { leaseDurationMs = null, renewTime = null } = lockRecordOf(state) ?? {};
   const renewedAt = renewTime?.at ?? null;
@@ -76,10 +73,8 @@ function wasStaleWhenCreated(state: LockState): boolean {
 }
 
 /**
- * Reports a write that adds made-up entries to a lock's managedFields, or makes the list too long, whether or not the lock is held (U19).
- * Null if the write does neither.
- *
- * @param mayAddOne whether a list that is too long may still grow by the requester's own entry
+ * Reports made-up entries, or too many, whether or not the lock is held (U19). With `mayAddOne`, a list that is too long may still grow by
+ * the requester's own entry.
  */
 export function findPlantedManagedFields(
   { before, after }: LockWrite,
@@ -97,11 +92,10 @@ export function findPlantedManagedFields(
 }
 
 /**
- * Reports a write that removes, forges or back-dates the managedFields timestamps of a held lock (U18). Null if they are intact. The caller
- * must check that the lease may be live, because the timestamps of an expired lease do not matter.
+ * Reports stamps that are removed, forged or back-dated (U18). The caller must check that the lease may be live, because those of an
+ * expired lease do not matter.
  *
- * @param earliestNowMs the earliest timestamp that an API server may have given this write. The old timestamp can be later than that if a
- * clock was ahead.
+ * @param earliestNowMs the earliest stamp that an API server may have given this write. The old stamp can be later if a clock was ahead.
  */
 export function findForgedManagedFieldsTimes(
   write: LockWrite,
@@ -119,8 +113,7 @@ export function findForgedManagedFieldsTimes(
   if (stampAfter === null) return tampered('U18', 'the stamp of the renew time is removed');
   if (surplusEntries(before, after).length > 0) return tampered('U18', 'a stamp is forged');
   if (then.renewTime?.raw !== now.renewTime.raw) return null;
-  // LIMIT: the managedFields timestamp may move back by the tolerance plus one second without counting as tampering. Another API server's
-  // clock may lag by the tolerance, and the timestamps have whole seconds.
+  // LIMIT: another API server's clock may lag by the tolerance, and stamps have whole seconds.
   if (stampAfter < Math.min(stampBefore, earliestNowMs) - toleranceMs - serverTimestampResolutionMs) {
     return tampered('U18', 'the stamp of the renew time is moved back');
   }
@@ -134,12 +127,12 @@ function tampered(clause: 'U18' | 'U19', detail: string): RuleFinding {
 }
 
 /**
- * The managedFields entries that a write added or gave a new timestamp, beyond the requester's own entry. The API server updates only one
- * entry per request, so the requester forged the others.
+ * The entries that a write added or stamped, beyond the requester's own. The API server updates only one per request, so the others are
+ * forged.
  */
 function surplusEntries(before: LockState | null, after: LockState): readonly ManagedFieldsStamp[] {
-  // If the old managedFields list was too long to be read in full, only the entries that own the holder or the renew time are compared,
-  // because those are always read.
+  // If the old list was too long to be read in full, only the owners of the holder and the renew time are compared, because those are
+  // always read.
   const isCut = before !== null && before.stamps.count > before.stamps.entries.length;
   const compared = after.stamps.entries.filter((entry) => !isCut || entry.ownsRenewTime || entry.ownsHolder);
   const touched = compared.filter(
@@ -151,15 +144,15 @@ function surplusEntries(before: LockState | null, after: LockState): readonly Ma
   return touched.length > 1 ? touched : [];
 }
 
-/** Finds a managedFields entry by its key. A linear search suits the usual one to three entries; an index would be built per write. */
+/** A linear search suits the usual one to three entries; an index would be built per write. */
 function entryOf(state: LockState | null, key: string): ManagedFieldsStamp | undefined {
-  // If several managedFields entries have the same key, the API server keeps the last, so the search starts from the end.
+  // Of several entries with the same key, the API server keeps the last.
   return state?.stamps.entries.findLast((entry) => entry.key === key);
 }
 
 /**
- * Whether a write releases, shortens or takes a ConfigMap or Endpoints lock. The whole election record is one annotation there, so the
- * writer becomes the managedFields owner of the renew time even if that time stays the same.
+ * The whole record of a ConfigMap or Endpoints is one annotation, so its writer becomes the owner of the renew time even if that stays the
+ * same.
  */
 function rewritesAnnotation(write: LockWrite): boolean {
   return (
@@ -168,10 +161,7 @@ function rewritesAnnotation(write: LockWrite): boolean {
   );
 }
 
-/**
- * Whether a field manager that owned the renew time before a write still owns it afterwards. An unchanged value keeps its owner, unless the
- * API server merges old managedFields entries.
- */
+/** An unchanged renew time keeps its owner, unless the API server merges old entries. */
 function keepsAnOwner(before: LockState, after: LockState): boolean {
   const owned = (key: string): boolean =>
     before.stamps.entries.some((entry) => entry.ownsRenewTime && entry.key === key);

@@ -1,15 +1,15 @@
 /**
- * The types for times and time intervals in the decision code, which never reads a clock and gets all times as numbers.
+ * Times and intervals for the decision code, which never reads a clock.
  *
- * Two clocks are kept apart. The API server's clock sets `managedFields[].time`, and is the only clock against which a lock's times are
- * checked. A webhook replica's monotonic clock measures how long ago the replica saw something. A replica's wall clock is never used, so it
- * may be an hour off, or jump, without changing any decision.
+ * Two clocks are kept apart. The API server's clock sets `managedFields[].time`, and is the only one against which a lock's times are
+ * checked. A replica's monotonic clock measures how long ago it saw something. Its wall clock is never used, so that may be an hour off, or
+ * jump, without changing any decision.
  */
 
-/** An instant on the API server's clock, in milliseconds since the Unix epoch. */
+/** Since the Unix epoch. */
 export type ServerMs = number & { readonly clock: 'server' };
 
-/** An instant on this process's monotonic clock, in milliseconds since an arbitrary start. Never compare across processes. */
+/** Since an arbitrary start. Never compare across processes. */
 export type MonotonicMs = number & { readonly clock: 'monotonic' };
 
 export function serverMs(ms: number): ServerMs {
@@ -34,7 +34,7 @@ export function enclosingInterval(a: Interval, b: Interval): Interval {
   return { min: Math.min(a.min, b.min), max: Math.max(a.max, b.max) };
 }
 
-/** The intersection of two intervals. Null if they are disjoint. */
+/** Null if they are disjoint. */
 export function intersect(a: Interval, b: Interval): Interval | null {
   const both = { min: Math.max(a.min, b.min), max: Math.min(a.max, b.max) };
   return both.min <= both.max ? both : null;
@@ -43,7 +43,7 @@ export function intersect(a: Interval, b: Interval): Interval | null {
 /** LIMIT: `managedFields[].time` is a metav1.Time, which the API server rounds down to whole seconds. */
 export const serverTimestampResolutionMs = 1000;
 
-/** The interval that holds the true time of a managedFields timestamp or a `Date` header. Both are rounded down to seconds. */
+/** Holds the true time of a stamp or a `Date` header. Both are rounded down to seconds. */
 export function oneSecondIntervalFrom(stamp: number): Interval {
   return { min: stamp, max: stamp + serverTimestampResolutionMs };
 }

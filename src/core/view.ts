@@ -7,7 +7,6 @@ import { serviceAccountOf } from './identity.ts';
 import type { LockKind, LockRecord, LockWrite } from './lock.ts';
 import type { LockWriteKind } from './transition.ts';
 
-/** A lock's election record before or after a write, as a policy's CEL expressions see it. */
 interface LockRecordForCel {
   readonly held: boolean;
   readonly holder: string;
@@ -15,26 +14,19 @@ interface LockRecordForCel {
   readonly transitions: number;
 }
 
-/** The variables of a policy's CEL expressions. */
 export interface LockWriteForCel {
   readonly operation: LockWrite['operation'];
   readonly transition: LockWriteKind;
   readonly lock: { readonly kind: LockKind; readonly namespace: string; readonly name: string };
   readonly before: LockRecordForCel;
   readonly after: LockRecordForCel;
-  /**
-   * The state of the lease before the write, for CEL expressions. `elapsedSeconds` is a lower bound on the time since the last renewal, and
-   * `remainingSeconds` is an upper bound on the time left.
-   */
+  /** Before the write. `elapsedSeconds` is a lower bound, and `remainingSeconds` an upper bound. */
   readonly lease: {
     readonly state: Expiry['verdict'];
     readonly elapsedSeconds: number;
     readonly remainingSeconds: number;
   };
-  /**
-   * The requester, for CEL expressions. `serviceAccount` is `namespace/name`, or empty for other users. `pod` is the name of the pod that
-   * the token is bound to, or empty.
-   */
+  /** `serviceAccount` is `namespace/name`. `pod` is the name of the pod that the token is bound to. */
   readonly requester: {
     readonly username: string;
     readonly groups: readonly string[];
@@ -51,12 +43,9 @@ interface CelVariablesSource {
   readonly expiry: Expiry;
 }
 
-/** LIMIT: a policy's CEL expressions see at most this many of the requester's groups. Real users are in only a few groups. */
+/** LIMIT: real users are in only a few groups. */
 const groupsMax = 64;
-/**
- * LIMIT: a policy's CEL expressions see at most this many characters of a holder identity, so that a writer cannot make them fail with a
- * huge identity. The limit is four times the longest pod name.
- */
+/** LIMIT: a writer must not make expressions fail with a huge identity. This is four times the longest pod name. */
 const holderLengthMax = 1_024;
 
 export function lockWriteForCelOf({

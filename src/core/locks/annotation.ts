@@ -11,7 +11,6 @@ import { readResourceVersion } from './version.ts';
 import { annotationOf, metadataOf } from './fields.ts';
 
 /**
- * The annotation in which ConfigMap and Endpoints locks keep their election record.
  * SOURCE: https://github.com/kubernetes/client-go/blob/master/tools/leaderelection/resourcelock/interface.go
  * (LeaderElectionRecordAnnotationKey)
  */
@@ -20,7 +19,7 @@ export const leaderAnnotation = 'control-plane.alpha.kubernetes.io/leader';
 const annotationField = ['f:metadata', 'f:annotations', `f:${leaderAnnotation}`];
 const owned: RenewTimeAndHolderPaths = { renewTime: annotationField, holder: annotationField };
 
-/** Parses a ConfigMap or Endpoints object as a lock, from its leader annotation and other metadata. Never throws. */
+/** Never throws. */
 export function readAnnotatedLock(object: unknown): LockState {
   const { uid, managedFields, creationTimestamp, deletionTimestamp } = metadataOf(object);
   const text = annotationOf(object, leaderAnnotation);
@@ -34,7 +33,7 @@ export function readAnnotatedLock(object: unknown): LockState {
   };
 }
 
-/** Whether an object has the leader annotation, even an unreadable one. */
+/** An unreadable one counts too. */
 export function hasLeaderAnnotation(object: unknown): boolean {
   return annotationOf(object, leaderAnnotation) !== undefined;
 }

@@ -10,17 +10,15 @@ import {
 interface HoldingPod {
   readonly namespace: string;
   readonly name: string;
-  /**
-   * How lockwarden knows the holder's pod. `judged`: the webhook saw the pod take the lock. `identity`: the lock contains the pod's name.
-   */
+  /** `judged`: the webhook saw the pod take the lock. `identity`: the lock contains the pod's name. */
   readonly told: 'judged' | 'identity';
   readonly state: 'runs' | 'gone' | 'unknown';
 }
 
 export interface HolderWithPodState extends DurationlessLockHolder {
-  /** The pod that holds the lock. Null if neither the lock nor an admission request names a pod. */
+  /** Null if neither the lock nor an admission request names a pod. */
   readonly pod: HoldingPod | null;
-  /** How the holder's pod has ended. Null if the pod runs, or its state is not known. */
+  /** Null if the pod runs, or its state is unknown. */
   readonly end: PodTerminationKind | null;
 }
 
@@ -30,14 +28,11 @@ export interface DurationlessLock extends DurationlessLockRecord {
   readonly holders: readonly HolderWithPodState[];
 }
 
-/**
- * A report that a lock without a lease duration is held by a pod that has ended. The texts are safe to print without escaping, because they
- * quote only names and keys that the API server validates.
- */
+/** The texts are safe to print without escaping, because they quote only names and keys that the API server validates. */
 export interface DeadHolderPodReport {
   readonly pod: HoldingPod;
   readonly end: PodTerminationKind;
-  /** The evidence that the holder's pod has ended, as a lower-case phrase: `the pod NAMESPACE/NAME holds it, and is gone`. */
+  /** A lower-case phrase: `the pod NAMESPACE/NAME holds it, and is gone`. */
   readonly evidence: string;
   readonly remedy: string;
 }

@@ -15,25 +15,22 @@ import {
   type OwnerReference,
 } from './fields.ts';
 
-/** A holder of a lock without a lease duration. The strings come from the lock object, so escape them before they are shown. */
+/** The strings come from the lock object, so escape them before they are shown. */
 export interface DurationlessLockHolder {
   readonly identity: string;
-  /** The election that the holder leads, because one ConfigMap may hold several. Null if the object has only one election. */
+  /** One ConfigMap may hold several elections. Null if the object has only one. */
   readonly role: string | null;
-  /** The name of the holder's pod in the lock's namespace. Null unless the program uses pod names as holder identities. */
+  /** In the lock's namespace. Null unless the program uses pod names as identities. */
   readonly podName: string | null;
 }
 
 export interface DurationlessLockRecord {
   readonly program: DurationlessLockProgram;
-  /** The lock's holders. The list is empty if the lock is free. */
+  /** Empty if the lock is free. */
   readonly holders: readonly DurationlessLockHolder[];
 }
 
-/**
- * How a pod has ended. `deleted`: the pod is gone. `finished`: the pod has failed, as after an eviction, or has succeeded. `stopped`: none
- * of its containers runs.
- */
+/** `finished`: the pod has failed, as after an eviction, or has succeeded. `stopped`: none of its containers runs. */
 export type PodTerminationKind = 'deleted' | 'finished' | 'stopped';
 
 interface HolderWithTerminatedPod {
@@ -45,11 +42,11 @@ interface HolderWithTerminatedPod {
 
 interface LeaselessKind {
   readonly kind: LockKind;
-  /** Whether an object may be a lock of this program. The test reads no ConfigMap data, because only the metadata is listed. */
+  /** Reads no ConfigMap data, because only the metadata is listed. */
   readonly resembles: (object: unknown) => boolean;
-  /** Reads the lock's holders from the whole object. Null if the object turns out not to be a lock of this program. */
+  /** Takes the whole object. Null if it turns out not to be a lock of this program. */
   readonly holdersOf: (object: unknown) => readonly DurationlessLockHolder[] | null;
-  /** Builds the advice for users on how the lock gets a new holder after the holder's pod has ended. */
+  /** Advises how the lock gets a new holder after the holder's pod has ended. */
   readonly remedy: (holder: HolderWithTerminatedPod) => string;
 }
 
@@ -72,8 +69,8 @@ const leaselessKinds = {
   // SOURCE: https://github.com/operator-framework/operator-lib/blob/v0.19.0/leader/leader.go
   'operator-lib': {
     kind: 'ConfigMap',
-    // A pod may own an empty ConfigMap for other reasons than leader election, so the name must match too. Operator SDK projects call their
-    // lock `OPERATOR-lock`.
+    // A pod may own an empty ConfigMap for other reasons, so the name must match too. Operator SDK projects call their lock
+    // `OPERATOR-lock`.
     resembles: (object) =>
       ownerPodOf(object) !== null &&
       /lock|leader/.test(asText(metadataOf(object).name)) &&
@@ -113,12 +110,12 @@ export type DurationlessLockProgram = keyof typeof leaselessKinds;
 
 const programs = Object.keys(leaselessKinds) as readonly DurationlessLockProgram[];
 
-/** Whether an object looks like a known program's lock without a lease duration. A ConfigMap's metadata is enough to tell. */
+/** A ConfigMap's metadata is enough to tell. */
 export function mayBeDurationlessLock(kind: LockKind, object: unknown): boolean {
   return resembled(kind, object).length > 0;
 }
 
-/** Parses a whole object as a known program's lock without a lease duration. Null if the object is no such lock. Never throws. */
+/** Takes the whole object. Null if it is no such lock. Never throws. */
 export function readDurationlessLock(kind: LockKind, object: unknown): DurationlessLockRecord | null {
   for (const program of resembled(kind, object)) {
     const holders = leaselessKinds[program].holdersOf(object);
@@ -127,10 +124,7 @@ export function readDurationlessLock(kind: LockKind, object: unknown): Durationl
   return null;
 }
 
-/**
- * Advises the user in one or two sentences how a lock without a lease duration gets a new holder after the holder's pod has ended. Apart
- * from object names, the advice contains no text that the lock's writers control.
- */
+/** Apart from object names, the advice contains no text that the lock's writers control. */
 export function adviceForDeadHolder(
   program: DurationlessLockProgram,
   holder: HolderWithTerminatedPod,
@@ -144,11 +138,7 @@ interface PodFields {
 
 type ContainerFields = Record<'state' | 'lastState', Record<'running' | 'terminated', unknown>>;
 
-/**
- * Whether a pod was deleted, has finished, or has only stopped containers. Null if the pod may still run.
- *
- * @param pod the Pod object, or null if the pod does not exist
- */
+/** Null if the pod may still run. `pod` is null if it does not exist. */
 export function podTerminationKindOf(pod: unknown): PodTerminationKind | null {
   if (pod === null) return 'deleted';
   const { status } = asUnchecked<PodFields>(pod);
@@ -170,8 +160,8 @@ function resembled(kind: LockKind, object: unknown): readonly DurationlessLockPr
 }
 
 /**
- * Describes a program whose lock is a ConfigMap with data that maps `PREFIX.ROLE` to the leader's pod name. The ConfigMap is recognised by
- * the program's labels, or by the default name `leaders` if somebody else created it without those labels.
+ * A ConfigMap whose data maps `PREFIX.ROLE` to the leader's pod name. It is recognised by the program's labels, or by the default name
+ * `leaders` if somebody else created it without them.
  */
 function inData(prefix: string, labels: Readonly<Record<string, string>>): Omit<LeaselessKind, 'remedy'> {
   return {
@@ -189,10 +179,7 @@ function inData(prefix: string, labels: Readonly<Record<string, string>>): Omit<
   };
 }
 
-/**
- * Matches a valid Kubernetes object name (a DNS subdomain).
- * SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#dns-subdomain-names
- */
+/** SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#dns-subdomain-names */
 const objectName = /^[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$/;
 
 function podHolder(identity: string, role: string | null): DurationlessLockHolder {
@@ -210,7 +197,7 @@ function ownerPodOf(object: unknown): string | null {
   return isPod && others.length === 0 ? asText(owner.name) : null;
 }
 
-/** The keys of a ConfigMap's data. They are also read from `managedFields`, in case only the metadata was fetched. */
+/** Also reads `managedFields`, in case only the metadata was fetched. */
 function dataKeysOf(object: unknown): readonly string[] {
   return (['data', 'binaryData'] as const).flatMap((field) => [
     ...Object.keys(fieldsOf(asUnchecked<LockObjectFields>(object)[field])),
@@ -220,10 +207,7 @@ function dataKeysOf(object: unknown): readonly string[] {
   ]);
 }
 
-/**
- * Whether a Lease's holder has the form `SYSTEM@HOST:PORT`, as for a Pekko or Akka cluster singleton. That form identifies the program even
- * if its user agent, and so its field manager, was changed.
- */
+/** `SYSTEM@HOST:PORT` identifies a Pekko or Akka cluster singleton even if its user agent, and so its field manager, was changed. */
 function isHeldByAddress(object: unknown): boolean {
   const isAddress = /^[-\w]+@[^@]+:\d+$/.test(asText(specOf(object).holderIdentity));
   return isAddress && specOf(object).acquireTime != null && specOf(object).renewTime == null;

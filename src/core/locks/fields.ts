@@ -43,13 +43,13 @@ export interface ElectionRecordFields {
   readonly renewTime: string;
   readonly strategy: string;
   readonly preferredHolder: string;
-  /** The number of changes of holder, under the name that a Lease's spec uses. */
+  /** A Lease's name for the number of changes of holder. */
   readonly leaseTransitions: number;
-  /** The number of changes of holder, under the name that the leader annotation of a ConfigMap or Endpoints uses. */
+  /** The leader annotation's name for the same number. */
   readonly leaderTransitions: number;
-  /** The lease duration as the fabric8 Java client writes it into the leader annotation, such as `PT15S`. */
+  /** The fabric8 Java client writes it into the annotation, such as `PT15S`. */
   readonly leaseDuration: string;
-  /** An extra field of the election record that only Istio writes into the leader annotation. */
+  /** Only Istio writes it into the annotation. */
   readonly holderKey: string;
 }
 
@@ -65,7 +65,7 @@ export function annotationOf(object: unknown, key: string): unknown {
   return valueAtPath(metadataOf(object).annotations, [key]);
 }
 
-/** The value of a label. Empty if the object lacks it. */
+/** Empty if the object lacks the label. */
 export function labelOf(object: unknown, key: string): string {
   return asText(valueAtPath(metadataOf(object).labels, [key]));
 }

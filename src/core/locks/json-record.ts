@@ -13,14 +13,11 @@ import { readClientWrittenTime } from './recorded-time.ts';
 import type { ElectionRecordFields } from './fields.ts';
 
 /**
- * LIMIT: a longer leader annotation counts as unreadable. A real election record is 200 bytes plus the holder identity, and lockwarden's
- * CEL expressions in the API server do not inspect longer annotations either.
+ * LIMIT: a real record is 200 bytes plus the identity, and lockwarden's CEL expressions in the API server do not inspect longer annotations
+ * either.
  */
 const lengthMax = 16 * 1024;
-/**
- * LIMIT: a leader annotation with more opening brackets counts as unreadable, because deep nesting could overflow the recursive parser. A
- * real election record is flat, but a holder identity may contain a few brackets.
- */
+/** LIMIT: deep nesting could overflow the recursive parser. A real record is flat, but an identity may contain a few brackets. */
 const bracketsMax = 64;
 
 const knownKeys = [
@@ -34,7 +31,7 @@ const knownKeys = [
   'preferredHolder',
 ] as const satisfies readonly (keyof ElectionRecordFields)[];
 
-/** Parses the JSON election record in a leader annotation. The empty text and `{}` mean that nobody holds the lock. */
+/** The empty text and `{}` mean that nobody holds the lock. */
 export function readJsonRecord(text: string): LockRecordParseResult {
   if (text.trim() === '') return { kind: 'record', record: emptyLockRecord };
   if (text.length > lengthMax) return unreadable(`it is longer than ${lengthMax} characters`);
@@ -48,7 +45,7 @@ interface Properties {
   get(key: (typeof knownKeys)[number]): Node | undefined;
 }
 
-/** Parses a leader annotation into its values by key. Returns the reason as a string if the JSON is invalid or ambiguous. */
+/** Returns the reason as a string if the JSON is invalid or ambiguous. */
 function propertiesOf(text: string): Properties | string {
   const errors: ParseError[] = [];
   const tree = parseTree(text, errors, { disallowComments: true });
@@ -92,7 +89,7 @@ function recordOf(properties: Properties): LockRecordParseResult {
   };
 }
 
-/** Reads a string field of the JSON election record. Null if the field is absent or null; undefined if it has another type. */
+/** Null if the field is absent or null; undefined if it has another type. */
 function textOf(properties: Properties, key: (typeof knownKeys)[number]): string | null | undefined {
   const node = properties.get(key);
   if (node === undefined || node.type === 'null') return null;
@@ -100,7 +97,7 @@ function textOf(properties: Properties, key: (typeof knownKeys)[number]): string
   return typeof value === 'string' ? value : undefined;
 }
 
-/** The election record's lease duration in milliseconds. Null if it is absent or not positive; undefined if it is unreadable. */
+/** In milliseconds. Null if it is absent or not positive; undefined if it is unreadable. */
 function durationOf(properties: Properties): number | null | undefined {
   const seconds = wholeOf(properties.get('leaseDurationSeconds'), true);
   const iso = isoDurationOf(properties.get('leaseDuration'));
@@ -116,8 +113,7 @@ function wholeOf(node: Node | undefined, quoted: boolean): number | null | undef
   const value: unknown = node.value;
   if (node.type === 'string' && quoted && typeof value === 'string') return digits(value);
   if (node.type !== 'number' || typeof value !== 'number') return undefined;
-  // Go rejects `1e1` and `10.0` as integers. The parsed JSON node does not keep its source text, so such numbers are detected by their
-  // source length, which differs from that of `10`.
+  // Go rejects `1e1` and `10.0` as integers. The node does not keep its source text, so they are detected by its length.
   return node.length === String(value).length ? digits(String(value)) : undefined;
 }
 

@@ -3,12 +3,12 @@
 export type JsonObject = Readonly<Record<string, unknown>>;
 
 /**
- * JSON input that should have the type `T`, but has not been validated. The compiler checks the field names that code uses, and all values
- * are `unknown`. A nested object may be any JSON value, so read its fields only with `?.`, which is safe for every value.
+ * JSON that should have the type `T`, but has not been validated. The compiler checks field names, and all values are `unknown`. A nested
+ * object may be any JSON value, so read its fields only with `?.`.
  */
 export type Unchecked<T> = { readonly [K in keyof T]?: UncheckedField<Exclude<T[K], null | undefined>> };
 
-/** One field of unvalidated JSON. Nested objects keep their field names; lists, maps with free keys and scalars become `unknown`. */
+/** Nested objects keep their field names; lists, maps with free keys and scalars become `unknown`. */
 type UncheckedField<T> = T extends string | number | readonly unknown[]
   ? unknown
   : string extends keyof T
@@ -21,13 +21,12 @@ export function isObject(value: unknown): value is JsonObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** Returns a value's own properties, or an empty object if the value is not a JSON object. */
 export function fieldsOf(value: unknown): JsonObject {
   if (!isObject(value)) return {};
   return Object.getPrototypeOf(value) === Object.prototype ? value : { ...value };
 }
 
-/** Types a value as an unvalidated `T`, or returns `{}` for a non-object. Plain objects are not copied, so the call is cheap. */
+/** `{}` for a non-object. Plain objects are not copied, so the call is cheap. */
 export function asUnchecked<T>(value: unknown): Unchecked<T> {
   return fieldsOf(value) as Unchecked<T>;
 }
@@ -40,7 +39,6 @@ export function asList(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : [];
 }
 
-/** Returns the strings in an array, and drops its other items. */
 export function asStringList(value: unknown): readonly string[] {
   const items = asList(value);
   return items.every(isText) ? items : items.filter(isText);
@@ -50,7 +48,7 @@ function isText(value: unknown): value is string {
   return typeof value === 'string';
 }
 
-/** Reads the given keys of an object as strings. A field that is missing or has another type becomes the empty string. */
+/** A field that is missing or has another type becomes the empty string. */
 export function stringFieldsOf<Key extends string>(
   value: unknown,
   keys: readonly Key[],
@@ -59,10 +57,7 @@ export function stringFieldsOf<Key extends string>(
   return Object.fromEntries(keys.map((key) => [key, asText(fields[key])])) as Record<Key, string>;
 }
 
-/**
- * Returns the already stored string `known` in place of `text` if the two are equal. That saves memory: JSON parsing makes a new copy of
- * each string, and the table of all locks would keep every copy.
- */
+/** Saves memory: JSON parsing makes a new copy of each string, and the table of all locks would keep every copy. */
 export function reuseStringIfEqual(text: string, known: string | null | undefined): string {
   return text === known ? known : text;
 }
@@ -71,7 +66,7 @@ export function jsonValueAt(value: unknown, ...path: readonly string[]): unknown
   return valueAtPath(value, path);
 }
 
-/** The value at a path of keys in nested JSON, or undefined. The path is one array, because spreading it is much slower. */
+/** The path is one array, because spreading it is much slower. */
 export function valueAtPath(value: unknown, path: readonly string[]): unknown {
   let current = value;
   for (const key of path) {
@@ -94,7 +89,6 @@ export function objectAt(value: unknown, ...path: readonly string[]): JsonObject
   return isObject(found) ? found : {};
 }
 
-/** Parses JSON. Undefined if `text` is not JSON. */
 export function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);

@@ -30,26 +30,22 @@ export function apiVersionOf(kind: LockKind): string {
   return group === '' ? version : `${group}/${version}`;
 }
 
-/** A lock's election record as a leader election client reads and writes it. An empty holder means that the lock is free. */
+/** An empty holder means that the lock is free. */
 export interface ClientElectionRecord {
   readonly holder: string;
   readonly leaseDurationMs: number;
   readonly transitions: number;
-  /** The acquire time exactly as it is stored in the lock. If this property is absent, a write sets the current time. */
+  /** Exactly as it is stored. If it is absent, a write sets the current time. */
   readonly acquireTime?: unknown;
 }
 
-/** Builds a new lock object with the given election record, or with an empty record if that is null. */
 export function newLock(lock: LockRef, record: ClientElectionRecord | null, nowMs: number): JsonObject {
   const { kind, namespace, name } = lock;
   const bare = { apiVersion: apiVersionOf(kind), kind, metadata: { name, namespace } };
   return record === null ? withRecord(kind, bare, {}) : lockObjectWithRecord(kind, bare, record, nowMs);
 }
 
-/**
- * The lock object with a new election record. The fields are in client-go's order, because clients compare annotation records byte for
- * byte.
- */
+/** The fields are in client-go's order, because clients compare annotations byte for byte. */
 export function lockObjectWithRecord(
   kind: LockKind,
   old: JsonObject,
@@ -66,10 +62,7 @@ export function lockObjectWithRecord(
   });
 }
 
-/**
- * Returns the lock object as client-go writes it on release: without a holder, and with a lease duration of one second.
- * SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/leaderelection.go (release)
- */
+/** SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/leaderelection.go (release) */
 export function releasedLock(kind: LockKind, old: JsonObject, nowMs: number): JsonObject {
   const transitions = storedRecordOf(kind, old)?.transitions ?? 0;
   return lockObjectWithRecord(
@@ -80,7 +73,7 @@ export function releasedLock(kind: LockKind, old: JsonObject, nowMs: number): Js
   );
 }
 
-/** Reads the election record from a lock object, as a client would. Null if the record is missing or is not a JSON object. */
+/** Null if the record is missing or is not a JSON object. */
 export function storedRecordOf(kind: LockKind, object: JsonObject): ClientElectionRecord | null {
   const annotation = asText(annotationOf(object, leaderAnnotation));
   const stored = hasRecordInAnnotation(kind)

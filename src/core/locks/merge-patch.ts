@@ -4,7 +4,6 @@
  */
 import { isObject, type JsonObject } from './json.ts';
 
-/** In a JSON Merge Patch, null removes a key, objects are merged, and any other value replaces the old one. */
 export function mergePatch(target: JsonObject, patch: JsonObject): JsonObject {
   const result = new Map(Object.entries(target));
   for (const [key, value] of Object.entries(patch)) {

@@ -8,13 +8,13 @@ import { asList, asText, fieldsOf, valueAtPath, isObject, asUnchecked } from './
 import { parseTimestampMs } from './recorded-time.ts';
 import type { ManagedFieldsEntry } from './fields.ts';
 
-/** The paths under which a managedFields entry's `fieldsV1` lists the lock's renew time and holder. */
+/** Paths in an entry's `fieldsV1`. */
 export interface RenewTimeAndHolderPaths {
   readonly renewTime: readonly string[];
   readonly holder: readonly string[];
 }
 
-/** Parses a lock's managedFields, and never throws. An entry that is not an object is counted, but has no time and owns no field. */
+/** Never throws. An entry that is not an object is counted, but has no time and owns no field. */
 export function readManagedFieldsStamps(
   managedFields: unknown,
   fields: RenewTimeAndHolderPaths,
@@ -30,10 +30,7 @@ export function readManagedFieldsStamps(
   };
 }
 
-/**
- * Moves the managedFields entries that own the renew time or the holder to the front, so that they survive when a long list is cut. The API
- * server sorts entries from old to new, which puts those entries last.
- */
+/** The owners must survive when a long list is cut. The API server sorts entries from old to new, which puts them last. */
 function ownersFirst(list: readonly unknown[], fields: RenewTimeAndHolderPaths): readonly unknown[] {
   const owns = (entry: unknown, path: readonly string[]): boolean =>
     isObject(valueAtPath(asUnchecked<ManagedFieldsEntry>(entry).fieldsV1, path));
@@ -44,11 +41,11 @@ function ownersFirst(list: readonly unknown[], fields: RenewTimeAndHolderPaths):
 type Writer = Readonly<Record<'key' | 'manager' | 'operation' | 'version' | 'subresource', string>>;
 
 /**
- * LIMIT: the cache of managedFields keys holds at most this many field managers, and only keys up to this length. A cluster has a few
- * programs that write locks. The API server allows 128 bytes for a manager's name, but an object from a file may have any length.
+ * LIMIT: a cluster has a few programs that write locks. The API server allows 128 bytes for a manager's name, but an object from a file may
+ * have any length.
  */
 const [writersMax, keyLengthMax] = [1_024, 256];
-/** Caches the key and strings of managedFields entries by field manager, so that locks share them and renewals need not rebuild them. */
+/** A cache by field manager, so that locks share these strings and renewals need not rebuild them. */
 const writers = new Map<string, Writer>();
 
 function writerOf(manager: string, operation: string, version: string, subresource: string): Writer {

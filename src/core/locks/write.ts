@@ -8,7 +8,7 @@ export interface LockAdmissionRequest {
   readonly kind: { readonly group: string; readonly kind: string };
   readonly subResource: string;
   readonly namespace: string;
-  /** The object's name. Empty for a create with `generateName` and for each object of a deletecollection. */
+  /** Empty for a create with `generateName`, and for each object of a deletecollection. */
   readonly name: string;
   readonly operation: 'CREATE' | 'UPDATE' | 'DELETE' | 'CONNECT';
   readonly userInfo: {
@@ -22,7 +22,6 @@ export interface LockAdmissionRequest {
   readonly fieldManager?: string | null;
 }
 
-/** The field manager of `lockwarden release`, and the annotation in which that command stores the user's reason on the lock. */
 export const releaseCommandFieldManager = 'lockwarden-release';
 export const releaseReasonAnnotation = 'lockwarden.dev/release-reason';
 
@@ -34,10 +33,8 @@ export const releaseReasonAnnotation = 'lockwarden.dev/release-reason';
 export const podNameKey = 'authentication.kubernetes.io/pod-name';
 export const podUidKey = 'authentication.kubernetes.io/pod-uid';
 const nodeNameKey = 'authentication.kubernetes.io/node-name';
-/** The keys of a user's `extra` that lockwarden reads. */
 export const requesterUserExtraKeys = [podNameKey, podUidKey, nodeNameKey];
 
-/** Parses an admission request as a write to a lock, or returns the reason why the request is no such write. */
 export function toLockWrite(request: LockAdmissionRequest): LockWrite | { readonly notALock: string } {
   const kind = lockKindOf(request.kind);
   if (kind === null) return { notALock: `\`${request.kind.kind}\` is no kind of lock` };
@@ -50,17 +47,13 @@ export function toLockWrite(request: LockAdmissionRequest): LockWrite | { readon
     after: stateOf(kind, request.object),
     requester: requesterOf(request.userInfo),
     dryRun: request.dryRun,
-    // The annotation with the release reason stays on the lock afterwards, so it is read only from a write by `lockwarden release` itself.
+    // The annotation stays on the lock, so it is read only from a write by `lockwarden release` itself.
     ...(request.fieldManager === releaseCommandFieldManager && {
       releaseReason: asText(annotationOf(request.object, releaseReasonAnnotation)),
     }),
   };
 }
 
-/**
- * The name of the object that an admission request is about. It falls back to the object's metadata, because the request's name is empty
- * for each object of a deletecollection, and for a create with `generateName`.
- */
 export function requestedNameOf({ name, object, oldObject }: LockAdmissionRequest): string {
   return name || asText(metadataOf(oldObject).name) || asText(metadataOf(object).name);
 }
