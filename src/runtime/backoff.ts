@@ -1,24 +1,21 @@
 /** Computes growing, randomised delays between the retries of a failing operation. */
 
 export interface BackoffOptions {
-  /** The upper bound of the first retry delay, in milliseconds. The bound doubles with each further failure. */
+  /** The upper bound of the first delay. It doubles with each further failure. */
   readonly baseMs?: number;
   readonly capMs?: number;
-  /** The source of the jitter in retry delays. Returns a random number, uniform in [0, 1). */
+  /** Uniform in [0, 1). */
   readonly random?: () => number;
 }
 
-/**
- * LIMIT: by default the first retry comes within this time. That is shorter than a person notices, and long enough to avoid a busy loop on
- * a refused connection.
- */
+/** LIMIT: shorter than a person notices, and long enough to avoid a busy loop on a refused connection. */
 const baseMsDefault = 500;
-/** LIMIT: with this cap on the retry delay, an API server that returns after an outage is noticed within the usual lease (15 s). */
+/** LIMIT: an API server that returns after an outage is noticed within the usual lease (15 s). */
 const capMsDefault = 10_000;
 
 /**
- * Exponential back-off with a cap and jitter. Each delay is random between half and all of the current bound, so that replicas which lost
- * the same API server do not all retry together, and none retries immediately.
+ * Each delay is random between half and all of the current bound, so that replicas which lost the same API server do not all retry
+ * together, and none retries immediately.
  */
 export class Backoff {
   readonly #baseMs: number;
@@ -32,12 +29,12 @@ export class Backoff {
     this.#random = options.random ?? Math.random;
   }
 
-  /** The number of retry delays that were handed out since the last reset. */
+  /** Since the last reset. */
   get attempts(): number {
     return this.#attempts;
   }
 
-  /** The delay before the next retry, in whole milliseconds. It is never below `atLeastMs`, which is meant for a server's `Retry-After`. */
+  /** In whole milliseconds. `atLeastMs` is meant for a server's `Retry-After`. */
   nextMs(atLeastMs = 0): number {
     // 2 ** attempts overflows to Infinity after about a thousand attempts, but the cap still limits the delay.
     const stepMs = Math.min(this.#capMs, this.#baseMs * 2 ** this.#attempts);

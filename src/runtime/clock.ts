@@ -17,11 +17,11 @@ export interface Clock {
   wallMs(): number;
 }
 
-/** The operating system's clocks, in milliseconds, from which a monotonic clock is built that keeps counting during a suspend. */
+/** The operating system's clocks. */
 interface RawSystemClocks {
-  /** A monotonic clock that stands still while the machine is suspended. */
+  /** Stands still while the machine is suspended. */
   runningMs(): number;
-  /** The time since the machine booted. This clock is coarse, but keeps counting while the machine is suspended. */
+  /** The time since the boot. It is coarse, but keeps counting while the machine is suspended. */
   bootMs(): number;
   wallMs(): number;
 }
@@ -32,10 +32,7 @@ const machineClocks: RawSystemClocks = {
   wallMs: () => Date.now(),
 };
 
-/**
- * LIMIT: a suspend of the machine that is shorter than this is not added to the monotonic clock. This is five times the boot clock's
- * resolution (10 ms on Linux), and a real suspend takes longer to enter and leave.
- */
+/** LIMIT: five times the boot clock's resolution (10 ms on Linux). A real suspend takes longer to enter and leave. */
 const suspendMinMs = 50;
 
 export function systemClock(sources: RawSystemClocks = machineClocks): Clock {
@@ -47,11 +44,10 @@ export function systemClock(sources: RawSystemClocks = machineClocks): Clock {
       const runningMs = sources.runningMs();
       const leadMs = sources.wallMs() - runningMs;
       if (Math.abs(leadMs - wallLeadMs) >= suspendMinMs) {
-        // The wall clock has moved against the monotonic clock: either the wall clock was set, or the machine was suspended. The boot clock
-        // advances only in the second case.
+        // Either the wall clock was set, or the machine was suspended. The boot clock advances only in the second case.
         wallLeadMs = leadMs;
         const sleptMs = sources.bootMs() - runningMs - bootLeadMs;
-        // INVARIANT: the total suspended time only grows, so the monotonic time that includes it never goes backwards.
+        // INVARIANT: the suspended time only grows, so the monotonic time never goes backwards.
         if (sleptMs - suspendedMs >= suspendMinMs) suspendedMs = sleptMs;
       }
       return monotonicMs(runningMs + suspendedMs);

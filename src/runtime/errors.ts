@@ -3,22 +3,18 @@
  * decisions are returned as values, and never thrown.
  */
 
-/** The exit code of a lockwarden command: 0 for success, 1 for a failure, and 2 for wrong usage. */
 type ExitCode = 0 | 1 | 2;
 
 const exitCodes = {
-  /** A flag, environment variable or argument cannot be used as given. */
   UsageInvalid: 2,
   /** No kubeconfig exists, or none can be read. */
   KubeconfigMissing: 2,
-  /** The kubeconfig's user authenticates in a way that lockwarden does not support. */
   KubeconfigUnsupported: 2,
   ClusterUnreachable: 1,
-  /** The API server forbids a request that lockwarden needs, because an RBAC permission is missing. */
+  /** RBAC forbids a request that lockwarden needs. */
   PermissionMissing: 1,
   /** Another installation of lockwarden already protects the cluster. */
   AlreadyGuarded: 1,
-  /** The address or port to listen on is in use or not permitted. */
   ListenFailed: 1,
   /** A TLS certificate or key is missing or invalid, or does not fit the requested rotation step. */
   CertificateInvalid: 1,
@@ -26,15 +22,13 @@ const exitCodes = {
   RotationFailed: 1,
   /** An external program that the command needs is not installed, or is too old. */
   ToolMissing: 1,
-  /** An external program that the command built or started has failed. */
   ToolFailed: 1,
   /** Local files could not be read or written. */
   StorageFailed: 1,
-  /** A test or demo scenario did not have the expected result. */
   ScenarioFailed: 1,
 } as const satisfies Record<string, ExitCode>;
 
-/** The CamelCase code of an error that is shown to users, such as `UsageInvalid`. The codes are stable across versions. */
+/** The codes are stable across versions. */
 type ErrorCode = keyof typeof exitCodes;
 
 /**
@@ -59,7 +53,6 @@ export function misusedFlagError(flag: string, advice: string): LockwardenError 
   return usageError(`${flag} cannot be used like this: ${advice}`);
 }
 
-/** The exit code for a thrown value. An unexpected exception gives 1. */
 export function exitCodeOf(error: unknown): ExitCode {
   return error instanceof LockwardenError ? exitCodes[error.code] : 1;
 }
@@ -68,7 +61,7 @@ export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** The `code` of a Node system error (`EADDRINUSE`, `ENOENT`...), or null when it has none. */
+/** The `code` of a Node system error, such as `ENOENT`. */
 export function systemErrorCodeOf(error: unknown): string | null {
   return error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : null;
 }

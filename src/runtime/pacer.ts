@@ -2,28 +2,28 @@
 import type { MonotonicClock, Sleep } from './ports.ts';
 
 interface Pace {
-  /** How long a computation may run before it yields to the event loop, and so how long it may keep an admission request waiting. */
+  /** How long a computation may keep an admission request waiting. */
   readonly sliceMs: number;
-  /** After this much total computing time, a long computation is throttled to a fifth of the process's time. */
+  /** After this much computing, it is throttled to a fifth of the process's time. */
   readonly unhurriedAfterMs: number;
 }
 
-/** LIMIT: background work yields often and is throttled, because a pass over all locks can wait and an admission request cannot. */
+/** LIMIT: a pass over all locks can wait, and an admission request cannot. */
 const inBackground: Pace = { sliceMs: 5, unhurriedAfterMs: 1_000 };
 /**
- * LIMIT: urgent work, such as handling watch events, is never throttled. Yielding takes up to a millisecond, so shorter time slices would
- * much reduce the rate of events that a watch can handle.
+ * LIMIT: urgent work, such as handling watch events, is never throttled. Yielding takes up to a millisecond, so shorter slices would much
+ * reduce the rate of events that a watch can handle.
  */
 export const urgentWorkTimeSlices: Pace = { sliceMs: 10, unhurriedAfterMs: Infinity };
 
-/** Splits one long computation into time slices, and yields to the event loop between them. The constructor starts the first slice. */
+/** The constructor starts the first slice. */
 export class WorkTimeSlicer {
   readonly #clock: MonotonicClock;
   readonly #sleep: Sleep;
   readonly #signal: AbortSignal;
   readonly #pace: Pace;
   #earlierSlicesMs = 0;
-  /** The computing time that earlier batches of items have already used of the current time slice. */
+  /** What earlier batches have already used of the current slice. */
   #carriedMs = 0;
   #resumedAt: number;
 
@@ -39,7 +39,7 @@ export class WorkTimeSlicer {
     this.#resumedAt = clock.monotonicMs();
   }
 
-  /** The total computing time of all time slices so far, without the pauses between them. */
+  /** The computing time so far, without the pauses. */
   get workMs(): number {
     return this.#earlierSlicesMs + this.#sliceMs;
   }
@@ -59,10 +59,7 @@ export class WorkTimeSlicer {
     }
   }
 
-  /**
-   * Processes one batch of items, and yields to the event loop whenever the time slice is used up. A slice continues across batches, and
-   * the wait for the next batch does not count as computing time.
-   */
+  /** A slice continues across batches, and the wait for the next batch does not count as computing time. */
   async forEachOfBatch<Item>(items: Iterable<Item>, visit: (item: Item) => void): Promise<void> {
     this.#resumedAt = this.#clock.monotonicMs();
     await this.forEach(items, visit);
@@ -76,7 +73,7 @@ export class WorkTimeSlicer {
     return this.waitFor(this.#sleep(this.workMs < unhurriedAfterMs ? 0 : 4 * sliceMs, this.#signal));
   }
 
-  /** Ends the time slice and awaits the promise. The next slice begins afterwards, so the wait does not count as computing time. */
+  /** Ends the slice. The next begins after `waiting`, so the wait does not count as computing time. */
   async waitFor(waiting: Promise<unknown>): Promise<void> {
     this.#earlierSlicesMs = this.workMs;
     try {

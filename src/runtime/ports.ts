@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { MonotonicMs } from '../core/time.ts';
 
-/** A clock that gives only monotonic time, for code that must not read the wall clock. */
+/** For code that must not read the wall clock. */
 export interface MonotonicClock {
   monotonicMs(): MonotonicMs;
 }
@@ -17,7 +17,7 @@ export interface Logger {
   error(fields: object, message: string): void;
 }
 
-/** A sleep function whose timer does not keep the Node.js process alive. */
+/** Its timer does not keep the process alive. */
 export const timerSleep: Sleep = async (ms, signal) => {
   try {
     await delay(ms, undefined, { signal, ref: false });

@@ -17,7 +17,7 @@ export class TokenBucket {
     this.#tokens = limit.burst;
   }
 
-  /** Takes `amount` tokens from the bucket and returns true. If the bucket has fewer, takes none and returns false. */
+  /** Takes none if the bucket has fewer than `amount` tokens. */
   take(now: MonotonicMs, amount = 1): boolean {
     const { burst, perSecond } = this.#limit;
     const passedMs = this.#filledAt === null ? 0 : Math.max(0, now - this.#filledAt);

@@ -3,17 +3,17 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { LockwardenError } from './errors.ts';
 
 interface PollOptions {
-  /** A description of the awaited condition, which completes the timeout error `this did not happen within 10 s: `. */
+  /** Completes the error `this did not happen within 10 s: `. */
   readonly what: string;
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
 }
 
-/** LIMIT: polling at this interval is cheap, and fast enough for conditions that take seconds to come true. */
+/** LIMIT: cheap, and fast enough for conditions that take seconds to come true. */
 const pollMs = 100;
 
 /**
- * Polls `check` until it returns something other than null, and resolves to that value.
+ * Resolves to the first result of `check` that is not null.
  *
  * @throws LockwardenError `ScenarioFailed` on timeout, or the abort reason if the signal aborts
  */

@@ -3,12 +3,10 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 /**
- * The relative path from this module to the package root. The bundled program is one folder below the root (`dist` in the npm package,
- * `bin` in the image), and the TypeScript source is two below.
+ * The bundled program is one folder below the package's root (`dist` in the npm package, `bin` in the image), and the source is two below.
  */
 const root = import.meta.url.endsWith('.ts') ? '../..' : '..';
 
-/** The path of a file that ships with lockwarden, such as `package.json`. */
 export function packageFilePath(path: string): string {
   return fileURLToPath(new URL(`${root}/${path}`, import.meta.url));
 }
