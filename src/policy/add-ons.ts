@@ -7,10 +7,10 @@ import type { LockRef } from '../core/lock.ts';
 import { unenforcedLockNames } from './built-in.ts';
 
 export const addOnNamespace = 'kube-system';
-/** The command that prints a policy to protect the locks of add-ons in `kube-system`. */
+/** Prints a policy that protects the add-ons' locks. */
 export const listAddOnLocksCommand = `lockwarden locks -n ${addOnNamespace}`;
 
-/** Name patterns of the control plane's locks: Kubernetes' own, and those named after a distribution or cloud provider. */
+/** Kubernetes' own locks, and those named after a distribution or cloud provider. */
 const controlPlaneNames: readonly string[] = [
   'kube-scheduler',
   'kube-controller-manager',
@@ -34,10 +34,7 @@ export function isControlPlaneLock({ namespace, name }: Named): boolean {
   );
 }
 
-/**
- * Whether a lock in `kube-system` belongs to an add-on and can be recommended for protection. Locks whose programs take them over before
- * expiry by design do not count, because a policy that named such a lock would break its program.
- */
+/** Locks that are taken over early by design do not count, because a policy that named one would break its program. */
 export function isAddOnLock(lock: Named): boolean {
   return (
     lock.namespace === addOnNamespace &&
@@ -47,8 +44,8 @@ export function isAddOnLock(lock: Named): boolean {
 }
 
 /**
- * The warning to print with any policy for a lock in `kube-system`. A webhook configuration selects namespaces and not object names, so
- * even a policy for one lock makes the API server call lockwarden for the whole namespace.
+ * A webhook configuration selects namespaces and not names, so even a policy for one lock makes the API server call lockwarden for the
+ * whole namespace.
  */
 export const kubeSystemWebhookWarning =
   'A policy for any lock in kube-system adds that whole namespace to the webhook’s selector. Some providers, such as Google for GKE, call that unsafe, so check the rules of yours. Renewals are not sent, and other writes to its locks wait at most 2 s for lockwarden.';

@@ -1,6 +1,7 @@
 /**
  * Defines the policy API, `lockwarden.dev/v1alpha1`, as zod schemas. They are the only source of the API's TypeScript types, its runtime
- * validation, the CRDs' OpenAPI schemas (crd.ts) and the JSON Schemas for editors. `kubectl explain` shows the descriptions.
+ * validation, the CRDs' OpenAPI schemas (tools/schemas/crd.ts) and the JSON Schemas for editors. `kubectl explain` shows the
+ * descriptions.
  *
  * An absent field inherits from a less specific policy, and finally from the built-in defaults. So a field has a schema default only if it
  * is inherited together with its parent object. Only the API server applies the defaults and the `x-kubernetes-` keys, so code that reads a
@@ -14,14 +15,14 @@ import { durationRegexSource } from './duration.ts';
 export const apiGroup = 'lockwarden.dev';
 export const apiVersion = `${apiGroup}/v1alpha1`;
 
-/** LIMIT: this is the maximum length of an object name that the API server accepts. */
+/** LIMIT: the longest object name that the API server accepts. */
 const nameMaxLength = 253;
-/** LIMIT: a list in a policy may have this many items, so that it stays readable. For more items, use a pattern or another policy. */
+/** LIMIT: a list stays readable. For more items, use a pattern or another policy. */
 const listMaxItems = 64;
-/** LIMIT: a CEL expression in a policy may have this many characters, which keeps it simple and helps to bound its run time. */
+/** LIMIT: keeps an expression simple, and helps to bound its run time. */
 const expressionMaxLength = 1024;
 
-/** The values of a policy's `deadHolder.action`, from the mildest to the most aggressive. */
+/** From the mildest to the most aggressive. */
 export const deadHolderActions = ['Wait', 'Record', 'Release', 'ReleaseSilent'] as const;
 
 const reasonNames = Object.keys(violationReasonDescriptions) as [ViolationReason, ...ViolationReason[]];
@@ -49,12 +50,12 @@ const duration = (description: string): z.ZodOptional<z.ZodString> =>
 const expression = (description: string): z.ZodString =>
   z.string().min(1).max(expressionMaxLength).describe(description);
 
-/** Adds a CEL validation rule to the CRD. Only the API server evaluates it, so the code must also handle the invalid values. */
+/** Only the API server evaluates the rule, so the code must also handle the invalid values. */
 function validation(rule: string, message: string): z.GlobalMeta {
   return { 'x-kubernetes-validations': [{ rule, message }] };
 }
 
-/** Marks a list in the CRD as a map, so that its items must be unique by the field `key`. */
+/** The list's items must be unique by the field `key`. */
 function keyedBy(key: string): z.GlobalMeta {
   return { 'x-kubernetes-list-type': 'map', 'x-kubernetes-list-map-keys': [key] };
 }
@@ -355,7 +356,7 @@ const status = z
   })
   .describe('The state of the policy, as observed by lockwarden.');
 
-/** The names and schemas from which the CRD of one of lockwarden's kinds is generated. */
+/** What a CRD is generated from. */
 export interface CustomKindDefinition {
   readonly kind: string;
   readonly plural: string;
@@ -391,7 +392,7 @@ export type LockPolicySpec = z.infer<typeof localSpec>;
 export type ClusterLockPolicySpec = z.infer<typeof clusterSpec>;
 export type PolicyStatus = z.infer<typeof status>;
 
-/** One of lockwarden's custom resources, as the API server sends it. Its `spec` is unvalidated input until it is parsed. */
+/** As the API server sends it. Its `spec` is unvalidated until it is parsed. */
 export interface CustomResourceObject<Status> {
   readonly apiVersion?: string;
   readonly kind?: string;
@@ -409,10 +410,7 @@ export interface CustomResourceObject<Status> {
   readonly status?: Status;
 }
 
-/**
- * The group version and plural name of a custom resource, and the type of its objects. The interface duplicates `Resource` in
- * src/kube-client/paths.ts, which the policy folder may not import.
- */
+/** Duplicates `Resource` in src/kube-client/paths.ts, which this folder may not import. */
 export interface CustomResourceEndpoint<Status> {
   readonly apiVersion: string;
   readonly plural: string;

@@ -20,17 +20,14 @@ export interface NamespacesWithWebhookSettings extends Pick<EffectivePolicy, 're
   readonly namespaces: readonly string[];
 }
 
-/** The namespaces that deviate from the default webhook settings, under which renewals are not sent and the webhook fails open. */
+/** The namespaces that deviate from the default, under which renewals are not sent and the webhook fails open. */
 export interface NamespacesByWebhookSettings {
-  /** The namespaces for which the API server does not call the webhook at all, including lockwarden's own namespace. */
+  /** The API server does not call the webhook for these at all. They include lockwarden's own. */
   readonly unguarded: readonly string[];
   readonly special: readonly NamespacesWithWebhookSettings[];
 }
 
-/**
- * Groups namespaces by the webhook settings (`inspectRenewals` and `failurePolicy`) that their policies require for the given kinds of
- * lock. The result is sorted, so that the same policies always give the same webhook configuration.
- */
+/** The result is sorted, so that the same policies always give the same webhook configuration. */
 export function groupNamespacesByWebhookSettings(
   store: PolicyStore,
   kinds: readonly LockKind[],
@@ -43,10 +40,7 @@ export function groupNamespacesByWebhookSettings(
   return remembered(classes, `${ownNamespace} ${kinds.join()}`, () => classesOf(store, kinds, ownNamespace));
 }
 
-/**
- * Caches the grouping of namespaces by webhook settings, because the leading replica asks for it every second. Nothing is recomputed while
- * the policies are unchanged, and a change recomputes only the affected namespace.
- */
+/** A cache, because the leading replica asks every second. A change of policies recomputes only the affected namespace. */
 const byStore = new WeakMap<
   PolicyStore,
   { readonly version: number; readonly classes: Map<string, NamespacesByWebhookSettings> }
@@ -80,8 +74,8 @@ function classesOf(
     { renewals: 'skip', failurePolicy: 'Fail', namespaces: byClass['skip Fail'] ?? [] },
     { renewals: 'inspect', failurePolicy: 'Ignore', namespaces: byClass['inspect Ignore'] ?? [] },
   ];
-  // A namespace selector cannot match the prefix `openshift-`, so each such namespace is excluded by name. Until a new OpenShift namespace
-  // is in that list, the API server calls the webhook for it, and the webhook allows every write.
+  // A selector cannot match the prefix `openshift-`, so each such namespace is excluded by name. Until a new one is listed, the API server
+  // calls the webhook for it, which allows every write.
   const system = new Set([...excludedNamespaces, ...[...store.namespaces].filter(isExcludedNamespace)]);
   return {
     unguarded: [...[...system].filter((name) => !isNamed(store, name, lockKinds)), ownNamespace].sort(),
@@ -104,9 +98,9 @@ function classOf(store: PolicyStore, namespace: string, kinds: readonly LockKind
 }
 
 /**
- * Whether `inspectRenewals` or `failurePolicy: Fail` applies to at least one possible lock name in a namespace. That is so if a policy
- * turns the option on for the name, and every overriding policy excludes the name or is overruled by a floor. If the name patterns overlap
- * in too many ways to check, the option counts as on, so that no team escapes a floor by adding patterns.
+ * Whether the option applies to at least one possible lock name in a namespace: a policy turns it on for the name, and every overriding
+ * policy excludes the name or is overruled by a floor. If the patterns overlap in too many ways to check, the option counts as on, so that
+ * no team escapes a floor by adding patterns.
  */
 function isOn(
   policies: readonly Policy[],
@@ -122,17 +116,14 @@ function isOn(
     ? policies.flatMap(({ spec }) => (spec.floor && spec.match?.names) ?? [])
     : [];
   const lists = [[...named], ofFloors, ...turningOff.map(({ spec }) => spec.match?.excludeNames ?? [])];
-  // LIMIT: only this many overlaps of name patterns are checked, because each overlap is resolved against all policies. The check then adds
-  // a sixteenth to the work that the quotas in limits.ts allow a namespace to cause.
+  // LIMIT: each overlap is resolved against all policies. This adds a sixteenth to the work that the quotas in limits.ts allow a namespace
+  // to cause.
   const limits = { overlaps: Math.min(256, 2_048 / policies.length), steps: 50_000 };
   const { patterns, leftOut } = patternsWithTheirOverlaps(lists, limits);
   return leftOut.length > 0 || patterns.some((pattern) => !named.has(pattern) && isOnFor(pattern));
 }
 
-/**
- * Whether a ClusterLockPolicy that covers Leases lists this namespace by its exact name. Only such a policy turns on protection in a
- * namespace that is excluded by default, like `kube-system`.
- */
+/** Only a ClusterLockPolicy with the exact name turns on protection in a namespace that is excluded by default, like `kube-system`. */
 export function isNamespaceNamedByLeasePolicy(store: PolicyStore, namespace: string): boolean {
   return isNamed(store, namespace, ['Lease']);
 }
@@ -145,9 +136,8 @@ function isNamed(store: PolicyStore, namespace: string, kinds: readonly LockKind
 }
 
 /**
- * The well-known Leases that are not used for leader election, and that no policy selects by name. An item has only a `name` if no policy
- * selects that name in any namespace. If policies select the name, but not in the namespace where its program is usually installed, the
- * item has that `namespace` too.
+ * The Leases that elect nobody, and that no policy selects by name. An item has only a `name` if no policy selects it in any namespace. If
+ * policies select it, but not where its program is usually installed, the item has that `namespace` too.
  */
 export function nonElectionLeasesWithoutPolicy(
   store: PolicyStore,

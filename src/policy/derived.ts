@@ -5,20 +5,11 @@
  */
 import type { PolicyStore } from './store.ts';
 
-/**
- * LIMIT: recomputing a value from the policies may take a twentieth of the leading replica's time, however often a tenant changes its
- * policies.
- */
+/** LIMIT: recomputing may take a twentieth of the leading replica's time, however often a tenant changes its policies. */
 const timeFactor = 20;
-/**
- * LIMIT: the rate limit on recomputing a value from the policies allows a burst of ten recomputations, even with the costliest policies
- * that a namespace may have.
- */
+/** LIMIT: ten recomputations, even with the costliest policies that a namespace may have. */
 const burstMs = 3_000 * timeFactor;
-/**
- * LIMIT: after a policy change, the rate limit on recomputing may leave a value that is computed from the policies stale for at most this
- * time.
- */
+/** LIMIT: the value may be stale for at most this time after a policy has changed. */
 const restMsMax = 10_000;
 
 export class RateLimitedPolicyComputation<Value> {
@@ -26,10 +17,7 @@ export class RateLimitedPolicyComputation<Value> {
   readonly #clock: { monotonicMs(): number };
   readonly #compute: () => Value;
   #known: { readonly version: number; readonly value: Value } | null = null;
-  /**
-   * The monotonic time at which the time spent on recomputing the value will be back within its allowed share of the elapsed time (one in
-   * `timeFactor`).
-   */
+  /** When the time spent on recomputing will be back within its share. */
   #caughtUpAt = -Infinity;
 
   constructor(store: Pick<PolicyStore, 'version'>, clock: { monotonicMs(): number }, compute: () => Value) {
@@ -38,7 +26,7 @@ export class RateLimitedPolicyComputation<Value> {
     this.#compute = compute;
   }
 
-  /** Returns the computed value. If the rate limit has left it stale, `dueInMs` says when to read again; otherwise it is Infinity. */
+  /** If the value is stale, `dueInMs` says when to read again; otherwise it is Infinity. */
   read(): { readonly value: Value; readonly dueInMs: number } {
     const { version } = this.#store;
     if (this.#known?.version === version) return { value: this.#known.value, dueInMs: Infinity };

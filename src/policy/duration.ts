@@ -2,10 +2,10 @@
 
 const unitsMs = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 } as const;
 
-/** The syntax of a duration such as `1m30s` in policies and policy tests. It must be valid in JavaScript and as a CRD `pattern`. */
+/** Must be valid in JavaScript and as a CRD `pattern`. */
 export const durationRegexSource = String.raw`(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+`;
 
-/** Parses a duration into milliseconds. Null if the text is not a duration. */
+/** Null if the text is not a duration. */
 export function parseDurationToMs(text: string): number | null {
   if (!/^(?:\d+(?:\.\d+)?(?:ms|s|m|h))+$/.test(text)) return null;
   let ms = 0;
@@ -14,7 +14,7 @@ export function parseDurationToMs(text: string): number | null {
   return Math.round(ms);
 }
 
-/** Parses the duration of any flag, which may also count days: `7d`, `1d12h`. Null if the text is not a duration. */
+/** A flag may also count days: `7d`, `1d12h`. */
 export function parseDurationFlagMs(text: string): number | null {
   return parseDurationToMs(
     text.replaceAll(/(?<![\d.])\d+(?:\.\d+)?d/g, (days) => `${24 * parseFloat(days)}h`),

@@ -36,7 +36,7 @@ import { describePolicy, isPolicyRefString, type PolicyRef } from './policy-ref.
 
 export type PolicyFieldName = keyof PolicyValues | 'conditions';
 
-/** A conflict between policies that cover a lock equally specifically, but set different values for one field. */
+/** Equally specific policies set different values for one field. */
 export interface PolicyFieldConflict {
   readonly field: PolicyFieldName;
   readonly between: readonly PolicyRef[];
@@ -51,11 +51,10 @@ interface ReplacedInheritedField {
   readonly by: Policy;
 }
 
-/** A value of a LockPolicy that a floor cancels or restricts. */
 export interface ValueOverruledByFloor {
   readonly field: FieldLimitedByFloor | RuleEnforcementFieldName;
   readonly policy: Policy;
-  /** The floor that overruled the value, as messages name it: `floor of clusterlockpolicy/NAME`. */
+  /** As messages name it: `floor of clusterlockpolicy/NAME`. */
   readonly floor: string;
   readonly cluster: MergedPolicyValues;
 }
@@ -67,11 +66,11 @@ export interface EffectivePolicy {
   readonly deadHolder: DeadHolderSettings;
   /** The policies that cover the lock, from the least to the most specific. */
   readonly policies: readonly PolicyRef[];
-  /** The policy or floor that supplied each field of a lock's settings. Absent fields come from the built-in defaults. */
+  /** The policy or floor that supplied each field. Absent fields come from the built-in defaults. */
   readonly sources: ReadonlyMap<PolicyFieldName, string>;
   /**
-   * For each rule (a reason for rejection, such as `PrematureTakeover`) that no policy lists in `rules`: the policy whose `enforcement` or
-   * `profile` last changed how the rule is enforced. Absent if no rule was changed in that way.
+   * For each rule that no policy lists in `rules`, the policy whose `enforcement` or `profile` last changed it. Absent if no rule was
+   * changed in that way.
    */
   readonly changedBy?: ReadonlyMap<ViolationReason, string>;
   readonly conflicts: readonly PolicyFieldConflict[];
@@ -109,7 +108,7 @@ const priorities: {
   deadHolder: ({ action }) => -deadHolderActions.indexOf(action),
 };
 
-/** The policy fields that set the enforcement of all rules at once. */
+/** They set the enforcement of all rules at once. */
 const generalFields = ['profile', 'enforcement'] as const;
 const otherFields = (Object.keys(priorities) as (keyof PolicyValues)[]).filter(
   (field) => !generalFields.some((each) => each === field),
@@ -126,16 +125,13 @@ interface Snapshot {
   readonly origins: Origins;
 }
 
-/**
- * Merges the policies that cover a lock into the lock's effective settings. Call `applyGroup` for each group of equally specific policies,
- * from the least to the most specific, then call `build` once.
- */
+/** Call `applyGroup` for each group of equally specific policies, from the least to the most specific, then call `build` once. */
 export class EffectivePolicyBuilder {
   readonly #base: Settings;
   readonly #values: ValuesSetByOnePolicy = {};
-  /** For each policy field, the inherited value that the most specific policy to set the field has replaced. */
+  /** For each field, the inherited value that its most specific setter has replaced. */
   readonly #inherited: ValuesSetByOnePolicy = {};
-  /** The merged values of the ClusterLockPolicies alone. Undefined if no LockPolicy covers the lock. */
+  /** The values of the ClusterLockPolicies alone. Undefined if no LockPolicy covers the lock. */
   #ofCluster: ValuesSetByOnePolicy | undefined;
   readonly #policies: Policy[] = [];
   readonly #sources = new Map<PolicyFieldName, string>();
@@ -145,10 +141,7 @@ export class EffectivePolicyBuilder {
   readonly #conflicts: PolicyFieldConflict[] = [];
   readonly #replaced: ReplacedInheritedField[] = [];
   readonly #overruled: ValueOverruledByFloor[] = [];
-  /**
-   * The merged values of the ClusterLockPolicies alone, and the policy that supplied each value. Set only if both a floor and a LockPolicy
-   * cover the lock.
-   */
+  /** The values of the ClusterLockPolicies alone, with their origins. Set only if both a floor and a LockPolicy cover the lock. */
   #cluster: Snapshot | undefined;
 
   /** @param ceiling the cluster's default enforcement. No rule is enforced more strictly, unless a policy says so */
@@ -161,7 +154,7 @@ export class EffectivePolicyBuilder {
         if (enforcementSeverity[base.enforcement[reason]] > enforcementSeverity[ceiling])
           this.#changedBy.set(reason, source);
     }
-    // Carry over the rules that the built-in defaults relax for this lock, such as for early takeovers of Istio's locks.
+    // Keep the rules that the built-in defaults relax for this lock, as they do for Istio's.
     for (const [reason, field] of rules)
       if (base.enforcement[reason] !== compatibleEnforcementProfile[reason])
         this.#values[field] = milderEnforcement(base.enforcement[reason], ceiling);
@@ -177,11 +170,7 @@ export class EffectivePolicyBuilder {
       this.#pick(group, field, priorities[field] as (value: unknown) => number);
   }
 
-  /**
-   * Applies the floors, and returns the lock's effective settings.
-   *
-   * @param isKeptInspected whether a floor overrules a LockPolicy's `inspectRenewals: false` in the lock's namespace
-   */
+  /** @param isKeptInspected whether a floor overrules a LockPolicy's `inspectRenewals: false` in the lock's namespace */
   build(isKeptInspected: boolean): EffectivePolicy {
     const wanted = this.#snapshot();
     const { origins, floors } = this.#applyFloors(wanted);
@@ -211,9 +200,8 @@ export class EffectivePolicyBuilder {
   }
 
   /**
-   * Whether a policy explicitly asks to reject a second pod that uses the holder's identity: it sets the rule `DuplicateIdentity` to
-   * `Deny`, or a floor keeps such a rule of a ClusterLockPolicy. The built-in value is `Deny` too, but does not count, even if a floor
-   * restores it.
+   * Whether a policy explicitly sets `DuplicateIdentity` to `Deny`, or a floor keeps such a rule of a ClusterLockPolicy. The built-in value
+   * is `Deny` too, but does not count, even if a floor restores it.
    */
   deniesDuplicates(): boolean {
     const field = 'rules[DuplicateIdentity]';
@@ -226,8 +214,8 @@ export class EffectivePolicyBuilder {
   }
 
   /**
-   * Finds the policies that have shortened the inherited `tolerance` (how early a takeover is allowed) or replaced the inherited
-   * exemptions, each with the value that it replaced. Values that a floor has restored do not count.
+   * The policies that have shortened the inherited tolerance or replaced the inherited exemptions, each with the value that it replaced.
+   * Values that a floor has restored do not count.
    */
   #tightened({ tolerance, exempt }: MergedPolicyValues): readonly SettingsBeforeStricterPolicy[] {
     const earlier = [this.#inherited, this.#ofCluster];
@@ -246,7 +234,7 @@ export class EffectivePolicyBuilder {
     ];
   }
 
-  /** Applies the `enforcement` or `profile` of equally specific policies. Either field resets the inherited `rules`. */
+  /** Either general field resets the inherited `rules`. */
   #pickForAllRules(group: readonly Policy[], general: (typeof generalFields)[number]): void {
     if (group.every(({ layer }) => layer[general] === undefined)) return;
     const before = this.#enforcement();
@@ -261,7 +249,7 @@ export class EffectivePolicyBuilder {
     }
   }
 
-  /** Sets one field from equally specific policies. If they disagree, the highest priority wins, and the conflict is recorded. */
+  /** If equally specific policies disagree, the highest priority wins, and the conflict is recorded. */
   #pick<F extends keyof PolicyValues>(
     group: readonly Policy[],
     field: F,
@@ -282,8 +270,8 @@ export class EffectivePolicyBuilder {
   }
 
   /**
-   * Applies the floors of the ClusterLockPolicies, one after another, to the values that LockPolicies have set. A stricter floor also
-   * raises a value that a milder floor has raised already. Values that ClusterLockPolicies have set are never changed.
+   * Applies the floors, one after another, to the values that LockPolicies have set. A stricter floor also raises a value that a milder one
+   * has raised already. Values of ClusterLockPolicies are never changed.
    */
   #applyFloors(wanted: Snapshot): {
     readonly origins: Origins;
@@ -314,9 +302,8 @@ export class EffectivePolicyBuilder {
       }
       return clusterValuesToCheckUnderFloor(under, tolerance, ofFloor) ?? [];
     });
-    // If a LockPolicy has shortened the `tolerance` (how early a takeover is allowed), rejections of early takeovers name that LockPolicy
-    // as their cause. If a takeover is also too early for the ClusterLockPolicy's tolerance, the floor's own check of the write names the
-    // ClusterLockPolicy.
+    // Rejections of early takeovers name the LockPolicy that has shortened the tolerance. If a takeover is too early for the
+    // ClusterLockPolicy too, the floor's own check names that one.
     const setter = team.tolerance < cluster.tolerance ? this.#setters.get('tolerance') : undefined;
     if (setter !== undefined)
       for (const reason of aboutTolerance) origins[reason] = describePolicy(setter.ref);
@@ -435,13 +422,10 @@ function isSame(a: unknown, b: unknown): boolean {
   return a === b || (isObject(a) && isObject(b) && textOf(a) === textOf(b));
 }
 
-/** Caches the JSON of policy values, which can be long lists, and are compared again for each combination of policies. */
+/** Values can be long lists, and are compared again for each combination of policies. */
 const texts = new WeakMap<object, string>();
 
-/**
- * Serializes the value of a policy field, to compare it with another policy's value. The name and owning policy of a `holderExpression` are
- * left out, so that two policies with the same expression text count as equal.
- */
+/** The name and policy of a `holderExpression` are left out, so that two policies with the same expression count as equal. */
 function textOf(value: object): string {
   const text =
     texts.get(value) ??

@@ -5,37 +5,28 @@
  */
 import type { ASTNode, Environment } from '@marcbachmann/cel-js';
 
-/** The number of steps that CEL evaluations may still take. Several evaluations can share one budget. */
+/** The steps that are left. Several evaluations can share one budget. */
 export interface CelStepBudget {
   steps: number;
 }
 
-/**
- * LIMIT: all CEL expressions for one write may take this many evaluation steps together. Two nested loops over a user's 64 groups take
- * about half of them.
- */
+/** LIMIT: all expressions for one write share these steps. Two nested loops over a user's 64 groups take about half. */
 export const celEvaluationStepsMax = 100_000;
 /**
- * LIMIT: a string or list in a CEL evaluation may be this long. The run time of `join` and `lastIndexOf` grows with the product of two
- * lengths, and they cannot be interrupted.
+ * LIMIT: strings and lists must be short, because the run time of `join` and `lastIndexOf` grows with the product of two lengths, and they
+ * cannot be interrupted.
  */
 const lengthMax = 2_048;
-/** LIMIT: the argument of CEL's `duration()` must be short, because the CEL library parses durations in cubic time. */
+/** LIMIT: the CEL library parses the argument of `duration()` in cubic time. */
 const durationLengthMax = 32;
-/** LIMIT: the steps charged for a slow CEL operation, such as an error with its stack trace or a time zone conversion. */
+/** LIMIT: the price of a slow operation, such as an error with its stack trace or a time zone conversion. */
 const slowSteps = 500;
-/**
- * LIMIT: a string in a CEL evaluation costs one step for every 16 characters, plus a quadratic part, because a search in a long string may
- * compare each pair of characters.
- */
+/** LIMIT: the cost has a quadratic part, because a search in a long string may compare each pair of characters. */
 const stepsForText = (length: number): number => length / 16 + (length / 64) ** 2;
 
 const tooCostly = new Error('the expression is too costly');
 
-/**
- * LIMIT: CEL types may nest only as deeply as a map of lists of strings. The CEL library caches every type forever, so the number of
- * possible types must be bounded.
- */
+/** LIMIT: as deep as a map of lists of strings. The CEL library caches every type forever, so their number must be bounded. */
 const typeDepthMax = 2;
 const keyTypes = ['string', 'int', 'uint', 'double', 'bool', 'dyn'];
 
@@ -57,7 +48,6 @@ interface Evaluator {
   run: (node: ASTNode, context: unknown) => unknown;
 }
 
-/** Counts the evaluation steps in a CEL environment, and aborts an evaluation that exceeds its budget. */
 export class CelCostMeter {
   #budget: CelStepBudget = { steps: 0 };
 
@@ -74,14 +64,14 @@ export class CelCostMeter {
         this.#spendOn(value);
         return value;
       } catch (error) {
-        // A CEL loop such as `exists` continues after an error, and errors are slow, so each error must cost steps.
+        // A loop such as `exists` continues after an error, and errors are slow.
         this.#spend(slowSteps);
         throw error;
       }
     };
   }
 
-  /** Runs a CEL evaluation, and charges its steps to `budget`. @throws Error if the budget is used up */
+  /** @throws Error if the budget is used up */
   within<T>(budget: CelStepBudget, evaluate: () => T): T {
     this.#budget = budget;
     return evaluate();
@@ -92,7 +82,7 @@ export class CelCostMeter {
     if (this.#budget.steps < 0) throw tooCostly;
   }
 
-  /** Charges the budget for the size of an intermediate CEL value, because the next operator may read all of it. */
+  /** The size of an intermediate value costs steps, because the next operator may read all of it. */
   #spendOn(value: unknown, max = lengthMax): void {
     if (typeof value === 'string' || value instanceof Uint8Array)
       this.#spend(value.length > max ? Infinity : stepsForText(value.length));
@@ -104,10 +94,7 @@ export class CelCostMeter {
   }
 }
 
-/**
- * Makes the CEL type checker treat deeply nested list and map types as `dyn`. Otherwise each `.map(x, {x: x})` would double the size of a
- * type. The types of deeper values are checked at run time instead.
- */
+/** Treats deeply nested types as `dyn`, which are checked at run time. Otherwise each `.map(x, {x: x})` would double the size of a type. */
 function limitTypes(registry: Registry): void {
   const listOf = registry.getListType.bind(registry);
   const mapOf = registry.getMapType.bind(registry);
@@ -126,17 +113,14 @@ function depthOf({ unwrappedType: { valueType } }: CelType): number {
 }
 
 /**
- * Whether a value is a CEL map, whose entries all count towards the evaluation cost. Variables such as `requester` are class instances and
- * not maps, so only the fields that an expression reads from them count.
+ * All entries of a map count towards the cost. Variables such as `requester` are class instances, so only the fields that an expression
+ * reads count.
  */
 function isCelMap(value: unknown): value is object {
   return typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype;
 }
 
-/**
- * Gets hold of the CEL library's internal evaluator, so that its steps can be counted; the library has no cost limit of its own. The
- * library exposes the evaluator only to macros, so this function registers and runs a dummy macro.
- */
+/** The CEL library has no cost limit of its own, and exposes its evaluator only to macros. So this registers and runs a dummy macro. */
 function evaluatorOf(environment: Environment): Evaluator {
   let found: unknown;
   environment.registerFunction('_meter(ast): bool', () => ({

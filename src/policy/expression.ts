@@ -7,17 +7,14 @@ import type { LockWriteForCel } from '../core/view.ts';
 import { CelCostMeter, celEvaluationStepsMax, type CelStepBudget } from './expression-cost.ts';
 import { matchesPattern } from './pattern.ts';
 
-/** A compiled CEL expression of a policy, or the error message in lower case. */
+/** `why` is in lower case. */
 type CompiledExpression =
   | { readonly ok: true; readonly holds: (view: LockWriteForCel) => boolean | null }
   | { readonly ok: false; readonly why: string };
 
-/** LIMIT: a CEL expression may have three times as many syntax nodes as the longest expression that lockwarden ships. */
+/** LIMIT: three times as many as the longest expression that lockwarden ships. */
 const nodesMax = 300;
-/**
- * LIMIT: loops in a CEL expression may nest this deeply. Two nested loops over lists of 64 items take about 4,000 iterations; three would
- * take 260,000.
- */
+/** LIMIT: two nested loops over lists of 64 items take about 4,000 iterations; three would take 260,000. */
 const nestedLoopsMax = 2;
 
 const record = { held: 'bool', holder: 'string', leaseDurationSeconds: 'double', transitions: 'int' };
@@ -50,14 +47,13 @@ const environment = new Environment({
   );
 
 const meter = new CelCostMeter(environment);
-/** All CEL expressions for one write share a step budget, so that a tenant gains no CPU time by adding policies. */
+/** All expressions for one write share a budget, so that a tenant gains no CPU time by adding policies. */
 const budgets = new WeakMap<LockWriteForCel, CelStepBudget>();
 
-/** Compiles a policy's CEL expression, which must pass the type check and return a bool. */
 export function compileExpression(expression: string): CompiledExpression {
   try {
     const parsed = environment.parse(expression);
-    // The expression's complexity is checked first, because type-checking a complex expression is costly too.
+    // First, because type-checking a complex expression is costly too.
     const rejected = rejection(parsed.ast, 0);
     if (rejected !== null) return { ok: false, why: rejected };
     const checked = parsed.check();
@@ -86,17 +82,17 @@ function evaluate(
   }
 }
 
-/** Converts the lock's transition count to a bigint, because the CEL library treats a JavaScript number as a double. */
+/** The CEL library treats a JavaScript number as a double. */
 function typed(view: LockWriteForCel['before']): object {
   return { ...view, transitions: BigInt(Math.trunc(view.transitions)) };
 }
 
 const loops: readonly string[] = ['all', 'exists', 'exists_one', 'map', 'filter'];
 
-/** Explains why a CEL expression could take too long to evaluate. Null if it is acceptable. */
+/** Why an expression could take too long to evaluate. Null if it is acceptable. */
 function rejection(node: ASTNode, loopsAround: number): string | null {
   const name = node.op === 'rcall' || node.op === 'call' ? node.args[0] : '';
-  // CEL's `matches` is rejected, because JavaScript's regular expressions backtrack, so a tenant's could block the process.
+  // JavaScript's regular expressions backtrack, so a tenant's could block the process.
   if (name === 'matches') return '`matches` is not offered; use startsWith, endsWith, contains or like';
   const inside = loopsAround + (node.op === 'rcall' && loops.includes(name) ? 1 : 0);
   if (inside > nestedLoopsMax) return `loops are nested deeper than ${nestedLoopsMax}`;
@@ -113,7 +109,7 @@ export function subexpressionsOf({ args }: ASTNode): readonly ASTNode[] {
   return (Array.isArray(args) ? (args as readonly unknown[]).flat(Infinity) : [args]).filter(isNode);
 }
 
-/** The first line of an error from the CEL library. The other lines show a source excerpt. */
+/** The other lines show a source excerpt. */
 function firstLine(error: unknown): string {
   const message = error instanceof Error ? error.message : 'it cannot be read';
   return message.split('\n')[0]?.trim() ?? message;

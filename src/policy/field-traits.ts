@@ -3,21 +3,15 @@ import type { ViolationReason } from '../core/reasons.ts';
 import type { SingleValuedPolicyField } from './policy.ts';
 
 interface FieldTraits {
-  /**
-   * The rules that exist only to enforce this policy field, such as `CandidateNotAllowed` for `candidates`. Their rejections are attributed
-   * to the policy that sets the field.
-   */
+  /** The rules that exist only to enforce the field. Their rejections are attributed to the policy that sets it. */
   readonly configures: readonly ViolationReason[];
-  /**
-   * Whether writes are checked against the value of this policy field. Under a floor, a write must then satisfy the ClusterLockPolicies'
-   * value as well as the LockPolicy's value.
-   */
+  /** Writes are checked against its value. Under a floor, they must satisfy both the ClusterLockPolicies' and the LockPolicy's. */
   readonly isChecked: boolean;
-  /** Whether the field has subfields but replaces the inherited value as a whole, so that lint warns of dropped subfields. */
+  /** It has subfields but replaces the inherited value as a whole, so lint warns of dropped subfields. */
   readonly hasParts: boolean;
-  /** Whether the policy field can reject a candidate even after the lease has expired, and so leave a lock without a leader. */
+  /** It can reject a candidate even after the lease has expired, and so leave a lock without a leader. */
   readonly locksOut: boolean;
-  /** Whether the policy field can allow a takeover that the stand-in would otherwise reject. */
+  /** It can allow a takeover that the stand-in would otherwise reject. */
   readonly relaxes: boolean;
 }
 
@@ -25,8 +19,7 @@ const fieldTraits = {
   profile: { configures: [], isChecked: false, hasParts: false, locksOut: false, relaxes: true },
   enforcement: { configures: [], isChecked: false, hasParts: false, locksOut: false, relaxes: true },
   tolerance: { configures: [], isChecked: true, hasParts: false, locksOut: false, relaxes: true },
-  // A floor either allows a LockPolicy's exemptions or replaces them with the ClusterLockPolicies' exemptions, so a write never has to be
-  // checked against both.
+  // A floor either allows a LockPolicy's exemptions or replaces them, so a write is never checked against both.
   exempt: { configures: [], isChecked: false, hasParts: true, locksOut: false, relaxes: true },
   leaseDuration: {
     configures: ['LeaseDurationOutOfBounds'],
@@ -57,7 +50,7 @@ const fieldTraits = {
 
 type Trait = Exclude<keyof FieldTraits, 'configures'>;
 
-/** The policy fields that have the trait `T`. A record keyed by this type does not compile unless it handles them all. */
+/** A record keyed by this type does not compile unless it handles all such fields. */
 export type PolicyFieldWithTrait<T extends Trait> = {
   [F in SingleValuedPolicyField]: (typeof fieldTraits)[F][T] extends true ? F : never;
 }[SingleValuedPolicyField];

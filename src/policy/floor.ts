@@ -31,16 +31,16 @@ import {
 
 export type FloorSpec = NonNullable<ClusterLockPolicySpec['floor']>;
 
-/** The policy fields that a floor restricts directly. It restricts `profile` and `enforcement` through the rules that they set. */
+/** A floor restricts `profile` and `enforcement` only through the rules that they set. */
 export type FieldLimitedByFloor = Exclude<SingleValuedPolicyField, 'profile' | 'enforcement' | 'message'>;
 
-/** The merged values of the policies that cover a lock, with the built-in defaults for fields that no policy sets. */
+/** Fields that no policy sets have the built-in defaults. */
 export interface MergedPolicyValues extends Pick<PolicyValues, FieldLimitedByFloor> {
   readonly rules: Settings['enforcement'];
   readonly conditions: Settings['conditions'];
 }
 
-/** A floor, the merged values of the ClusterLockPolicies alone (`cluster`), and the values with the LockPolicies (`team`). */
+/** `cluster` has the values of the ClusterLockPolicies alone, and `team` those with the LockPolicies. */
 export interface FloorWithClusterAndTeamValues {
   readonly floor: FloorSpec;
   readonly cluster: MergedPolicyValues;
@@ -55,7 +55,7 @@ export function floorEnforcementForRule(floor: FloorSpec, reason: ViolationReaso
   return ruleOf(floor, reason) ?? floor.enforcement ?? 'Audit';
 }
 
-/** The mildest enforcement that a floor lets a LockPolicy set for a rule, however the ClusterLockPolicies enforce that rule. */
+/** The mildest that a LockPolicy may set, however the ClusterLockPolicies enforce the rule. */
 export function mildestAllowedEnforcement(floor: FloorSpec, reason: ViolationReason): Enforcement {
   return (
     ruleOf(floor, reason) ??
@@ -63,7 +63,7 @@ export function mildestAllowedEnforcement(floor: FloorSpec, reason: ViolationRea
   );
 }
 
-/** The enforcement of a rule that LockPolicies cannot relax: the milder of the ClusterLockPolicies' enforcement and the floor's. */
+/** LockPolicies cannot relax this. */
 export function clusterEnforcementKeptByFloor(
   { floor, cluster }: FloorWithClusterAndTeamValues,
   reason: ViolationReason,
@@ -89,9 +89,9 @@ function holdsFully(under: FloorWithClusterAndTeamValues, ...reasons: readonly V
 }
 
 /**
- * For each policy field, a function that returns the value to use under a floor, or undefined if the floor does not restrict the
- * LockPolicy's value. If a function returns the LockPolicy's own value, writes are checked against the ClusterLockPolicies' value too
- * (`PolicyFloorSettings`). A new policy field does not compile until it is listed here.
+ * Each function returns the value to use under a floor, or undefined if the floor does not restrict the LockPolicy's. If it returns the
+ * LockPolicy's own value, writes are checked against the ClusterLockPolicies' too (`PolicyFloorSettings`). A new field does not compile
+ * until it is listed here.
  */
 export const floorLimiterByField: {
   readonly [F in FieldLimitedByFloor]: (under: FloorWithClusterAndTeamValues) => PolicyValues[F] | undefined;
@@ -116,7 +116,7 @@ export const floorLimiterByField: {
   },
   deletion(under) {
     const { cluster, team } = under;
-    // A floor of `Audit` does not override `deletion: Tombstone`, which allows the deletion of a held lock but records it anyway.
+    // A floor of `Audit` does not override `deletion: Tombstone`, which records the deletion anyway.
     if (
       cluster.deletion !== 'Deny' ||
       team.deletion === 'Deny' ||
@@ -126,11 +126,9 @@ export const floorLimiterByField: {
     return holdsFully(under, 'LiveLockDeleted') ? 'Deny' : team.deletion;
   },
   exempt: ({ floor, cluster }) => (floor.exemptions === 'Allowed' ? undefined : cluster.exempt),
-  // Under any floor, a LockPolicy cannot turn off the ClusterLockPolicies' `inspectRenewals`, because a renewal that never reaches the
-  // webhook cannot even be recorded.
+  // Under any floor, because a renewal that never reaches the webhook cannot even be recorded.
   inspectRenewals: ({ cluster, team }) => (cluster.inspectRenewals && !team.inspectRenewals) || undefined,
-  // A floor stops a LockPolicy from relaxing `failurePolicy: Fail` only if the floor demands `Deny` for some rule, because failing closed
-  // rejects writes and cannot merely warn.
+  // Only if the floor demands `Deny` for some rule, because failing closed cannot merely warn.
   failurePolicy({ floor, cluster, team }) {
     const isRelaxed = cluster.failurePolicy === 'Fail' && team.failurePolicy !== 'Fail';
     return isRelaxed &&
@@ -144,9 +142,8 @@ export const floorLimiterByField: {
 const rankOf = (action: DeadHolderSettings['action']): number => deadHolderActions.indexOf(action);
 
 /**
- * Restricts a LockPolicy's `deadHolder` setting under a floor, because releasing a dead holder's lock early lets the next candidate in
- * before the lease has expired. `deadHolder.container`, the container whose exit counts as the holder's death, is restricted too, because
- * naming a container that exits early would trigger such a release.
+ * An early release lets the next candidate in before the lease has expired. `container` is restricted too, because naming one that exits
+ * early would trigger such a release.
  */
 function limitDeadHolder(under: FloorWithClusterAndTeamValues): DeadHolderSettings | undefined {
   const [inherited, own] = [under.cluster.deadHolder, under.team.deadHolder];
@@ -181,9 +178,9 @@ export function floorForcesRenewalInspection(ofNamespace: readonly Policy[]): bo
 }
 
 /**
- * Finds the rules that would reject a holder's own renewals only because of a floor; the caller turns those rejections into warnings. A
- * client that violates such a rule does so in every renewal, and would lose its lock. A floor can still demand the rejection by listing the
- * rule. `wanted` and `actual` are the lock's settings before and after the floors.
+ * The rules that would reject a holder's own renewals only because of a floor, and so only warn. A client that violates one does so in
+ * every renewal, and would lose its lock. A floor can still demand the rejection by listing the rule. `wanted` and `actual` are the values
+ * before and after the floors.
  */
 export function rulesWaivedForHolderRenewals(
   floors: readonly FloorSpec[],
@@ -203,8 +200,8 @@ export function rulesWaivedForHolderRenewals(
 const checkedFields = policyFieldsWithTrait('isChecked');
 
 /**
- * The ClusterLockPolicies' values that a floor makes each write satisfy, in addition to the LockPolicies' values. Null if the LockPolicies
- * override none of the values that writes are checked against. `toleranceMs` is the lock's `tolerance` after all floors are applied.
+ * The ClusterLockPolicies' values that each write must satisfy too. Null if the LockPolicies override none that writes are checked against.
+ * `toleranceMs` is the lock's tolerance after all floors.
  */
 export function clusterValuesToCheckUnderFloor(
   under: FloorWithClusterAndTeamValues,

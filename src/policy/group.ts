@@ -18,18 +18,18 @@ import type { PolicyRef } from './policy-ref.ts';
 
 export interface StoredPolicy {
   readonly ref: PolicyRef;
-  /** The latest `metadata.generation` seen of the policy, whether or not that generation is valid. */
+  /** The latest that was seen, whether or not it is valid. */
   readonly generation: number;
-  /** The version of the policy that is in force, which is its last valid version. Null if the policy has no effect. */
+  /** The last valid version. Null if the policy has no effect. */
   readonly inForce: Policy | null;
-  /** The validation errors of the policy's latest generation. */
+  /** The errors of the latest generation. */
   readonly faults: readonly PolicyValidationError[];
-  /** If the policy exceeds one of its namespace's quotas on LockPolicies, a phrase that describes that quota; otherwise undefined. */
+  /** Describes the namespace's quota that the policy exceeds, if any. */
   readonly overLimit?: string | undefined;
 }
 
 type GroupMember = { -readonly [Field in keyof StoredPolicy]: StoredPolicy[Field] } & {
-  /** A key that sorts policies by age, then by name. */
+  /** Sorts by age, then by name. */
   readonly order: string;
   weight: PolicyQuotaUsage;
 };
@@ -37,7 +37,7 @@ type GroupMember = { -readonly [Field in keyof StoredPolicy]: StoredPolicy[Field
 export class PoliciesOfNamespaceOrCluster {
   readonly #isLimited: boolean;
   readonly #byName = new Map<string, GroupMember>();
-  /** The stored policies, oldest first. */
+  /** Oldest first. */
   readonly #entries: GroupMember[] = [];
 
   constructor(isLimited: boolean) {
@@ -72,7 +72,7 @@ export class PoliciesOfNamespaceOrCluster {
     return entry;
   }
 
-  /** Removes a policy, and returns whether it was there. */
+  /** Returns whether the policy was there. */
   delete(name: string): boolean {
     const entry = this.#byName.get(name);
     if (entry === undefined) return false;
@@ -83,8 +83,8 @@ export class PoliciesOfNamespaceOrCluster {
   }
 
   /**
-   * Describes the quota that the namespace would exceed if this policy were added or updated; null if the policy fits. For an update, other
-   * policies that are already over the quota do not count.
+   * The quota that adding or updating this policy would exceed; null if it fits. For an update, other policies that are already over the
+   * quota do not count.
    */
   exceededWith({ ref, spec }: UnvalidatedPolicy): string | null {
     if (!this.#isLimited) return null;
@@ -112,8 +112,8 @@ export class PoliciesOfNamespaceOrCluster {
   }
 
   /**
-   * Marks the LockPolicies that exceed the namespace's quota, and takes them out of force. `changed` is the policy that was just added or
-   * updated. The loop skips other policies that were over the quota before and still are, so a flood of such policies adds no work.
+   * Takes the policies beyond the quota out of force. `changed` was just added or updated. The loop skips others that were over the quota
+   * before and still are, so a flood of them adds no work.
    */
   #applyLimits(changed?: GroupMember): void {
     if (!this.#isLimited) return;
@@ -138,15 +138,12 @@ function leaveOut(entry: GroupMember, limit: string): void {
   entry.faults = [];
 }
 
-/**
- * Whether a policy that was over its namespace's quota fits again, and must be read from the API server again. The policy's content was not
- * kept, so it has no effect until then.
- */
+/** A policy that was over the quota fits again. Its content was not kept, so it has no effect until it is read again. */
 export function mustReloadPolicyBackWithinQuota({ inForce, faults, overLimit }: StoredPolicy): boolean {
   return inForce === null && faults.length === 0 && overLimit === undefined;
 }
 
-/** The last valid version of an invalid policy: the newer of the version in memory and the one in `status.lastValid`. */
+/** The newer of the version in memory and the one in `status.lastValid`. */
 function lastValidOf(
   { ref, generation, lastValid }: UnvalidatedPolicy,
   inMemory: Policy | null,

@@ -3,14 +3,13 @@ import { z } from 'zod';
 import type { JsonSchema } from '../text/input/json-schema.ts';
 import { apiVersion, type CustomKindDefinition } from './api.ts';
 
-/** Converts a zod schema of the policy API to JSON Schema, including descriptions, defaults and `x-kubernetes-` keys. */
+/** Includes descriptions, defaults and `x-kubernetes-` keys. */
 export function jsonSchemaOf(part: z.ZodType): JsonSchema {
   const schema = z.toJSONSchema(part, { io: 'input', target: 'draft-7', reused: 'inline' });
   // The cast is safe: zod's type covers all of JSON Schema, but the policy API uses only the subset in `JsonSchema`.
   return without(schema as JsonSchema, ['$schema']);
 }
 
-/** The JSON Schema of a whole custom resource, such as a LockPolicy, including `apiVersion`, `kind` and `metadata`. */
 export function jsonSchemaOfKind({ kind, description, spec, status }: CustomKindDefinition): JsonSchema {
   return {
     description,
@@ -26,10 +25,7 @@ export function jsonSchemaOfKind({ kind, description, spec, status }: CustomKind
   };
 }
 
-/**
- * The JSON Schema of the standard Kubernetes `metadata`.
- * SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/common-definitions/object-meta/
- */
+/** SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/common-definitions/object-meta/ */
 const metadataSchema: JsonSchema = {
   description: 'Standard Kubernetes object metadata.',
   type: 'object',
@@ -51,7 +47,7 @@ const metadataSchema: JsonSchema = {
   },
 };
 
-/** The JSON Schema for text editors, which forbids unknown fields and omits the `x-kubernetes-` keywords. */
+/** Forbids unknown fields, and omits the `x-kubernetes-` keywords. */
 export function editorSchemaOf(policyKind: CustomKindDefinition): JsonSchema {
   const closed = rewrite(jsonSchemaOfKind(policyKind), (schema) => {
     const extensions = Object.keys(schema).filter((keyword) => keyword.startsWith('x-kubernetes-'));

@@ -3,7 +3,7 @@ import { jsonValueAt, listAt, textAt } from '../core/locks/json.ts';
 
 export interface PolicyQuotaUsage {
   readonly policies: number;
-  /** The number of policies that select locks by a wildcard, or select all locks, rather than by exact names only. */
+  /** The policies that select locks by a wildcard, or select all. */
   readonly wide: number;
   readonly patterns: number;
   readonly expressions: number;
@@ -11,9 +11,8 @@ export interface PolicyQuotaUsage {
 }
 
 /**
- * LIMIT: these quotas cap the LockPolicies of one namespace. After each change, the leading replica compares every name pattern of the
- * namespace with every policy, and a compiled CEL expression takes a hundred times the memory of its text. `bench/tenants.ts` measures the
- * worst cases.
+ * LIMIT: after each change, the leading replica compares every name pattern of the namespace with every policy, and a compiled CEL
+ * expression takes a hundred times the memory of its text. `bench/tenants.ts` measures the worst cases.
  */
 const limits: readonly (readonly [max: number, what: string, of: (total: PolicyQuotaUsage) => number])[] = [
   [256, 'LockPolicies', ({ policies }) => policies],
@@ -35,7 +34,7 @@ export const zeroPolicyQuotaUsage: PolicyQuotaUsage = {
   characters: 0,
 };
 
-/** Measures how much a policy's `spec` uses of its namespace's quotas. The spec need not be valid. */
+/** The spec need not be valid. */
 export function quotaUsageOfPolicy(spec: unknown): PolicyQuotaUsage {
   const names = listAt(spec, 'match', 'names');
   const patterns = [...names, ...listAt(spec, 'match', 'excludeNames')];
@@ -43,7 +42,7 @@ export function quotaUsageOfPolicy(spec: unknown): PolicyQuotaUsage {
   return {
     policies: 1,
     wide: Number(names.length === 0 || names.some((each) => String(each).includes('*'))),
-    // A name pattern counts against the quota once for each `*`, because each wildcard costs a search in the lock's name.
+    // A pattern counts once for each `*`, because each costs a search in the lock's name.
     patterns: patterns.reduce(
       (sum: number, each) => sum + Math.max(1, String(each).split('*').length - 1),
       0,
@@ -68,7 +67,7 @@ export function combineQuotaUsage(
   };
 }
 
-/** Describes the first quota that a namespace's LockPolicies exceed, as a phrase for messages. Null if they exceed none. */
+/** A phrase for the first quota that is exceeded, or null. */
 export function describeExceededPolicyQuota(total: PolicyQuotaUsage): string | null {
   const exceeded = limits.find(([max, , of]) => of(total) > max);
   if (exceeded === undefined) return null;

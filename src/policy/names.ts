@@ -1,10 +1,9 @@
 /** Validates Kubernetes names, and makes up a valid name that matches a wildcard pattern. */
 
-/** The kind of name to validate: a lock's name must be a DNS subdomain, and a namespace's name a DNS label. */
 export type LockOrNamespaceNameKind = 'lock' | 'namespace';
 
 /**
- * The syntax and maximum length of object names (DNS subdomain) and of namespace names (DNS label).
+ * A lock's name is a DNS subdomain, and a namespace's a DNS label.
  * SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/
  */
 const forms: Readonly<
@@ -19,7 +18,7 @@ export function isValidName(name: string, kind: LockOrNamespaceNameKind): boolea
   return name.length <= lengthMax && form.test(name);
 }
 
-/** Makes up a valid Kubernetes name that matches a wildcard pattern. Null if no valid name matches the pattern. */
+/** Null if no valid name matches the pattern. */
 export function exampleNameForPattern(pattern: string, kind: LockOrNamespaceNameKind): string | null {
   const shortest = pattern.replaceAll(/\*+/g, (_, at: number) => {
     const before = pattern[at - 1] ?? '';
@@ -29,7 +28,7 @@ export function exampleNameForPattern(pattern: string, kind: LockOrNamespaceName
   return isValidName(shortest, kind) ? shortest : null;
 }
 
-/** Whether two characters may be adjacent in an object name. An empty string stands for the start or the end of the name. */
+/** An empty string stands for the start or the end of the name. */
 function mayBeAdjacent(before: string, after: string): boolean {
   return before === '' || after === '' ? /[a-z0-9]/.test(before + after) : !/[-.]\.|\.-/.test(before + after);
 }

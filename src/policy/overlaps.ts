@@ -10,22 +10,16 @@
 import { isPatternSubsetOf, patternsOverlap } from './pattern.ts';
 
 interface PatternOverlaps {
-  /** The input name patterns, plus a pattern for each overlap between them. */
+  /** The input patterns, plus one for each overlap. */
   readonly patterns: readonly string[];
-  /**
-   * The input name patterns that were skipped, because computing their overlaps would exceed the work budget. Patterns of earlier input
-   * lists use the budget first.
-   */
+  /** The input patterns that were skipped for lack of budget. Earlier lists use it first. */
   readonly leftOut: readonly string[];
 }
 
 interface Budget {
-  /** How many more overlaps the search may produce. Each further list of patterns can multiply their number. */
+  /** Each further list of patterns can multiply their number. */
   overlaps: number;
-  /**
-   * How many more steps the search for overlapping name patterns may take. The steps grow exponentially with the number of wildcards, which
-   * tenants choose.
-   */
+  /** They grow exponentially with the number of wildcards, which tenants choose. */
   steps: number;
 }
 
@@ -47,11 +41,11 @@ export function patternsWithTheirOverlaps(
   return { patterns: [...patterns], leftOut };
 }
 
-/** Computes the patterns for the names that match both `pattern` and one of `others`. Null if the work budget is used up. */
+/** Null if the budget is used up. */
 function overlapsOf(pattern: string, others: readonly string[], budget: Budget): readonly string[] | null {
   const overlaps: string[] = [];
   for (const other of others) {
-    // No new pattern is needed if two patterns share no name, or if one is a subset of the other, and so is their overlap.
+    // If one pattern is a subset of the other, it is their overlap.
     if (
       !patternsOverlap(pattern, other) ||
       isPatternSubsetOf(pattern, other) ||
@@ -59,7 +53,7 @@ function overlapsOf(pattern: string, others: readonly string[], budget: Budget):
     )
       continue;
     const found = budget.overlaps < 0 ? [] : [...new Set(intersect(pattern, other, budget))];
-    // Charge the work budget for `dropSubsumedPatterns` below, which compares every pair of the overlapping patterns found.
+    // `dropSubsumedPatterns` below compares every pair.
     budget.steps -= found.length ** 2;
     if (budget.steps < 0 || found.length > budget.overlaps) budget.overlaps = -1;
     if (budget.overlaps < 0) return null;
@@ -70,7 +64,6 @@ function overlapsOf(pattern: string, others: readonly string[], budget: Budget):
   return overlaps;
 }
 
-/** Removes each name pattern whose names are all matched by another pattern in the list. */
 export function dropSubsumedPatterns(patterns: readonly string[]): readonly string[] {
   let kept: readonly string[] = [];
   for (const pattern of patterns)
@@ -79,14 +72,14 @@ export function dropSubsumedPatterns(patterns: readonly string[]): readonly stri
   return kept;
 }
 
-/** Returns patterns that together match exactly the names that match both `a` and `b`. No result has two adjacent `*`. */
+/** Patterns that together match exactly the names that match both. No result has two adjacent `*`. */
 function intersect(a: string, b: string, budget: Budget): readonly string[] {
   const found: string[] = [];
   const walk = (i: number, j: number, head: string): void => {
     const [x, y] = [a[i], b[j]];
     if ((budget.steps -= 1) < 0) return;
     if (x === undefined && y === undefined) return void found.push(head);
-    // Consume one literal character, if both patterns can match it at their current position.
+    // Consume one literal character, if both patterns can match it.
     const char = x === '*' ? y : x;
     if (char !== undefined && char !== '*' && (y === char || y === '*'))
       walk(i + Number(x !== '*'), j + Number(y !== '*'), head + char);

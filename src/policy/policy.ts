@@ -13,19 +13,15 @@ import { compileExpression } from './expression.ts';
 import { describePolicy, type PolicyRef } from './policy-ref.ts';
 import { PolicyLockMatcher } from './scope.ts';
 
-/** What to do with a lock whose holder has died. `container` runs the election; if null, all containers must have ended. */
+/** `container` runs the election; if null, all containers must have ended. */
 export interface DeadHolderSettings {
   readonly action: (typeof deadHolderActions)[number];
   readonly container: string | null;
 }
 
-/** By default, candidates wait for the lease to expire even if the holder has died. */
 export const defaultDeadHolderSettings: DeadHolderSettings = { action: 'Wait', container: null };
 
-/**
- * The parsed values of the policy fields that a more specific policy can override. Each key is the field's name as messages show it.
- * Durations are in milliseconds.
- */
+/** The fields that a more specific policy can override, by the names that messages show. Durations are in milliseconds. */
 export interface PolicyValues extends Record<`rules[${ViolationReason}]`, Enforcement> {
   profile: 'Compatible' | 'Strict';
   enforcement: Enforcement;
@@ -40,22 +36,22 @@ export interface PolicyValues extends Record<`rules[${ViolationReason}]`, Enforc
   deadHolder: DeadHolderSettings;
 }
 
-/** The fields of a policy's `spec` that hold one value each. A table keyed by this type does not compile if it omits a field. */
+/** A table keyed by this type does not compile if it omits a field. */
 export type SingleValuedPolicyField = Exclude<
   keyof ClusterLockPolicySpec,
   'match' | 'floor' | 'rules' | 'conditions'
 >;
 
-/** The parsed values of the fields that one policy sets. Unset fields are inherited from less specific policies. */
+/** Unset fields are inherited from less specific policies. */
 export type ValuesSetByOnePolicy = { [Field in keyof PolicyValues]?: PolicyValues[Field] | undefined };
 
 export interface UnvalidatedPolicy {
   readonly ref: PolicyRef;
   readonly generation: number;
   readonly spec: unknown;
-  /** The policy's `creationTimestamp`, in RFC 3339. If a namespace has too many policies, only the oldest are in force. */
+  /** In RFC 3339. If a namespace has too many policies, only the oldest are in force. */
   readonly createdAt?: string;
-  /** The version from `status.lastValid`, which stays in force if the policy's current `spec` is invalid. */
+  /** From `status.lastValid`. It stays in force if the current `spec` is invalid. */
   readonly lastValid?: { readonly generation: number; readonly spec: unknown };
 }
 
@@ -70,17 +66,16 @@ interface PolicyCondition extends CompiledPolicyCondition {
   readonly readsRequester: boolean;
 }
 
-/** Whether a policy's CEL condition uses the variable `requester`, so that its result may depend on who writes the lock. */
 export function conditionDependsOnRequester(condition: CompiledPolicyCondition): boolean {
   return (condition as Partial<PolicyCondition>).readsRequester ?? true;
 }
 
-/** A validation error in a policy: the field, such as `spec.conditions[0].expression`, and the reason in lower case. */
+/** `field` is like `spec.conditions[0].expression`, and `why` is in lower case. */
 export interface PolicyValidationError {
   readonly path: readonly PropertyKey[];
   readonly field: string;
   readonly why: string;
-  /** Set if a string does not match its field's regular expression, which `why` then quotes. */
+  /** A string does not match its field's regular expression, which `why` then quotes. */
   readonly isMisformed?: true;
 }
 
@@ -93,12 +88,12 @@ type ParsedPolicy =
       readonly faults: readonly PolicyValidationError[];
     };
 
-/** LIMIT: a longer `tolerance` for early takeovers would leave the shortest common leases almost unprotected. */
+/** LIMIT: a longer tolerance would leave the shortest common leases almost unprotected. */
 export const toleranceMsMax = 10_000;
-/** LIMIT: at most this many validation errors are reported for a policy. Many errors usually have one cause, and the first few show it. */
+/** LIMIT: many errors usually have one cause, and the first few show it. */
 const faultsMax = 10;
 
-/** Validates and parses a policy, and never throws: any input gives a policy or at least one validation error. */
+/** Never throws: any input gives a policy or at least one error. */
 export function parsePolicy({ ref, generation, spec: input }: UnvalidatedPolicy): ParsedPolicy {
   const schema: z.ZodType<ClusterLockPolicySpec> =
     ref.kind === 'LockPolicy' ? lockPolicyKindDefinition.spec : clusterLockPolicyKindDefinition.spec;
@@ -118,7 +113,7 @@ export function parsePolicy({ ref, generation, spec: input }: UnvalidatedPolicy)
   };
 }
 
-/** Formats a field path for messages, such as `['spec', 'rules', 0]` as `spec.rules[0]`. */
+/** `['spec', 'rules', 0]` gives `spec.rules[0]`. */
 export function formatFieldPath(path: readonly PropertyKey[]): string {
   const steps = path.map((step) => (typeof step === 'number' ? `[${step}]` : `.${String(step)}`));
   return steps.join('').replace(/^\./, '');

@@ -3,7 +3,7 @@ import type { AllowedCandidates, Settings } from '../core/settings.ts';
 
 type Bounds = Settings['leaseDurationMs'];
 
-/** The inherited lease duration bounds that the overriding bounds `own` widen or omit. The other bounds are null. */
+/** The inherited bounds that `own` widens or omits. The others are null. */
 export function durationBoundsRelaxedByOverride({ min, max }: Bounds, own: Bounds): Bounds {
   return {
     min: min !== null && (own.min ?? 0) < min ? min : null,
@@ -23,8 +23,8 @@ export function hasLeaseDurationBounds({ min, max }: Bounds): boolean {
 const strictness = { Any: 0, PodNamePrefix: 1, PodName: 2 } as const;
 
 /**
- * Returns those inherited `candidates` restrictions that the overriding policy's restrictions `own` widen or omit. CEL expressions can be
- * compared only by their text, so any different expression counts as wider.
+ * The inherited restrictions that `own` widens or omits. CEL expressions can be compared only by their text, so any different one counts as
+ * wider.
  */
 export function candidateLimitsRelaxedByOverride(
   { usernames, holder, holderCondition }: AllowedCandidates,
@@ -37,10 +37,7 @@ export function candidateLimitsRelaxedByOverride(
   };
 }
 
-/**
- * Combines the `candidates` restrictions of two policies, so that a candidate must satisfy both. The result has room for only one
- * `holderExpression`, so the caller must check the inherited expression separately.
- */
+/** The result has room for only one `holderExpression`, so the caller must check the inherited one separately. */
 export function intersectCandidateLimits(
   inherited: AllowedCandidates,
   own: AllowedCandidates,

@@ -18,19 +18,19 @@ import type { Labels } from './selector.ts';
 interface PolicyResolutionInput {
   readonly lock: LockRef;
   readonly namespaceLabels: Labels;
-  /** The policies from which to compute the lock's settings. Policies that do not cover the lock are ignored. */
+  /** Those that do not cover the lock are ignored. */
   readonly policies: readonly Policy[];
   readonly ownNamespace: string;
-  /** The cluster's default enforcement. No rule is enforced more strictly, unless a policy says so. Default: `Deny`. */
+  /** The cluster's default, or else `Deny`. No rule is enforced more strictly, unless a policy says so. */
   readonly enforcement?: Enforcement;
-  /** Whether lockwarden runs with `--inspect-renewals`, so that renewals reach the webhook without a policy. Default: false. */
+  /** With `--inspect-renewals`, renewals reach the webhook without a policy. */
   readonly inspectsAll?: boolean;
   /** In a test's namespace: the namespace whose built-in defaults apply. The test has only the policies that apply there. */
   readonly standsFor?: string | null;
 }
 
 /**
- * Merges the policies that cover a lock into its effective settings. Null if the lock is excluded from protection.
+ * Null if the lock is excluded.
  *
  * @param shared a cache through which locks with the same policies share one result; clear it when a policy or `enforcement` changes
  */
@@ -59,11 +59,10 @@ export function resolveEffectivePolicy(
     if (rank !== null && applies(policy)) covering.push({ policy, rank, name: describePolicy(policy.ref) });
   }
   if (covering.length === 0 && base === null) return null;
-  // Equally specific policies are sorted by name, so that a lock's settings never depend on the order of the API server's list.
+  // Ties are sorted by name, so that the settings never depend on the order of the API server's list.
   covering.sort((a, b) => a.rank - b.rank || (a.name < b.name ? -1 : 1));
 
-  // Check first whether any policy at all has a floor that forces `inspectRenewals`: that is nearly always false, and cheaper than
-  // filtering the policies by namespace.
+  // The first check is nearly always false, and cheaper than filtering by namespace.
   const isKeptInspected =
     floorForcesRenewalInspection(policies) &&
     floorForcesRenewalInspection(

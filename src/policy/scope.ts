@@ -10,10 +10,7 @@ import { selectorMatches, type Labels, type PolicyNamespaceSelector } from './se
 
 type Ranking = (name: string) => number | null;
 
-/**
- * LIMIT: a policy's ranks for a lock's namespace, name and kind are combined as the digits of one number in this base, so each of them must
- * be lower than the base.
- */
+/** LIMIT: the ranks for namespace, name and kind are the digits of one number in this base, so each must be lower than it. */
 const radix = 10_000;
 
 export class PolicyLockMatcher {
@@ -31,10 +28,7 @@ export class PolicyLockMatcher {
     this.kinds = match.kinds ?? lockKinds;
   }
 
-  /**
-   * Ranks how specifically the policy selects a namespace; null if the policy does not cover the namespace. With equally specific name
-   * patterns, a policy with a `namespaceSelector` ranks above a policy without one.
-   */
+  /** With equally specific patterns, a policy with a `namespaceSelector` ranks above one without. */
   namespaceRank(namespace: string, labels: Labels): number | null {
     const rank = this.#namespaceRank(namespace);
     if (rank === null) return null;
@@ -42,10 +36,7 @@ export class PolicyLockMatcher {
     return selectorMatches(this.#selector, labels) ? 2 * rank + 1 : null;
   }
 
-  /**
-   * Ranks how specifically the policy selects a lock; null if the policy does not cover the lock. A LockPolicy outranks any
-   * ClusterLockPolicy; after that, the match on the lock's namespace counts, then on its name, then on its kind.
-   */
+  /** A LockPolicy outranks any ClusterLockPolicy. After that the namespace counts, then the name, then the kind. */
   lockRank({ kind, namespace, name }: LockRef, labels: Labels): number | null {
     const namespaceRank = this.namespaceRank(namespace, labels);
     if (namespaceRank === null || !this.kinds.includes(kind)) return null;
@@ -56,10 +47,7 @@ export class PolicyLockMatcher {
   }
 }
 
-/**
- * Compiles name patterns into a function that ranks a name by the most specific pattern that matches it. The function returns null for a
- * name that matches no pattern, or matches an exclusion.
- */
+/** Ranks a name by the most specific pattern that matches it. */
 function rankingOf(patterns: readonly string[] = ['*'], excluded: readonly string[] = []): Ranking {
   const exclusions = excluded.map(compilePattern);
   const narrowToWide = patterns

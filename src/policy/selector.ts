@@ -8,10 +8,7 @@ export type PolicyNamespaceSelector = NonNullable<
   NonNullable<ClusterLockPolicySpec['match']>['namespaceSelector']
 >;
 
-/**
- * The syntax of Kubernetes label keys and values.
- * SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/labels/#syntax-and-character-set
- */
+/** SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/labels/#syntax-and-character-set */
 export const labelKeyRegex = /^([a-z0-9][-.a-z0-9]{0,252}\/)?[A-Za-z0-9]([-\w.]{0,61}[A-Za-z0-9])?$/;
 export const labelValueRegex = /^([A-Za-z0-9]([-\w.]{0,61}[A-Za-z0-9])?)?$/;
 
@@ -25,10 +22,7 @@ export const namespaceNameLabel = 'kubernetes.io/metadata.name';
 
 export type LabelSelectorRequirement = NonNullable<PolicyNamespaceSelector['matchExpressions']>[number];
 
-/**
- * A label selector, typed loosely enough to fit both a policy's `namespaceSelector` and the selectors in webhook configurations and
- * admission policies.
- */
+/** Loose enough to fit the selectors of policies, webhook configurations and admission policies. */
 interface AnySelector<R = AnyRequirement> {
   readonly matchLabels?: Partial<Labels> | undefined;
   readonly matchExpressions?: readonly R[] | undefined;
@@ -40,7 +34,7 @@ interface AnyRequirement {
   readonly values?: readonly string[] | undefined;
 }
 
-/** Whether a selector matches these labels. An empty selector selects everything. */
+/** An empty selector selects everything. */
 export function selectorMatches(
   { matchLabels = {}, matchExpressions = [] }: AnySelector,
   labels: Labels,
@@ -65,7 +59,6 @@ function meets({ key = '', operator = '', values = [] }: AnyRequirement, labels:
   }
 }
 
-/** Converts a label selector to a list of `matchExpressions`, in which each item of `matchLabels` is an `In` requirement. */
 export function selectorAsRequirements<R>({
   matchLabels = {},
   matchExpressions = [],

@@ -13,26 +13,24 @@ import { isPolicyOfTest, nameStoodFor } from './test-namespaces.ts';
 export type { StoredPolicy };
 
 /**
- * LIMIT: the cache of effective settings holds this many locks, and is cleared when full. It must fit all locks that a replica tracks plus
- * the name patterns that the stand-in resolves, or each pass over the locks would clear it. A cached lock takes about 150 bytes, because
- * locks with the same policies share one result.
+ * LIMIT: the cache is cleared when it is full. It must fit all locks that a replica tracks plus the patterns that the stand-in resolves, or
+ * each pass over the locks would clear it. A cached lock takes about 150 bytes, because locks with the same policies share one result.
  */
 const resolvedMax = 150_000;
 /**
- * LIMIT: the maximum size of one namespace's cache of effective settings. A cached result counts as eight units, plus one for each policy
- * that it merges. The maximum takes at most 20 MiB, and has room for all of the namespace's name patterns. It is needed because a tenant's
- * lock names can select any subset of its policies, and each subset has its own result.
+ * LIMIT: a tenant's lock names can select any subset of its policies, and each subset has its own result. One weighs eight units, plus one
+ * for each policy that it merges. The maximum takes at most 20 MiB, and has room for all of the namespace's patterns.
  */
 const ownWeightMax = 40_000;
 
 interface NamespaceCache {
-  /** The ClusterLockPolicies and LockPolicies that may cover locks in this namespace. */
+  /** The policies of both kinds that may cover locks in this namespace. */
   readonly policies: readonly Policy[];
-  /** The cached effective settings of the namespace's locks, by the lock's kind and name. */
+  /** By the lock's kind and name. */
   readonly resolved: Map<string, EffectivePolicy | null>;
   /**
-   * The effective settings that the namespace's locks share, keyed by the set of policies that cover a lock. Null if the namespace has no
-   * LockPolicies, and so uses the cluster-wide cache.
+   * Shared results, by the set of policies that cover a lock. Null if the namespace has no LockPolicies, and so uses the cluster-wide
+   * cache.
    */
   readonly own: Map<string, EffectivePolicy> | null;
   ownWeight: number;
@@ -43,12 +41,12 @@ export class PolicyStore {
   readonly #unlabelled: Enforcement;
   readonly #inspectsAll: boolean;
   readonly #namespaces = new Map<string, Labels>();
-  /** A cache of effective settings for each namespace, so that one tenant's policy change does not invalidate all others. */
+  /** By namespace, so that one tenant's change does not invalidate all others. */
   readonly #caches = new Map<string, NamespaceCache>();
   #resolvedCount = 0;
-  /** The effective settings shared by the namespaces without LockPolicies, keyed by the set of policies that cover a lock. */
+  /** The results that namespaces without LockPolicies share, by the set of policies that cover a lock. */
   readonly #shared = new Map<string, EffectivePolicy>();
-  /** The policies by namespace, so that a change need not scan them all. ClusterLockPolicies are under the empty string. */
+  /** By namespace, so that a change need not scan them all. ClusterLockPolicies are under the empty string. */
   readonly #groups = new Map<string, PoliciesOfNamespaceOrCluster>();
   #version = 0;
 
@@ -62,12 +60,12 @@ export class PolicyStore {
     this.#ownNamespace = ownNamespace;
   }
 
-  /** A counter that grows with every change of a policy or a namespace, so that callers can detect stale results. */
+  /** Grows with every change of a policy or a namespace. */
   get version(): number {
     return this.#version;
   }
 
-  /** All LockPolicies and ClusterLockPolicies in the store, including invalid ones. */
+  /** Includes invalid ones. */
   get policies(): Iterable<StoredPolicy> {
     return [...this.#groups.values()].flatMap(({ all }) => all);
   }
@@ -77,7 +75,7 @@ export class PolicyStore {
     return defaultEnforcementFromLabels(this.labelsOf(this.#ownNamespace), this.#unlabelled);
   }
 
-  /** The names of all namespaces that the store knows, from a Namespace object or from a LockPolicy in them. */
+  /** Known from a Namespace object, or from a LockPolicy in them. */
   get namespaces(): Iterable<string> {
     const withPolicies = [...this.#groups.keys()].filter((name) => name !== '');
     return new Set([...this.#namespaces.keys(), ...withPolicies]);
@@ -87,12 +85,12 @@ export class PolicyStore {
     return this.#groups.get(ref.namespace)?.get(ref.name);
   }
 
-  /** The LockPolicies that are in force in a namespace; for the empty string, the ClusterLockPolicies. */
+  /** The empty string gives the ClusterLockPolicies. */
   inForceIn(namespace: string): readonly Policy[] {
     return this.#groups.get(namespace)?.inForce ?? [];
   }
 
-  /** Adds or updates a policy. In the result, `ok` is true if this version is valid and in force. */
+  /** `ok` means that this version is valid and in force. */
   put(
     object: UnvalidatedPolicy,
   ): StoredPolicy & ({ readonly ok: true; readonly policy: Policy } | { readonly ok: false }) {
@@ -114,7 +112,7 @@ export class PolicyStore {
     this.#changed(namespace);
   }
 
-  /** Describes the quota that the policy's namespace would exceed if the policy were stored. Null if the policy fits. */
+  /** The quota that storing the policy would exceed. Null if it fits. */
   exceededWith(object: UnvalidatedPolicy): string | null {
     const { namespace } = object.ref;
     return (this.#groups.get(namespace) ?? new PoliciesOfNamespaceOrCluster(namespace !== '')).exceededWith(
@@ -122,7 +120,7 @@ export class PolicyStore {
     );
   }
 
-  /** Removes all policies of a kind whose CRD has been deleted, and returns their references. */
+  /** For a kind whose CRD has been deleted. */
   deleteAll(kind: PolicyRef['kind']): readonly PolicyRef[] {
     const refs = [...this.policies].map(({ ref }) => ref).filter((ref) => ref.kind === kind);
     for (const ref of refs) this.delete(ref);
@@ -143,7 +141,7 @@ export class PolicyStore {
     if (this.#namespaces.delete(name)) this.#changed(name);
   }
 
-  /** The effective settings of a lock, cached by the lock's name. Null if the lock is excluded. */
+  /** Cached by the lock's name. Null if the lock is excluded. */
   effectiveFor(lock: LockRef): EffectivePolicy | null {
     const key = `${lock.kind}/${lock.name}`;
     const known = this.#cacheOf(lock.namespace).resolved.get(key);
@@ -155,7 +153,7 @@ export class PolicyStore {
     return effective;
   }
 
-  /** Computes a lock's effective settings without caching them by name, so that made-up names do not displace real locks. */
+  /** Does not cache by name, so that made-up names do not displace real locks. */
   resolve(lock: LockRef): EffectivePolicy | null {
     const cache = this.#cacheOf(lock.namespace);
     if (cache.ownWeight > ownWeightMax) this.#forgetResults([cache]);
@@ -165,7 +163,7 @@ export class PolicyStore {
     return effective;
   }
 
-  /** Computes the settings that a lock would have if the cluster's default enforcement were `Deny`. The result is not cached. */
+  /** As if the cluster's default enforcement were `Deny`. The result is not cached. */
   resolveEnforcing(lock: LockRef): EffectivePolicy | null {
     const [namespaceLabels, policies] = [this.labelsOf(lock.namespace), this.policiesFor(lock.namespace)];
     const [ownNamespace, inspectsAll] = [this.#ownNamespace, this.#inspectsAll];
@@ -180,10 +178,7 @@ export class PolicyStore {
     });
   }
 
-  /**
-   * Returns a function that computes a lock's effective settings as if `policy` were in force, without changing the store. The function
-   * returns null for locks that `policy` does not cover.
-   */
+  /** As if `policy` were in force. The function returns null for locks that it does not cover. */
   resolverWith(policy: Policy): (lock: LockRef) => EffectivePolicy | null {
     const { namespace, name } = policy.ref;
     const shared = new Map<string, EffectivePolicy>();
@@ -197,7 +192,7 @@ export class PolicyStore {
     };
   }
 
-  /** Computes the effective settings that a lock would have if only the given policies were in force. */
+  /** As if only `policies` were in force. */
   resolveAmong(
     lock: LockRef,
     policies: readonly Policy[],
@@ -217,8 +212,8 @@ export class PolicyStore {
   }
 
   /**
-   * The policies that may cover locks in a namespace. The same array instance is returned until one of those policies or the namespace
-   * changes, so callers can use the array as a cache key.
+   * The policies that may cover locks in the namespace. The array stays the same until one of them or the namespace changes, so it can be a
+   * cache key.
    */
   policiesFor(namespace: string): readonly Policy[] {
     return this.#cacheOf(namespace).policies;
@@ -250,18 +245,12 @@ export class PolicyStore {
     return cache;
   }
 
-  /**
-   * The labels of a namespace. For a namespace that the store has not seen yet, the result has only `kubernetes.io/metadata.name`, which
-   * the API server sets on every namespace.
-   */
+  /** An unknown namespace has only `kubernetes.io/metadata.name`, which the API server sets on every one. */
   labelsOf(namespace: string): Labels {
     return this.#namespaces.get(namespace) ?? { [namespaceNameLabel]: namespace };
   }
 
-  /**
-   * Clears the cached effective settings of the given namespaces. Each namespace's array of policies is kept, because other caches in the
-   * leading replica use that array as their key.
-   */
+  /** Each namespace's array of policies is kept, because other caches use it as their key. */
   #forgetResults(caches: Iterable<NamespaceCache>): void {
     for (const cache of caches) {
       this.#resolvedCount -= cache.resolved.size;
@@ -271,10 +260,10 @@ export class PolicyStore {
     }
   }
 
-  /** Invalidates the cached settings after a change in `namespace`. The empty string stands for a ClusterLockPolicy. */
+  /** The empty string stands for a ClusterLockPolicy. */
   #changed(namespace: string): void {
     this.#version += 1;
-    // A change in lockwarden's own namespace clears all caches, because its label sets the cluster's default enforcement.
+    // The label of lockwarden's own namespace sets the cluster's default enforcement.
     if (namespace === '' || namespace === this.#ownNamespace) this.#clearCaches();
     else {
       this.#resolvedCount -= this.#caches.get(namespace)?.resolved.size ?? 0;

@@ -9,7 +9,7 @@ import type { PolicyRef } from './policy-ref.ts';
 
 export function unvalidatedPolicyFromApiObject(ref: PolicyRef, object: LockPolicyObject): UnvalidatedPolicy {
   const [generation, saved] = [generationOf(object), lastValidGenerationOf(object)];
-  // Parse `status.lastValid` only if it is older than the current generation. Usually it repeats the current `spec`.
+  // Usually `status.lastValid` repeats the current `spec`, and need not be parsed.
   const spec = saved < generation ? parseJson(object.status?.lastValid?.spec ?? '') : null;
   return {
     ref,
@@ -24,7 +24,6 @@ export function generationOf({ metadata }: LockPolicyObject): number {
   return metadata?.generation ?? 0;
 }
 
-/** The generation of a policy's last valid `spec`, from `status.lastValid`; 0 if the status has none. */
 export function lastValidGenerationOf({ status }: LockPolicyObject): number {
   return status?.lastValid?.generation ?? 0;
 }
