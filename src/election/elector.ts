@@ -60,7 +60,7 @@ export { NotLeading, type ElectedTerm, type LiveTerm, type Term } from './term.t
 export { ElectionHealth } from './health.ts';
 export type { ElectionEnd, ElectionEvent, ElectionMetrics, ElectorOptions } from './options.ts';
 
-/** An event for the election's state machine, before the elector adds the current time and a random number to it. */
+/** The elector adds the time and a random number. */
 type UntimedEvent = StateMachineEvent extends infer E
   ? E extends StateMachineEvent
     ? Omit<E, 'at' | 'random'>
@@ -88,7 +88,7 @@ export class Elector {
   #isBroken = false;
   #end: ElectionEnd | null = null;
   #term: { readonly controller: AbortController; readonly work: Promise<void> } | null = null;
-  /** Resolves after the next step of the state machine, to wake the callers that wait in `term.whenCertain()`. */
+  /** Wakes the callers that wait in `term.whenCertain()`. */
   #nextStep = Promise.withResolvers<undefined>();
   #request = new AbortController();
   #wake = new AbortController();
@@ -100,7 +100,7 @@ export class Elector {
   constructor(options: ElectorOptions) {
     const timing = { ...defaultElectionTiming, ...explicitElectionDurations(options) };
     checkTiming(timing);
-    // Check the required options at run time too, because JavaScript callers have no type checker.
+    // JavaScript callers have no type checker.
     requireValidArgument(
       typeof options.onStartedLeading === 'function',
       'onStartedLeading must be a function',
@@ -194,8 +194,7 @@ export class Elector {
   }
 
   #now(): MonotonicAndWallTime {
-    // Read the monotonic clock before the wall clock. A pause of the process between the two reads then makes the remaining leadership look
-    // shorter, never longer.
+    // The monotonic clock comes first. A pause between the two reads then makes the remaining leadership look shorter, never longer.
     const monotonicMs = this.#clock.monotonicMs();
     return { monotonicMs, wallMs: this.#clock.wallMs() };
   }
@@ -223,8 +222,7 @@ export class Elector {
         for (const effect of effects) this.#perform(effect);
       }
       this.#isHandling = false;
-      // Wake the callers that wait in `term.whenCertain()`, unless the event only asks for an early renewal. Those callers cause such
-      // events themselves, so two of them would wake each other in an endless loop.
+      // The callers of `term.whenCertain()` cause `doubted` themselves, so two of them would wake each other in an endless loop.
       if (what.type !== 'doubted') this.#wakeWaiters();
     } catch (error) {
       this.#break(error);
@@ -237,8 +235,8 @@ export class Elector {
   }
 
   /**
-   * Ends the election after an unexpected exception from the clock, the logger or a bug. The elector's state may be wrong, so the Lease is
-   * not released, but left to expire.
+   * After an unexpected exception from the clock, the logger or a bug, the state may be wrong. So the Lease is not released, but left to
+   * expire.
    */
   #break(error: unknown): void {
     if (this.#isBroken) return;
@@ -359,7 +357,6 @@ export class Elector {
     void this.#windUp().then(() => this.#happen({ type: 'concluded' }));
   }
 
-  /** Waits until the leader's work in `onStartedLeading` has finished, then calls `onStoppedLeading`. */
   async #windUp(): Promise<void> {
     this.#isEnding = true;
     await this.#term?.work;
@@ -367,10 +364,8 @@ export class Elector {
   }
 
   /**
-   * Runs a user's callback asynchronously, never inside a step of the state machine. If the callback throws, the elector reports the error
-   * and stops; the returned promise never rejects.
-   *
-   * @param signal for `onStartedLeading`, the signal that aborts when leadership ends. An error caused by that abort is ignored.
+   * Runs a user's callback, never inside a step of the state machine. If it throws, the elector reports that and stops; the promise never
+   * rejects. An error that the abort of `signal` has caused is ignored.
    */
   #call(callback: () => unknown, signal?: AbortSignal): Promise<void> {
     const called = Promise.resolve()
@@ -403,7 +398,7 @@ export class Elector {
           'election callback failed',
         );
     } catch {
-      // The user's `onError` callback or the logger has itself thrown, so there is no way left to report the error.
+      // `onError` or the logger has itself thrown, so there is no way left to report the error.
     }
   }
 

@@ -144,7 +144,7 @@ export function leaseLock(options: LeaseLockInPod): ElectionLock {
   };
 }
 
-/** The client for Lease requests: a new one for a kubeconfig, or else the given one, which `close` then leaves open. */
+/** A new client for a kubeconfig, or else the given one, which `close` then leaves open. */
 export function leaseClientOf(
   api: KubeConnectionConfig | LeaseClient,
   userAgent: string,
@@ -157,10 +157,7 @@ export function leaseClientOf(
   };
 }
 
-/**
- * Sends an API request, and resolves to the response body. Throws if the body is an error Status, because some clients, such as those built
- * on `fetch`, do not throw for HTTP errors.
- */
+/** Throws if the body is an error Status, because some clients, such as those built on `fetch`, do not throw for HTTP errors. */
 export async function responseBodyOf(client: LeaseClient, request: KubeRequest): Promise<unknown> {
   const { body } = await client.request(request);
   const code = jsonValueAt(body, 'code');
@@ -170,8 +167,7 @@ export async function responseBodyOf(client: LeaseClient, request: KubeRequest):
 }
 
 /**
- * Finds the HTTP status in an error thrown by lockwarden's client, client-node, axios, got or ky. The properties are read directly, because
- * they may be getters, which the JSON helper `jsonValueAt` would miss.
+ * Reads the errors of lockwarden's client, client-node, axios, got and ky. Their properties may be getters, which `jsonValueAt` would miss.
  */
 function statusOf(error: unknown): number | undefined {
   if (error instanceof KubeError) return error.status ?? statusByKind[error.kind];

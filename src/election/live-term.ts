@@ -5,11 +5,11 @@ import { requireValidArgument, type StateMachineConfig } from './timing.ts';
 interface Election {
   readonly name: string;
   readonly rules: StateMachineConfig;
-  /** For how many more milliseconds this process is guaranteed to be the leader; 0 if leadership is not guaranteed. */
+  /** For how much longer leadership is guaranteed; 0 if it is not. */
   readonly certainMs: () => number;
-  /** Asks the elector to renew the Lease at once, instead of waiting for the retry period. */
+  /** Asks the elector to renew at once, instead of waiting for the retry period. */
   readonly doubt: () => void;
-  /** Resolves after the election's state machine has handled its next event, or when leadership ends. */
+  /** Resolves after the state machine's next event, or when leadership ends. */
   readonly nextStep: () => Promise<unknown>;
 }
 
@@ -30,8 +30,7 @@ export function createLeadershipTermHandle(
     guard: (needMs = rules.requestTimeoutMs) => {
       if (!isCertain(needMs)) throw new NotLeading(name, signal.aborted ? 'over' : 'uncertain');
     },
-    // By default, wait until this process is guaranteed to remain the leader for the timeout of one Lease request. The default is capped at
-    // half of the time for which a renewal guarantees leadership, or the wait would never end with a very short lease.
+    // The default is capped at half of what a renewal guarantees, or the wait would never end with a very short lease.
     whenCertain: async (needMs = Math.min(rules.requestTimeoutMs, rules.certainMs / 2)) => {
       requireValidArgument(
         needMs < rules.certainMs,
@@ -45,10 +44,7 @@ export function createLeadershipTermHandle(
   };
 }
 
-/**
- * Whether the leader's work has thrown `error` only because leadership ended and aborted `signal`. Any AbortError counts, because Node's
- * timers and streams wrap the signal's reason, and other libraries drop it.
- */
+/** Any AbortError counts, because Node's timers and streams wrap the signal's reason, and other libraries drop it. */
 export function isErrorFromLeadershipEnd(error: unknown, signal: AbortSignal): boolean {
   if (!signal.aborted || !(error instanceof Error)) return false;
   return error instanceof NotLeading || error.name === 'AbortError' || error.cause === signal.reason;

@@ -27,7 +27,7 @@ interface NextStateAndEffects {
   readonly effects: readonly StateMachineEffect[];
 }
 
-/** Applies one event to the election's state. Any event is accepted in any state. */
+/** Any event is accepted in any state. */
 export function stepElection(
   rules: StateMachineConfig,
   before: ElectionState,
@@ -60,7 +60,7 @@ function handleEvent(
     case 'read':
     case 'written':
     case 'failed':
-      // A response that does not belong to the request in flight is a late response to a cancelled request, so ignore it.
+      // Any other response is a late one to a cancelled request.
       return state.request?.id === event.id
         ? answer(rules, state, state.request, event)
         : { state, effects: [] };
@@ -102,8 +102,8 @@ function renewEarly(
 ): NextStateAndEffects {
   const { phase, request } = state;
   const mayAct = phase.name === 'leading' && !phase.closing;
-  // After one renewal ahead of schedule, allow no other until leadership is guaranteed again. Otherwise a wall clock that keeps jumping
-  // would cause a flood of requests.
+  // After one early renewal, allow no other until leadership is guaranteed again. Otherwise a wall clock that keeps jumping would cause a
+  // flood of requests.
   if (!mayAct || phase.hurried || request !== null || guaranteedLeadershipLeftMs(rules, state, at) > 0) {
     return { state, effects: [] };
   }
@@ -124,10 +124,7 @@ function conclude(
   return { state: next, effects: [...cancel, ...effects] };
 }
 
-/**
- * Starts one attempt to acquire or renew the Lease. If this candidate held the Lease when it last saw it, and the lease has not expired,
- * the attempt writes directly. Otherwise it reads the Lease first.
- */
+/** One attempt to acquire or renew. It reads the Lease first, unless this candidate held it when it last saw it, and it has not expired. */
 function attempt(
   rules: StateMachineConfig,
   state: ElectionState,
@@ -157,7 +154,7 @@ interface Replacement {
   readonly fast: boolean;
 }
 
-/** Sends an update that makes this candidate the holder: a renewal, or a takeover that increments `leaseTransitions`. */
+/** A renewal, or a takeover that increments `leaseTransitions`. */
 function replace(
   rules: StateMachineConfig,
   state: ElectionState,
@@ -173,10 +170,7 @@ function replace(
   return { state: next, effects: [...slow, { type: 'replace', id, timeoutMs, record, stored }] };
 }
 
-/**
- * Sends a request to create the missing Lease. If this candidate saw the Lease before its deletion, `leaseTransitions` continues from the
- * last seen value, because the leader's work may use that number as a fencing token.
- */
+/** After a deletion, `leaseTransitions` continues from the last value seen, because the leader's work may use it as a fencing token. */
 function create(
   rules: StateMachineConfig,
   state: ElectionState,
@@ -249,9 +243,9 @@ function observe(state: ElectionState, stored: StoredLease, now: MonotonicMs): E
 }
 
 /**
- * Whether the Lease's spec may have changed and changed back between two reads, which can happen if the holder's wall clock was set back. A
- * candidate must then restart its wait, or it would consider a live holder dead. True only if the resourceVersion differs and the reads are
- * a whole lease duration apart, so that metadata edits do not restart the wait of a candidate that keeps reading.
+ * Whether the spec may have changed and changed back between two reads, as it can if the holder's wall clock was set back. A candidate must
+ * then restart its wait, or it would consider a live holder dead. The reads must be a whole lease apart, so that metadata edits do not
+ * restart the wait of a candidate that keeps reading.
  */
 function mayHaveReturned(
   observed: NonNullable<ElectionState['observed']>,
@@ -286,8 +280,8 @@ function found(
   const isOurs = holder === rules.identity;
   const { phase } = state;
   if (phase.name === 'leading') {
-    // INVARIANT: a leadership term is uninterrupted. If the holder or `leaseTransitions` shows that another candidate has held the Lease
-    // meanwhile, this term ends, even if the Lease names this candidate again.
+    // INVARIANT: a term is uninterrupted. If another candidate has held the Lease meanwhile, it ends, even if the Lease names this
+    // candidate again.
     if (!isOurs || transitions !== phase.term.fence)
       return loseToAnother({ ...state, mayHold: isOurs }, phase.term);
   } else if (!isOurs && holder !== '' && isObservedLeaseUnexpired(state, request.triedAt)) {
@@ -307,8 +301,7 @@ function written(
   const seen = { ...state, observed: { stored, sinceMs: sent.monotonicMs, seenMs: sent.monotonicMs } };
   if (state.phase.name === 'releasing') return finish({ ...seen, mayHold: false });
   const { holder, transitions } = stored.record;
-  // Measure the write's round trip with both the monotonic and the wall clock. After the machine was suspended, a success response may
-  // arrive for a lease that has already expired.
+  // Both clocks count: after the machine was suspended, a success may arrive for a lease that has already expired.
   const isLate = elapsedUpperBoundMs(sent, event.at) >= rules.certainMs;
   if (state.phase.name === 'leading') {
     if (holder !== rules.identity || transitions !== state.phase.term.fence)
@@ -317,8 +310,8 @@ function written(
     const phase = { ...state.phase, hurried, term: { ...state.phase.term, renewed: sent } };
     return scheduleRetry(rules, { ...seen, phase }, event);
   }
-  // Do not start leading if the response came too late to guarantee leadership, or names another holder. If this candidate is the holder,
-  // its next attempt renews the Lease, and it leads once a response arrives in time.
+  // A late response guarantees no leadership. If this candidate is the holder, its next attempt renews, and it leads once a response
+  // arrives in time.
   if (isLate || holder !== rules.identity) return scheduleRetry(rules, seen, event);
   const term: LeadershipTermState = { renewed: sent, fence: transitions };
   const phase: ElectionPhase = { name: 'leading', term, closing: false, hurried: false };
@@ -338,8 +331,7 @@ function failed(
   const state = { ...before, request: null };
   const { name } = state.phase;
   if (name === 'releasing') {
-    // The release can conflict with this candidate's own last renewal, which may have been stored although it was cancelled. Read the Lease
-    // again, and retry the release.
+    // The release can conflict with this candidate's own last renewal, which may have been stored although it was cancelled.
     const isOutdated = event.conflict && request.kind === 'replace';
     return isOutdated ? sendRead(rules, state, event.at, event.at) : finish(state);
   }
@@ -350,8 +342,8 @@ function failed(
 }
 
 /**
- * Releases the Lease, but only if the read just made shows that this candidate still holds it. client-go before 0.38 relies on its last
- * observation instead, and may release another candidate's lease.
+ * Only if the read just made shows that this candidate still holds the Lease. client-go before 0.38 relies on its last observation instead,
+ * and may release another candidate's lease.
  */
 function sendRelease(
   rules: StateMachineConfig,
@@ -367,7 +359,6 @@ function sendRelease(
   return { state: next, effects: [{ type: 'replace', id, timeoutMs, record, stored }] };
 }
 
-/** Schedules the next attempt to acquire or renew the Lease, with jitter for a candidate that is not leading. */
 function scheduleRetry(
   rules: StateMachineConfig,
   state: ElectionState,
@@ -408,10 +399,7 @@ function finish(state: ElectionState): NextStateAndEffects {
   };
 }
 
-/**
- * Emits the effect for `onNewLeader` if the Lease's holder has changed. As in client-go, this happens only between attempts to acquire or
- * renew, so a holder seen in the middle of an attempt is not reported.
- */
+/** As in client-go, `onNewLeader` is called only between attempts, so a holder that is seen in the middle of one is not reported. */
 function report(state: ElectionState): NextStateAndEffects {
   const leader = state.observed?.stored.record.holder ?? '';
   if (state.request !== null || leader === state.reported) return { state, effects: [] };

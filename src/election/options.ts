@@ -102,10 +102,7 @@ export const electorOptionNames = Object.keys({
   random: true,
 } satisfies Record<keyof ElectorOptions, true>);
 
-/**
- * Finds unknown elector options, each with the most similar valid name. JavaScript callers have no compiler to catch a misspelt option,
- * whose default would apply silently.
- */
+/** JavaScript callers have no compiler to catch a misspelt option, whose default would apply silently. */
 export function findUnknownElectorOptions(
   options: ElectorOptions,
 ): readonly { readonly option: string; readonly didYouMean: string | undefined }[] {
@@ -114,7 +111,6 @@ export function findUnknownElectorOptions(
     .map((option) => ({ option, didYouMean: nearestName(option, electorOptionNames) ?? undefined }));
 }
 
-/** The elector's default logger, which emits warnings and errors as Node process warnings, and drops info messages. */
 export const processWarningLogger: Logger = { info: () => undefined, warn: emitWarning, error: emitWarning };
 
 /** A stack trace would be unreadable in JSON, so it goes into the process warning's `detail`, which Node prints verbatim. */
@@ -126,7 +122,7 @@ function emitWarning({ stack, ...fields }: { readonly stack?: unknown }, message
 /** LIMIT: a Node timer fires at once if its delay exceeds 31 bits of milliseconds. Waking early does not harm the elector. */
 const sleepMaxMs = 2 ** 31 - 1;
 
-/** Sleeps on a timer that keeps the process alive, so that a program does not exit while it waits for the election. */
+/** Its timer keeps the process alive, so that a program does not exit while it waits for the election. */
 export const sleepKeepingProcessAlive: Sleep = async (ms, signal) => {
   try {
     await delay(Math.min(ms, sleepMaxMs), undefined, { signal });
@@ -135,7 +131,7 @@ export const sleepKeepingProcessAlive: Sleep = async (ms, signal) => {
   }
 };
 
-/** The durations that the elector's options set. An explicit `undefined` is left out, or it would override a default. */
+/** An explicit `undefined` is left out, or it would override a default. */
 export function explicitElectionDurations({
   leaseDurationMs,
   renewDeadlineMs,

@@ -4,13 +4,10 @@ import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 
-/**
- * SOURCE: the folder in which a pod finds its ServiceAccount's namespace,
- * https://kubernetes.io/docs/tasks/run-application/access-api-from-pod/
- */
+/** SOURCE: https://kubernetes.io/docs/tasks/run-application/access-api-from-pod/ */
 const accountFolder = '/var/run/secrets/kubernetes.io/serviceaccount';
 
-/** Reads the namespace of this process's pod, and generates a unique holder identity `<hostname>_<uuid>`. Returns neither outside a pod. */
+/** Returns neither outside a pod. */
 export function readPodNamespaceAndIdentity(folder = accountFolder): {
   readonly namespace?: string;
   readonly identity?: string;

@@ -60,7 +60,7 @@ function asCount(found: unknown): number {
   return typeof found === 'number' && Number.isSafeInteger(found) && found > 0 ? found : 0;
 }
 
-/** Converts an election record to a Lease's `spec`. Empty times are left out, because the API server rejects them. */
+/** Empty times are left out, because the API server rejects them. */
 export function leaseSpecFromRecord(record: LeaseRecord): LeaseSpec {
   return {
     holderIdentity: record.holder,
@@ -72,7 +72,7 @@ export function leaseSpecFromRecord(record: LeaseRecord): LeaseSpec {
 }
 
 /**
- * Whether two election records are equal, which means that nobody has renewed, taken or released the Lease between the two reads.
+ * Equal records mean that nobody has renewed, taken or released the Lease in between.
  *
  * Resource versions are not compared, because repeated label edits would then keep a lease alive forever. Times are compared exactly, not
  * in whole seconds as in client-go, so two renewals within one second differ.

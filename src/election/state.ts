@@ -10,41 +10,32 @@ import type { MonotonicMs } from '../core/time.ts';
 import type { LeaseRecord, StoredLease } from './record.ts';
 import type { StateMachineConfig } from './timing.ts';
 
-/** One moment, as read from both the monotonic clock and the wall clock. The monotonic clock must be read first. */
+/** The monotonic clock must be read first. */
 export interface MonotonicAndWallTime {
   readonly monotonicMs: MonotonicMs;
   readonly wallMs: number;
 }
 
-/** An input to the election's state machine, with the current time and a random number in [0, 1) for the retry jitter. */
+/** `random` is in [0, 1), for the retry jitter. */
 export type StateMachineEvent = { readonly at: MonotonicAndWallTime; readonly random: number } & (
   | { readonly type: 'started' }
-  /** The timer that the state machine asked for has fired, possibly earlier than requested. */
+  /** The timer has fired, possibly earlier than requested. */
   | { readonly type: 'woke' }
-  /** A read of the Lease has succeeded. `stored` is null if the Lease does not exist. */
+  /** `stored` is null if the Lease does not exist. */
   | { readonly type: 'read'; readonly id: number; readonly stored: StoredLease | null }
-  /** A create or update of the Lease has succeeded. `stored` is the Lease that the API server returned. */
+  /** `stored` is what the API server returned. */
   | { readonly type: 'written'; readonly id: number; readonly stored: StoredLease }
-  /**
-   * A request for the Lease has failed. If `conflict` is true, another client wrote first and nothing was stored. Otherwise a failed write
-   * may still have been stored.
-   */
+  /** With `conflict`, another client wrote first and nothing was stored. Otherwise a failed write may still have been stored. */
   | { readonly type: 'failed'; readonly id: number; readonly conflict: boolean }
-  /** The elector was asked to stop gracefully, because its signal aborted or a callback threw. */
+  /** The elector's signal has aborted, or a callback has thrown. */
   | { readonly type: 'stopped' }
-  /**
-   * The leader's work asked whether this process still leads, at a moment when that was not guaranteed. The state machine may then renew
-   * the Lease ahead of schedule.
-   */
+  /** The leader's work asked whether it still leads, when that was not guaranteed. The Lease may then be renewed early. */
   | { readonly type: 'doubted' }
-  /**
-   * The leader's work, which the state machine asked the elector to stop, and `onStoppedLeading` have finished, so the Lease may be
-   * released.
-   */
+  /** The leader's work and `onStoppedLeading` have finished, so the Lease may be released. */
   | { readonly type: 'concluded' }
 );
 
-/** A side effect that the state machine asks the elector to perform. The elector performs effects in order. */
+/** The elector performs effects in order. */
 export type StateMachineEffect =
   | { readonly type: 'read'; readonly id: number; readonly timeoutMs: number }
   | {
@@ -61,24 +52,24 @@ export type StateMachineEffect =
       readonly stored: StoredLease;
     }
   | { readonly type: 'cancel' }
-  /** Tells the elector to replace its timer with one that fires after `afterMs`. Null only cancels the timer. */
+  /** Replaces the timer. Null only cancels it. */
   | { readonly type: 'wake'; readonly afterMs: number | null }
-  /** Tells the elector to call `onNewLeader`, because the holder has changed. `identity` is empty if there is none. */
+  /** Calls `onNewLeader`. `identity` is empty if there is no holder. */
   | { readonly type: 'leader'; readonly identity: string }
-  /** Tells the elector that this process has become the leader, so that it calls `onStartedLeading`. */
+  /** Calls `onStartedLeading`. */
   | { readonly type: 'lead'; readonly fence: number; readonly token: string }
-  /** Tells the elector to stop the leader's work, if any, and to send the event `concluded` once the work has finished. */
+  /** Stops the leader's work, if any. The event `concluded` follows once it has finished. */
   | { readonly type: 'end'; readonly why: 'stopped' | 'lost' }
-  /** Tells the elector to count a renewal that had to read the Lease first, which client-go's metrics call the slow path. */
+  /** Counts a renewal that had to read the Lease first, as client-go's metrics do. */
   | { readonly type: 'slowpath' }
-  /** Tells the elector that this candidate's part in the election is over, so that `Elector.run` resolves. */
+  /** Lets `Elector.run` resolve. */
   | { readonly type: 'finish' };
 
 /** One uninterrupted period of leadership. `fence` is the Lease's `leaseTransitions` during that period. */
 export interface LeadershipTermState {
   /**
-   * When the leader sent its latest successful renewal.
-   * INVARIANT: this is never the time of the response, because other candidates may start counting the lease before the response arrives.
+   * When the latest successful renewal was sent. INVARIANT: never the time of the response, because other candidates may start counting the
+   * lease before that arrives.
    */
   readonly renewed: MonotonicAndWallTime;
   readonly fence: number;
@@ -87,8 +78,8 @@ export interface LeadershipTermState {
 export type ElectionPhase =
   | { readonly name: 'acquiring' }
   /**
-   * The phase in which this process is the leader. `closing` means that the elector is stopping, but keeps renewing until the leader's work
-   * has finished. `hurried` means that an early renewal was already sent because leadership was not guaranteed.
+   * `closing`: the elector is stopping, but renews until the leader's work has finished. `hurried`: an early renewal was already sent
+   * because leadership was not guaranteed.
    */
   | {
       readonly name: 'leading';
@@ -97,8 +88,8 @@ export type ElectionPhase =
       readonly hurried: boolean;
     }
   /**
-   * The phase after this process has stopped competing or lost leadership, while the leader's work may still be shutting down. If another
-   * candidate took the Lease, `replaced` holds the leadership term that this process lost.
+   * This process has stopped competing or has lost, and its work may still be shutting down. `replaced` is its term, if another candidate
+   * took the Lease.
    */
   | { readonly name: 'ended'; readonly replaced?: LeadershipTermState }
   | { readonly name: 'releasing'; readonly until: MonotonicMs }
@@ -108,32 +99,29 @@ export interface InFlightLeaseRequest {
   readonly id: number;
   readonly kind: 'read' | 'create' | 'replace';
   readonly sent: MonotonicAndWallTime;
-  /** The start of the attempt to acquire or renew that this request belongs to. An attempt may consist of several requests. */
+  /** The start of the attempt, which may consist of several requests. */
   readonly triedAt: MonotonicAndWallTime;
   readonly until: MonotonicMs;
-  /** Whether the request is a renewal sent without reading the Lease first, which client-go calls the fast path. */
+  /** A renewal without reading the Lease first, which client-go calls the fast path. */
   readonly fast: boolean;
 }
 
 export interface ElectionState {
   readonly phase: ElectionPhase;
-  /** The Lease as this candidate last read or wrote it; null before the first response that contains the Lease. */
+  /** The Lease as this candidate last read or wrote it; null before that. */
   readonly observed: {
     readonly stored: StoredLease;
-    /**
-     * When this candidate first saw the Lease with its current holder and renewal time. The lease duration is counted from this moment, as
-     * with client-go's `observedTime`.
-     */
+    /** When it first saw the current record. The lease counts from then, as with client-go's `observedTime`. */
     readonly sinceMs: MonotonicMs;
-    /** When this candidate most recently read or wrote the Lease, whether or not the Lease had changed. */
+    /** When it last read or wrote the Lease, changed or not. */
     readonly seenMs: MonotonicMs;
   } | null;
-  /** The holder identity that was last reported to `onNewLeader`; empty for no holder. */
+  /** What `onNewLeader` was last told; empty for no holder. */
   readonly reported: string;
   readonly request: InFlightLeaseRequest | null;
-  /** When the next attempt to acquire or renew the Lease is due. Ignored while a request is in flight. */
+  /** When the next attempt is due. Ignored while a request is in flight. */
   readonly tryAt: MonotonicMs;
-  /** Whether a write that makes this candidate the holder may have been stored, so that there may be a Lease to release. */
+  /** A write that makes this candidate the holder may have been stored, so there may be a Lease to release. */
   readonly mayHold: boolean;
   readonly lastId: number;
 }
@@ -149,14 +137,14 @@ export const initialElectionState: ElectionState = {
 };
 
 /**
- * LIMIT: the wall clock counts as set back if it has fallen this far behind the monotonic clock. Smaller differences are noise: both clocks
- * are read within microseconds of each other, and NTP slews them alike.
+ * LIMIT: if the wall clock falls less far behind the monotonic clock, that is noise: both are read within microseconds of each other, and
+ * NTP slews them alike.
  */
 const setBackMinMs = 50;
 
 /**
- * For how many milliseconds after the moment `at` this process is guaranteed to remain the leader. 0 if the process is not leading, is
- * stopping, or cannot be sure because its wall clock was set back.
+ * For how much longer leadership is guaranteed. 0 if this process is not leading, is stopping, or cannot be sure because its wall clock was
+ * set back.
  */
 export function guaranteedLeadershipLeftMs(
   rules: StateMachineConfig,
@@ -168,9 +156,8 @@ export function guaranteedLeadershipLeftMs(
 }
 
 /**
- * For how long this process has held the Lease without renewing it, by the monotonic clock, for the health check. Null if the process is
- * not the holder, or if no leader work can be running: before leadership starts, and during the release of the Lease, which takes long in
- * an outage.
+ * For the health check. Null if this process is not the holder, or if no leader work can be running: before leadership starts, and during
+ * the release, which takes long in an outage.
  */
 export function leaseHeldWithoutRenewalMs(
   rules: StateMachineConfig,
@@ -182,10 +169,7 @@ export function leaseHeldWithoutRenewalMs(
   return at.monotonicMs - observed.sinceMs;
 }
 
-/**
- * The time since this process last renewed the Lease, if another candidate has taken the Lease and this process's leader work is still
- * running. Otherwise null.
- */
+/** Null unless another candidate has taken the Lease and this process's leader work still runs. */
 export function replacedLeaderRenewalAgeMs(
   { phase }: ElectionState,
   at: MonotonicAndWallTime,
@@ -194,17 +178,13 @@ export function replacedLeaderRenewalAgeMs(
   return at.monotonicMs - phase.replaced.renewed.monotonicMs;
 }
 
-/**
- * An upper bound on the time between two moments: the larger of the monotonic clock's and the wall clock's difference. Infinity if the wall
- * clock was set back in between.
- */
+/** Infinity if the wall clock was set back in between. */
 export function elapsedUpperBoundMs(then: MonotonicAndWallTime, now: MonotonicAndWallTime): number {
   const ranMs = now.monotonicMs - then.monotonicMs;
   const shownMs = now.wallMs - then.wallMs;
   return shownMs < ranMs - setBackMinMs ? Infinity : Math.max(ranMs, shownMs);
 }
 
-/** Whether this process leads, but has gone without a renewal for so long, by the monotonic clock, that it must give up. */
 export function hasLeadershipExpired(
   rules: StateMachineConfig,
   { phase }: ElectionState,
@@ -213,7 +193,7 @@ export function hasLeadershipExpired(
   return phase.name === 'leading' && at.monotonicMs - phase.term.renewed.monotonicMs >= rules.certainMs;
 }
 
-/** Whether the Lease that this candidate last saw is unexpired, counted from when it first saw the latest renewal. */
+/** Counted from when this candidate first saw the latest renewal. */
 export function isObservedLeaseUnexpired({ observed }: ElectionState, at: MonotonicAndWallTime): boolean {
   if (observed === null) return false;
   return at.monotonicMs - observed.sinceMs < observed.stored.record.durationSeconds * 1000;

@@ -23,7 +23,7 @@ export interface ElectionTiming {
 }
 
 /**
- * The default durations of an election, which are those of Kubernetes' own components.
+ * The durations of Kubernetes' own components.
  * SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/config/v1alpha1/defaults.go
  */
 export const defaultElectionTiming: ElectionTiming = {
@@ -42,22 +42,18 @@ export const jitterFactor = 1.2;
  * faster. Under NTP, clock rates differ by 0.05 %, or by a few percent during a correction.
  */
 const marginRatio = 1 / 20;
-/**
- * LIMIT: the shortest timeout of a Lease request. As in client-go, the timeout is otherwise half the renew deadline, so that a hung request
- * can be retried.
- */
+/** LIMIT: as in client-go, the timeout is otherwise half the renew deadline, so that a hung request can be retried. */
 const requestTimeoutMinMs = 1_000;
 
-/** The fixed configuration of the election's state machine, derived from the elector's options. */
 export interface StateMachineConfig {
   readonly identity: string;
   readonly leaseDurationSeconds: number;
   readonly renewDeadlineMs: number;
   readonly retryPeriodMs: number;
   readonly requestTimeoutMs: number;
-  /** For how long a successful renewal guarantees leadership, counted from when the renewal was sent. */
+  /** For how long a renewal guarantees leadership, counted from when it was sent. */
   readonly certainMs: number;
-  /** Whether the elector releases the Lease when its leadership ends, instead of letting the lease expire. */
+  /** Whether the Lease is released when leadership ends, instead of being left to expire. */
   readonly releases: boolean;
 }
 
@@ -66,10 +62,7 @@ interface CandidateSettings {
   readonly releases: boolean;
 }
 
-/**
- * Derives the configuration of the election's state machine from the user's durations, which must have passed `checkTiming` and
- * `checkLeaseDurationSeconds`.
- */
+/** `timing` must have passed `checkTiming` and `checkLeaseDurationSeconds`. */
 export function deriveStateMachineConfig(
   timing: ElectionTiming,
   candidacy: CandidateSettings,
@@ -88,10 +81,10 @@ export function deriveStateMachineConfig(
 }
 
 /**
- * Returns a warning if the lease duration is shorter than the renew deadline plus the retry period and a margin; otherwise null.
+ * Null if the lease covers the renew deadline, the retry period and a margin.
  *
- * lockwarden's elector stops in time with any durations. client-go counts its lease from the response to a renewal, so with such durations
- * one slow response can give it two leaders at once.
+ * This elector stops in time with any durations. client-go counts its lease from the response to a renewal, so with a shorter lease one
+ * slow response can give it two leaders at once.
  */
 export function riskyTimingWarning(timing: ElectionTiming): string | null {
   const { leaseDurationMs, renewDeadlineMs, retryPeriodMs } = timing;
@@ -106,7 +99,7 @@ function marginOf({ leaseDurationMs }: ElectionTiming): number {
 }
 
 /**
- * Validates the lease duration, renew deadline and retry period with the same checks as client-go, in the same order.
+ * The same checks as client-go's, in the same order.
  *
  * @throws LockwardenError `UsageInvalid`
  */
@@ -126,7 +119,7 @@ export function checkTiming({ leaseDurationMs, renewDeadlineMs, retryPeriodMs }:
 }
 
 /**
- * Validates the lease duration after rounding it down to whole seconds, as the Lease stores it. client-go has no such check.
+ * Checks the duration in whole seconds, as the Lease stores it. client-go has no such check.
  *
  * @throws LockwardenError `UsageInvalid`
  */
@@ -145,11 +138,6 @@ export function checkLeaseDurationSeconds({ leaseDurationMs, renewDeadlineMs }: 
   );
 }
 
-/**
- * Checks a precondition on the arguments that a user has passed to the election library.
- *
- * @throws LockwardenError `UsageInvalid` with `message` if `holds` is false
- */
 export function requireValidArgument(holds: boolean, message: string): void {
   if (!holds) throw new LockwardenError('UsageInvalid', message);
 }

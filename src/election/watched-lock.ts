@@ -4,10 +4,9 @@ import type { ElectionLock } from './lease-lock.ts';
 import { leaseRecordFromSpec, type LeaseObject } from './record.ts';
 
 /**
- * Wraps an election lock, so that a standby candidate's reads of the Lease are answered from a watch cache where that is safe.
- * INVARIANT: the cache is used only if it shows a newer renewal by the same other holder as the previous read. Such a renewal only makes
- * the standby wait longer, so every takeover still follows a read from etcd. If the watch hangs or lags, it shows no newer renewal, and the
- * read goes to the API server.
+ * INVARIANT: the watch is used only if it shows a newer renewal by the same other holder as the previous read. That only makes the standby
+ * wait longer, so every takeover still follows a read from etcd. If the watch hangs or lags, it shows no newer renewal, and the read goes
+ * to the API server.
  */
 export function lockWithWatchCachedReads(
   lock: ElectionLock,
