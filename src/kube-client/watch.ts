@@ -77,8 +77,6 @@ interface WatchOptions {
   readonly logger: Logger;
   readonly sleep: Sleep;
   readonly backoff?: BackoffOptions;
-  /** The time without events or bookmarks after which a watch counts as dead, unless a list shows that it missed nothing. */
-  readonly idleMs?: number;
   /**
    * How often to compare the watch with a fresh list, to detect an API server whose watch cache is stuck but still sends bookmarks. Only
    * for a collection that is seldom written and has no client-side filter. Default: never.
@@ -105,15 +103,16 @@ interface WatchStatus {
  */
 const watchSecondsMin = 300;
 /**
- * LIMIT: the API server sends a bookmark every 60 to 75 seconds, so two in a row were lost; a false alarm costs one reconnection. This is
+ * LIMIT: a watch that is silent this long counts as dead, unless a list shows that it missed nothing.
+ * The API server sends a bookmark every 60 to 75 seconds, so two in a row were lost; a false alarm costs one reconnection. This is
  * the last resort: TCP keep-alive notices a dead peer after 40 s (`connections.ts`), and a replica notices missing events sooner
  * (`webhook/canary/prober.ts`).
  * SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/storage/cacher/cacher.go (defaultBookmarkFrequency)
  */
-const idleMsDefault = 150_000;
+const idleMs = 150_000;
 /**
  * LIMIT: after this share of the idle timeout, a silent watch is checked against a list. One that gets bookmarks is never silent for so
- * long, and the rest, 15 s by default, is enough for a list of many pages.
+ * long, and the remaining 15 s are enough for a list of many pages.
  */
 const quietShare = 0.9;
 /** LIMIT: a connection that lasts this long is healthy. One that ends sooner without events points to a failing server. */
@@ -137,7 +136,6 @@ export class Watch<T> {
   readonly #logger: Logger;
   readonly #sleep: Sleep;
   readonly #random: () => number;
-  readonly #idleMs: number;
   readonly #compareEveryMs: WatchOptions['compareEveryMs'];
   readonly #backoff: Backoff;
   readonly #tracked: WatchedObjectUidTracker<T>;
@@ -179,7 +177,6 @@ export class Watch<T> {
     this.#logger = options.logger;
     this.#sleep = options.sleep;
     this.#random = options.random ?? Math.random;
-    this.#idleMs = options.idleMs ?? idleMsDefault;
     this.#compareEveryMs = options.compareEveryMs;
     this.#backoff = new Backoff({ ...options.backoff, random: this.#random });
     this.#tracked = new WatchedObjectUidTracker(resource.passes ?? (() => true));
@@ -354,7 +351,7 @@ export class Watch<T> {
       if (await quiet) return;
       if (!(await silent)) throw error;
       this.#isSilent = true;
-      throw new KubeError('timeout', `the watch was silent for ${this.#idleMs} ms`, { cause: error });
+      throw new KubeError('timeout', `the watch was silent for ${idleMs} ms`, { cause: error });
     } finally {
       over.abort();
       stream.close();
@@ -364,7 +361,7 @@ export class Watch<T> {
 
   /** Resolves to whether the idle timeout closed the stream. */
   async #closeWhenSilent(stream: KubeStream, over: AbortSignal): Promise<boolean> {
-    if (!(await this.#untilIdle(this.#idleMs, over))) return false;
+    if (!(await this.#untilIdle(idleMs, over))) return false;
     stream.close();
     return true;
   }
@@ -374,10 +371,10 @@ export class Watch<T> {
    * without an error, in case its connection has died unnoticed.
    */
   async #closeWhenQuiet(stream: KubeStream, over: AbortSignal): Promise<boolean> {
-    const quietMs = this.#idleMs * quietShare;
+    const quietMs = idleMs * quietShare;
     while (await this.#untilIdle(quietMs, over)) {
       // If this process was frozen, the whole idle timeout may have passed. The idle timer then closes the watch, so no list is needed.
-      if (this.#silentMs >= this.#idleMs) return false;
+      if (this.#silentMs >= idleMs) return false;
       const progress = { version: this.#version, tracked: this.#tracked.size };
       if ((await isWatchUpToDate(this.#client, this.#resource, progress, over)) === true) {
         this.#isSilent = false;
