@@ -13,6 +13,7 @@ export function review(
   after: JsonObject,
   client: string,
   pod = 'controller-7d9c5bcbf6-x2x8v',
+  podUid = '6f2a0f0e-5ad5-4f5d-9f3a-3d1c6d1f7d9e',
 ): string {
   const isLease = after['kind'] === 'Lease';
   const [kind, resource] = isLease ? [leaseKind, leaseResource] : [configMapKind, configMapResource];
@@ -32,7 +33,7 @@ export function review(
       groups: ['system:serviceaccounts', 'system:serviceaccounts:team', 'system:authenticated'],
       extra: {
         'authentication.kubernetes.io/pod-name': [pod],
-        'authentication.kubernetes.io/pod-uid': ['6f2a0f0e-5ad5-4f5d-9f3a-3d1c6d1f7d9e'],
+        'authentication.kubernetes.io/pod-uid': [podUid],
       },
     },
     object: after,

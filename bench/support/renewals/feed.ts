@@ -24,10 +24,10 @@ const tickMs = 1;
 const batchMax = 100;
 
 /** The first `expired` of them have expired. */
-export function newLeases(count: number, expired: number): Lease[] {
+export function newLeases(count: number, expired: number, liveSeconds = leaseSeconds): Lease[] {
   const renewedMs = Date.now() - 10_000;
   return Array.from({ length: count }, (_, index) => {
-    const seconds = index < expired ? 1 : leaseSeconds;
+    const seconds = index < expired ? 1 : liveSeconds;
     return { index, version: 1e9 + index, term: 0, seconds, acquiredMs: renewedMs, renewedMs };
   });
 }
@@ -86,10 +86,10 @@ export class Feed {
     return this.#watched.promise;
   }
 
-  /** Renews the Leases with a long duration in turns. Resolves to the renewals that the client has taken: fewer, if it cannot follow. */
+  /** Renews the live Leases in turns. Resolves to the renewals that the client has taken: fewer, if it cannot follow. */
   async renew(perSecond: number, seconds: number): Promise<number> {
     const startMs = Date.now();
-    const renewed = this.leases.filter((lease) => lease.seconds === leaseSeconds);
+    const renewed = this.leases.filter((lease) => lease.seconds > 1);
     let sent = 0;
     while (Date.now() - startMs < seconds * 1_000) {
       const due = Math.floor(((Date.now() - startMs) * perSecond) / 1_000) - sent;

@@ -21,6 +21,7 @@ export const nameOf = ({ index }: Lease): string => `elector-${index}`;
 export const podOf = (lease: Lease): string => `${nameOf(lease)}-7d4b9c6f5-x${lease.term}`;
 export const uidOf = ({ index }: Lease): string =>
   `d3a0a5e6-42a4-4ab3-8ac6-${String(index).padStart(12, '0')}`;
+export const podUidOf = (lease: Lease): string => String(lease.term).padStart(8, '0') + uidOf(lease).slice(8);
 const holderOf = (lease: Lease): string => `${podOf(lease)}_${uidOf(lease)}`;
 
 /** Written as text, because the feed must cost less than those who read it. */

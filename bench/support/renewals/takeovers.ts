@@ -17,7 +17,7 @@ import {
 } from '../../../src/webhook/facts/fact-shard.ts';
 import { review } from '../bodies.ts';
 import type { Feed } from './feed.ts';
-import { asJson, nameOf, namespaceOf, podOf, uidOf, type Lease } from './leases.ts';
+import { asJson, nameOf, namespaceOf, podOf, podUidOf, uidOf, type Lease } from './leases.ts';
 
 /** LIMIT: 1,200 a minute, as when a node pool is replaced. A round of fifteen seconds has enough of them for a 99th percentile. */
 export const takeoversPerSecond = 20;
@@ -31,44 +31,55 @@ const agent = new Agent({ keepAlive: true, rejectUnauthorized: false });
 let next = 0;
 
 /** Resolves to the latencies in milliseconds. A late answer does not delay the next review. @throws Error if one is rejected */
-export async function takeOver(feed: Feed, port: number, seconds: number): Promise<readonly number[]> {
+export async function takeOver(feed: Feed, url: string, seconds: number): Promise<readonly number[]> {
   const turns = Array.from({ length: seconds * takeoversPerSecond }, async (_, turn) => {
     await sleep((1_000 * turn) / takeoversPerSecond);
     const before = feed.leases[next++ % expiredLocks];
     if (before === undefined) throw new Error('there are too few locks');
-    const after = { ...before, term: before.term + 1, acquiredMs: Date.now(), renewedMs: Date.now() };
-    const startMs = performance.now();
-    const answer = await post(port, review(objectOf(before), objectOf(after), '', podOf(after)));
+    const [after, startMs] = [takenOver(before), performance.now()];
+    if (!(await isAllowed(agent, url, before, after))) throw new Error('a takeover was rejected');
     const tookMs = performance.now() - startMs;
-    if (!answer.includes('"allowed":true')) throw new Error(`a takeover was rejected: ${answer}`);
     feed.store([after]);
     return tookMs;
   });
   return Promise.all(turns);
 }
 
-function post(port: number, body: string): Promise<string> {
-  return new Promise((resolve, reject) => {
-    const options = { method: 'POST', agent, headers: { 'content-type': 'application/json' } };
-    request(`https://127.0.0.1:${port}/validate?timeout=2s`, options, (answer) => resolve(text(answer)))
-      .on('error', reject)
-      .end(body);
-  });
+export function takenOver(before: Lease): Lease {
+  return { ...before, term: before.term + 1, acquiredMs: Date.now(), renewedMs: Date.now() };
 }
 
-/** Stores the facts that replicas would have shared about all Leases. They would need minutes, because they limit their rate. */
+/** Asks a webhook about the write of a new holder. */
+export async function isAllowed(via: Agent, url: string, before: Lease, after: Lease): Promise<boolean> {
+  const options = { method: 'POST', agent: via, headers: { 'content-type': 'application/json' } };
+  const answer = await new Promise<string>((resolve, reject) => {
+    request(`${url}?timeout=2s`, options, (response) => resolve(text(response)))
+      .on('error', reject)
+      .end(review(objectOf(before), objectOf(after), '', podOf(after), podUidOf(after)));
+  });
+  if (!answer.includes('"allowed":')) throw new Error(`this is no answer to a review: ${answer}`);
+  return answer.includes('"allowed":true');
+}
+
+/** Replaces the shared facts by those that replicas would have about all Leases. They would need minutes, because they limit their rate. */
 export async function shareFacts(
   client: KubeClient,
   namespace: string,
   leases: readonly Lease[],
 ): Promise<void> {
+  const path = `/api/v1/namespaces/${namespace}/configmaps`;
+  await client.request({
+    method: 'DELETE',
+    path,
+    query: { labelSelector: 'lockwarden.dev/component=facts' },
+  });
   for (const [name, facts] of Map.groupBy(leases.map(factsOf), ({ lock }) => factsConfigMapNameOf(lock))) {
     const body = buildFactsConfigMap(
       name,
       namespace,
       mergeFactsIntoLines(new Map(), facts, monotonicMs(0)).lines,
     );
-    await client.request({ method: 'POST', path: `/api/v1/namespaces/${namespace}/configmaps`, body });
+    await client.request({ method: 'POST', path, body });
   }
 }
 
@@ -78,7 +89,7 @@ function factsOf(lease: Lease): LockWithSharedFacts {
     namespaceOf(lease),
     uidOf(lease),
   ];
-  const pod = { namespace, name: podOf(lease), uid };
+  const pod = { namespace, name: podOf(lease), uid: podUidOf(lease) };
   const assertion = {
     uid,
     version: lease.version,
