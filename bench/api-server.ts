@@ -16,7 +16,7 @@
  */
 import { parseArgs } from 'node:util';
 
-import { managedFieldsEntriesMax } from '../src/core/lock.ts';
+import { stampsMax } from '../src/core/lock.ts';
 import { objectAt, type JsonObject } from '../src/core/locks/json.ts';
 import { startServe, untilInCharge, type ServeProcess } from '../test/integration/support/serve-process.ts';
 import { ownNamespace } from '../test/integration/support/stand-in.ts';
@@ -97,7 +97,7 @@ async function prepareCluster(): Promise<void> {
 /** Resolves once the API server has loaded the stand-in. */
 async function untilStandInLoaded(): Promise<void> {
   // The stand-in rejects a flood of stamps even while it sleeps, and it runs before webhooks.
-  const managedFields = Array.from({ length: 2 * managedFieldsEntriesMax }, (_, index) => ({
+  const managedFields = Array.from({ length: 2 * stampsMax }, (_, index) => ({
     manager: `manager-${index}`,
     operation: 'Apply',
     apiVersion: 'coordination.k8s.io/v1',

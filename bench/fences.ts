@@ -7,7 +7,7 @@
 import { parseArgs } from 'node:util';
 
 import { createKubeClient } from '../src/kube-client/client.ts';
-import { fencePolicyAndBindings, fenceAdmissionPolicyNameOf } from '../src/features/fences/objects.ts';
+import { fenceObjects, fencePolicyName } from '../src/features/fences/objects.ts';
 import { Namespace } from '../test/unit/kube-client/support/cluster.ts';
 import { createFencedTeam, install, podNames } from '../test/integration/support/fenced-team.ts';
 import { allPermissions, createTestNamespace } from '../test/support/identities.ts';
@@ -36,7 +36,7 @@ async function leaderWithFences(count: number): Promise<Write> {
     count === 0 ? elsewhere : {},
   );
   for (let index = 1; index < count; index += 1)
-    for (const object of fencePolicyAndBindings({ ...team.fence, name: `operator-${index}` }))
+    for (const object of fenceObjects({ ...team.fence, name: `operator-${index}` }))
       await install(fenced.client, object);
   return leaderOf(team);
 }
@@ -46,7 +46,7 @@ async function leaderWithEmptyPolicy(): Promise<Write> {
   const team = await createFencedTeam(fenced.kubeconfig, fenced.client, 'bench', {});
   await fenced.client.request({
     method: 'PATCH',
-    path: `/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies/${fenceAdmissionPolicyNameOf(team.fence)}`,
+    path: `/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies/${fencePolicyName(team.fence)}`,
     contentType: 'application/merge-patch+json',
     body: {
       spec: {

@@ -11,18 +11,18 @@
  */
 import type { KubeClient } from '../src/kube-client/client.ts';
 import { emptyLockRecord } from '../src/core/lock.ts';
-import { violationReasonDescriptions } from '../src/core/reasons.ts';
+import { reasonDescriptions } from '../src/core/reasons.ts';
 import { FenceQuota } from '../src/features/fences/limits.ts';
 import { listFences } from '../src/features/fences/listed.ts';
-import { fencePolicyAndBindings } from '../src/features/fences/objects.ts';
+import { fenceObjects } from '../src/features/fences/objects.ts';
 import { builtInResources } from '../src/features/fences/resources.ts';
 import { PolicyAdmissionLinter } from '../src/features/lint/policy-review.ts';
 import type { AdmissionRequest } from '../src/webhook/judge/review.ts';
-import { checkHolderCanBeReelected } from '../src/features/lint/lock-out.ts';
-import { groupNamespacesByWebhookSettings } from '../src/policy/classes.ts';
+import { checkReelection } from '../src/features/lint/lock-out.ts';
+import { classifyNamespaces } from '../src/policy/classes.ts';
 import type { PolicyRef } from '../src/policy/policy-ref.ts';
 import { PolicyStore } from '../src/policy/store.ts';
-import { standInScopeFromPolicies } from '../src/features/stand-in/scope-of-policies.ts';
+import { standInScopeOf } from '../src/features/stand-in/scope-of-policies.ts';
 import { collectedHeapBytes } from '../test/support/heap.ts';
 import { writeResult } from './support/result.ts';
 
@@ -40,7 +40,7 @@ const conditions = (expression: string, many = 16): object[] =>
 const ones = `[${times(60, () => '1').join()}]`;
 const wide = times(74, () => '1==1').join('&&');
 const rules = (id: number): object[] =>
-  Object.keys(violationReasonDescriptions).map((reason) => ({
+  Object.keys(reasonDescriptions).map((reason) => ({
     reason,
     enforcement: id % 2 === 0 ? 'Deny' : 'Warn',
   }));
@@ -182,15 +182,15 @@ function measurePolicies(kind: PolicyRef['kind'], specOf: (id: number) => object
   };
   const read = Math.round(times(Number(count), put).reduce((sum, ms) => sum + ms));
   const classes = (): unknown => [
-    groupNamespacesByWebhookSettings(store, ['Lease'], own),
-    groupNamespacesByWebhookSettings(store, ['ConfigMap', 'Endpoints'], own),
+    classifyNamespaces(store, ['Lease'], own),
+    classifyNamespaces(store, ['ConfigMap', 'Endpoints'], own),
   ];
-  const change = timed(() => [classes(), standInScopeFromPolicies(store, own)]);
+  const change = timed(() => [classes(), standInScopeOf(store, own)]);
   const idle = timed(classes);
   const heap = Math.round(heapMiB() - before);
   const judge = timed(() => {
     const effective = store.effectiveFor(lock);
-    return effective && checkHolderCanBeReelected(lock, holding, effective);
+    return effective && checkReelection(lock, holding, effective);
   });
   const review = timeReview(store, kind, received(specOf(Number(count) + 1)));
   return {
@@ -234,7 +234,7 @@ async function measureFences(writesOf: (id: number) => object[]): Promise<object
     [];
   const allowance = new FenceQuota(builtInResources);
   const kept = listed.flatMap(({ content }) =>
-    'lock' in content && allowance.add(content) === null ? [fencePolicyAndBindings(content)] : [],
+    'lock' in content && allowance.add(content) === null ? [fenceObjects(content)] : [],
   );
   const read = Math.round(cpuMs() - startedAt);
   const heap = Math.round(heapMiB() - before);

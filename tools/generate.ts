@@ -7,14 +7,14 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { format } from 'prettier';
 import { parse, stringify } from 'yaml';
-import { apiGroup, clusterLockPolicyKindDefinition, lockPolicyKindDefinition } from '../src/policy/api.ts';
-import { lockFenceKindDefinition } from '../src/features/fences/api.ts';
+import { apiGroup, clusterPolicyDefinition, lockPolicyDefinition } from '../src/policy/api.ts';
+import { lockFenceKind } from '../src/features/fences/api.ts';
 import { buildCrd, fenceColumns, type CustomResourceDefinition } from './schemas/crd.ts';
 import { editorSchemaOf } from '../src/policy/json-schema.ts';
 import { rejectionRecordJsonSchema } from './schemas/record.ts';
 import { suiteJsonSchema } from '../src/commands/test/format.ts';
 import type { JsonObject } from '../src/core/locks/json.ts';
-import { leaseWatchAnchorObjects } from '../src/webhook/registration/anchors.ts';
+import { anchorObjects } from '../src/webhook/registration/anchors.ts';
 import { noOpStandInObjects } from '../src/features/stand-in/policies.ts';
 import { dashboard } from './monitoring/dashboard.ts';
 import { prometheusRule } from './monitoring/prometheus-rule.ts';
@@ -57,11 +57,8 @@ async function crdManifest(crd: CustomResourceDefinition): Promise<string> {
 /** The generated files: their texts by path in the checkout. */
 export async function generated(): Promise<ReadonlyMap<string, string>> {
   const files = new Map<string, string>();
-  files.set(
-    'manifests/components/fences/crd.yaml',
-    await crdManifest(buildCrd(lockFenceKindDefinition, fenceColumns)),
-  );
-  for (const policyKind of [lockPolicyKindDefinition, clusterLockPolicyKindDefinition]) {
+  files.set('manifests/components/fences/crd.yaml', await crdManifest(buildCrd(lockFenceKind, fenceColumns)));
+  for (const policyKind of [lockPolicyDefinition, clusterPolicyDefinition]) {
     const schema = await formatJson(editorSchemaOf(policyKind));
     files.set(
       `manifests/crds/${apiGroup}_${policyKind.plural}.yaml`,
@@ -71,8 +68,8 @@ export async function generated(): Promise<ReadonlyMap<string, string>> {
   }
   files.set('manifests/base/stand-in.yaml', await admissionManifest(standInHeader, noOpStandInObjects));
   const anchors = {
-    'manifests/base/anchor.yaml': leaseWatchAnchorObjects('Validating'),
-    'manifests/components/mutating-anchor/anchor.yaml': leaseWatchAnchorObjects('Mutating'),
+    'manifests/base/anchor.yaml': anchorObjects('Validating'),
+    'manifests/components/mutating-anchor/anchor.yaml': anchorObjects('Mutating'),
   };
   for (const [path, objects] of Object.entries(anchors))
     files.set(path, await admissionManifest(anchorHeader, objects));

@@ -10,7 +10,7 @@ import {
   type GoBuildOptions,
   type GoProgram,
 } from '../src/commands/start/sandbox/go-program.ts';
-import { runShowingElapsedTime } from '../src/text/print/progress.ts';
+import { withElapsedTime } from '../src/text/print/progress.ts';
 
 /** LIMIT: a Go program's cache key has 64 bits of the digest of its sources, which is enough to tell its versions apart. */
 const keyDigits = 16;
@@ -28,7 +28,7 @@ export async function buildGoProgramIfNotCached(
   const { name } = program;
   const make = async (folder: string): Promise<string> => {
     const { version } = await findGo(program.moduleDir, options);
-    await runShowingElapsedTime(`building ${name} with ${version}`, options, () =>
+    await withElapsedTime(`building ${name} with ${version}`, options, () =>
       goBuild(program, folder, options),
     );
     return 'build';

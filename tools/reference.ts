@@ -1,11 +1,11 @@
 /** The reference pages of the CRD fields and of the commands, from their definitions. `npm run generate` writes them. */
 import type { Command, Option } from 'commander';
 import { buildCommandTree } from '../src/commands/program.ts';
-import { lockFenceKindDefinition } from '../src/features/fences/api.ts';
+import { lockFenceKind } from '../src/features/fences/api.ts';
 import type { JsonSchema } from '../src/text/input/json-schema.ts';
 import {
-  clusterLockPolicyKindDefinition,
-  lockPolicyKindDefinition,
+  clusterPolicyDefinition,
+  lockPolicyDefinition,
   type CustomKindDefinition,
 } from '../src/policy/api.ts';
 import { jsonSchemaOfKind } from '../src/policy/json-schema.ts';
@@ -51,20 +51,20 @@ function rowsOf(kind: CustomKindDefinition): readonly FieldRow[] {
 
 export function fieldReference(): string {
   const titles = ['field', 'type', 'meaning'];
-  const shared = new Set(rowsOf(lockPolicyKindDefinition).map(String));
+  const shared = new Set(rowsOf(lockPolicyDefinition).map(String));
   const section = (kind: CustomKindDefinition, rows: readonly FieldRow[], note = ''): string =>
     `## ${kind.kind}\n\n${kind.description}${note}\n\n${table(titles, rows)}`;
   return `${[
     '# Fields of policies and fences',
     generatedBy('src/policy/api.ts and src/features/fences/api.ts'),
     'All kinds have the `apiVersion` `lockwarden.dev/v1alpha1`. [Policies](policies.md) and [fences](fences.md) explain how to use them.',
-    section(lockPolicyKindDefinition, rowsOf(lockPolicyKindDefinition)),
+    section(lockPolicyDefinition, rowsOf(lockPolicyDefinition)),
     section(
-      clusterLockPolicyKindDefinition,
-      rowsOf(clusterLockPolicyKindDefinition).filter((row) => !shared.has(String(row))),
+      clusterPolicyDefinition,
+      rowsOf(clusterPolicyDefinition).filter((row) => !shared.has(String(row))),
       ' It has all fields of a LockPolicy, and these:',
     ),
-    section(lockFenceKindDefinition, rowsOf(lockFenceKindDefinition)),
+    section(lockFenceKind, rowsOf(lockFenceKind)),
   ].join('\n\n')}\n`;
 }
 

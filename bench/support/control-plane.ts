@@ -4,7 +4,7 @@ import { ensureControlPlaneBinaries } from '../../src/commands/start/sandbox/con
 import {
   startControlPlane,
   type ControlPlane,
-  type StartControlPlaneOptions,
+  type ControlPlaneOptions,
 } from '../../src/commands/start/sandbox/control-plane.ts';
 import { Applier, objectsOf } from '../../test/integration/support/manifests.ts';
 
@@ -15,7 +15,7 @@ export interface ConnectedPlane extends ControlPlane {
 
 /** Starts an embedded control plane, and connects to it. */
 export async function startPlane(
-  options: Omit<StartControlPlaneOptions, 'binaries'> = {},
+  options: Omit<ControlPlaneOptions, 'binaries'> = {},
 ): Promise<ConnectedPlane> {
   const plane = await startControlPlane({ ...options, binaries: await ensureControlPlaneBinaries() });
   const client = createKubeClient(loadKubeconfig({ file: plane.kubeconfig }));

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 
 import { parse } from 'yaml';
 
-import { lockCountThatFitsInHeap } from '../../src/webhook/judge/lock-memories.ts';
+import { locksMaxForHeap } from '../../src/webhook/judge/lock-memories.ts';
 import { root } from '../../tools/image/bundle.ts';
 import { environmentOf, ownDockerfile } from '../../tools/image/dockerfile.ts';
 
@@ -40,9 +40,9 @@ export function heapMiBOf(limitMiB: number): number {
 
 /** The limit of the manifests in MiB, doubled until a replica remembers `locks` or as many as it ever does. */
 export function limitFor(locks: number): number {
-  const wanted = Math.min(locks, lockCountThatFitsInHeap(Infinity));
+  const wanted = Math.min(locks, locksMaxForHeap(Infinity));
   let limitMiB = memoryLimitMiB();
-  while (lockCountThatFitsInHeap(heapMiBOf(limitMiB) * 1_024 ** 2) < wanted) limitMiB *= 2;
+  while (locksMaxForHeap(heapMiBOf(limitMiB) * 1_024 ** 2) < wanted) limitMiB *= 2;
   return limitMiB;
 }
 

@@ -4,15 +4,15 @@
  */
 import { distinctCertificates } from './bundle.ts';
 import {
-  chainPemOfLeaf,
+  chainPemOf,
   pemOf,
   type Certificate,
   type CertificateWithKey,
   type LeafCertificate,
 } from './certificate.ts';
-import { unusableCertificateSource, type CertificateSourceContent } from './source.ts';
+import { unusableOffer, type CertificateOffer } from './source.ts';
 
-export interface PreparedNextAuthority extends CertificateWithKey {
+export interface NextAuthority extends CertificateWithKey {
   /** Its public key, signed by the current CA. Null if no valid CA could sign it. */
   readonly cross: Certificate | null;
   readonly preparedAtMs: number;
@@ -28,7 +28,7 @@ export interface CaSecretState {
   /** The cluster that the CA was created for, to detect a copied Secret. Null if it was unknown. */
   readonly cluster: string | null;
   readonly current: CertificateWithKey | null;
-  readonly next: PreparedNextAuthority | null;
+  readonly next: NextAuthority | null;
   /** Replaced CAs, latest first. Their keys are deleted, but they stay in the `caBundle` for a while. */
   readonly retired: readonly { readonly certificate: Certificate; readonly retiredAtMs: number }[];
   readonly leaf: LeafCertificate | null;
@@ -41,7 +41,7 @@ export interface CaSecretState {
 }
 
 /** A Secret whose CA has expired is not broken. */
-export type CaSecretReadResult =
+export type CaSecretReading =
   | { readonly kind: 'missing' }
   | { readonly kind: 'broken'; readonly why: string }
   | { readonly kind: 'state'; readonly state: CaSecretState };
@@ -56,7 +56,7 @@ export const retiredAuthoritiesMax = 8;
 const encoders = {
   'ca.crt': ({ current }) => current?.certificate.pem,
   'ca.key': ({ current }) => current?.keyPem,
-  'tls.crt': ({ leaf }) => leaf && chainPemOfLeaf(leaf),
+  'tls.crt': ({ leaf }) => leaf && chainPemOf(leaf),
   'tls.key': ({ leaf }) => leaf?.keyPem,
   'next-ca.crt': ({ next }) => next?.certificate.pem,
   'next-ca.key': ({ next }) => next?.keyPem,
@@ -94,17 +94,16 @@ function stateJson(state: CaSecretState): object {
 }
 
 /** The unexpired current, next and retired CAs, in PEM. Empty if all have expired. */
-export function caBundleOfSecretState({ current, next, retired }: CaSecretState, nowMs: number): string {
+export function caBundleOfState({ current, next, retired }: CaSecretState, nowMs: number): string {
   const all = [current, next, ...retired].flatMap((each) => each?.certificate ?? []);
   return pemOf(distinctCertificates(all).filter((each) => !each.isExpiredAt(nowMs)));
 }
 
-export function certificatesInCaSecret(reading: CaSecretReadResult, nowMs: number): CertificateSourceContent {
-  if (reading.kind === 'missing') return unusableCertificateSource('the Secret is missing');
-  if (reading.kind === 'broken')
-    return unusableCertificateSource(`the Secret cannot be used: ${reading.why}`);
+export function offerInCaSecret(reading: CaSecretReading, nowMs: number): CertificateOffer {
+  if (reading.kind === 'missing') return unusableOffer('the Secret is missing');
+  if (reading.kind === 'broken') return unusableOffer(`the Secret cannot be used: ${reading.why}`);
   const { leaf, current, confirmedAtMs } = reading.state;
-  const caPem = caBundleOfSecretState(reading.state, nowMs);
+  const caPem = caBundleOfState(reading.state, nowMs);
   if (current === null) return { leaf: null, problem: 'the authority has no leaf yet', caPem };
   return { leaf, caPem, issuer: current, isUnconfirmed: confirmedAtMs === null };
 }

@@ -16,7 +16,7 @@ const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as con
 export type ValidityPeriod = Pick<Certificate, 'notBeforeMs' | 'notAfterMs'>;
 
 /** The subject or the issuer of a certificate. */
-export interface DistinguishedNameAndKeyPair {
+export interface NamedKeyPair {
   readonly name: x509.Name | string;
   readonly publicKey: x509.PublicKey | webcrypto.CryptoKey;
   readonly privateKey: webcrypto.CryptoKey;
@@ -31,16 +31,14 @@ const caExtensions = [
 ];
 
 /** @param name a distinguished name, such as `CN=lockwarden` */
-export async function generateKeyPairForDistinguishedName(
-  name: string,
-): Promise<DistinguishedNameAndKeyPair> {
+export async function generateNamedKeyPair(name: string): Promise<NamedKeyPair> {
   const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
   const keyPem = KeyObject.from(keys.privateKey).export({ type: 'pkcs8', format: 'pem' }).toString();
   return { ...keys, name, keyPem };
 }
 
 /** @throws if the certificate cannot be parsed, or the key is not a P-256 key in PKCS #8 */
-export async function loadAuthority(certPem: string, keyPem: string): Promise<DistinguishedNameAndKeyPair> {
+export async function loadAuthority(certPem: string, keyPem: string): Promise<NamedKeyPair> {
   const { subjectName: name, publicKey } = new x509.X509Certificate(certPem);
   const der = x509.PemConverter.decodeFirst(keyPem);
   const privateKey = await webcrypto.subtle.importKey('pkcs8', der, algorithm, false, ['sign']);
@@ -48,7 +46,7 @@ export async function loadAuthority(certPem: string, keyPem: string): Promise<Di
 }
 
 export async function createAuthority(name: string, validity: ValidityPeriod): Promise<CertificateWithKey> {
-  const identity = await generateKeyPairForDistinguishedName(`CN=${name}`);
+  const identity = await generateNamedKeyPair(`CN=${name}`);
   return {
     certificate: await signCertificate(identity, identity, validity, caExtensions),
     keyPem: identity.keyPem,
@@ -62,14 +60,14 @@ export async function crossSign(next: CertificateWithKey, current: CertificateWi
   return signCertificate(
     subject,
     issuer,
-    overlapOfValidityPeriods(next.certificate, current.certificate),
+    commonValidity(next.certificate, current.certificate),
     caExtensions,
   );
 }
 
 export async function signCertificate(
-  subject: DistinguishedNameAndKeyPair,
-  issuer: DistinguishedNameAndKeyPair,
+  subject: NamedKeyPair,
+  issuer: NamedKeyPair,
   { notBeforeMs, notAfterMs }: ValidityPeriod,
   extensions: readonly x509.Extension[],
 ): Promise<Certificate> {
@@ -92,7 +90,7 @@ export async function signCertificate(
   return readCertificate(signed.toString('pem'));
 }
 
-export function overlapOfValidityPeriods(one: ValidityPeriod, other: ValidityPeriod): ValidityPeriod {
+export function commonValidity(one: ValidityPeriod, other: ValidityPeriod): ValidityPeriod {
   return {
     notBeforeMs: Math.max(one.notBeforeMs, other.notBeforeMs),
     notAfterMs: Math.min(one.notAfterMs, other.notAfterMs),

@@ -1,9 +1,9 @@
 /** Computes and compares the `caBundle` of lockwarden's webhooks: the CAs that API servers trust, in PEM. */
 import { parsePemCertificates, pemOf, type Certificate, type LeafCertificate } from './certificate.ts';
-import type { ObservedTrustState } from './observed-bundle.ts';
-import type { CertificateSourceContent } from './source.ts';
+import type { TrustState } from './observed-bundle.ts';
+import type { CertificateOffer } from './source.ts';
 
-type Published = Pick<ObservedTrustState, 'bundles' | 'nowMs'>;
+type Published = Pick<TrustState, 'bundles' | 'nowMs'>;
 
 /**
  * LIMIT: a `caBundle` keeps at most this many CAs besides the leader's, for replicas that may still need them. A rotation leaves only one
@@ -21,68 +21,56 @@ const blocksMax = 1024;
  *
  * INVARIANT: only this function removes a CA from the bundle. Two writers that both remove CAs would erase each other's.
  */
-export function bundleToPublish(offer: CertificateSourceContent, facts: ObservedTrustState): string | null {
+export function bundleToPublish(offer: CertificateOffer, facts: TrustState): string | null {
   const { caPem } = offer;
   if (caPem === '') return null;
   const needed = neededByReplicas(offer, facts);
-  const extra = publishedAuthoritiesExcept(caPem, facts).filter(
-    (each) => needed?.includes(each.fingerprint) ?? true,
-  );
+  const extra = publishedCasExcept(caPem, facts).filter((each) => needed?.includes(each.fingerprint) ?? true);
   if (needed !== null && extra.length === 0) return caPem;
   const wide = caPem + pemOf(extra.slice(0, extraAuthoritiesMax));
   // Reuse a published bundle with the same CAs in another order: reordering would restart the wait for API servers.
-  return (
-    facts.bundles.find((each) => bundleContainsAllCas(each, wide) && bundleContainsAllCas(wide, each)) ?? wide
-  );
+  return facts.bundles.find((each) => trustsAll(each, wide) && trustsAll(wide, each)) ?? wide;
 }
 
 /** Fingerprints of CAs. Null if they are unknown, so that every published CA must stay. */
 function neededByReplicas(
-  { leaf, isUnconfirmed }: CertificateSourceContent,
-  { replicas }: ObservedTrustState,
+  { leaf, isUnconfirmed }: CertificateOffer,
+  { replicas }: TrustState,
 ): string[] | null {
   // Replicas of earlier releases report only their leaf, not the CAs that they need.
   const silent = replicas.filter(({ needs }) => needs === undefined);
-  if (
-    leaf === null ||
-    isUnconfirmed ||
-    replicas.length === 0 ||
-    replicasNotServingLeaf(leaf, silent).length > 0
-  )
+  if (leaf === null || isUnconfirmed || replicas.length === 0 || replicasWithoutLeaf(leaf, silent).length > 0)
     return null;
   return replicas.flatMap(({ needs }) => needs ?? []);
 }
 
-export function replicasNotServingLeaf(
+export function replicasWithoutLeaf(
   leaf: LeafCertificate | null,
-  replicas: ObservedTrustState['replicas'],
+  replicas: TrustState['replicas'],
 ): readonly string[] {
   return replicas.filter((each) => each.servesLeaf !== leaf?.certificate.fingerprint).map(({ name }) => name);
 }
 
 /** Removes no CA, so any replica may write the result, not only the leader. */
-export function bundleWithAddedAuthorities(bundle: string, caPem: string): string {
+export function widenBundle(bundle: string, caPem: string): string {
   return pemOf(splitBundle(`${bundle}\n${caPem}`));
 }
 
 /** The unexpired CAs that are in some webhook's `caBundle`, but not in `caPem`. */
-export function publishedAuthoritiesExcept(
-  caPem: string,
-  { bundles, nowMs }: Published,
-): readonly Certificate[] {
-  const extra = distinctCertificates(bundles.flatMap((bundle) => authoritiesMissingFrom(caPem, bundle)));
+export function publishedCasExcept(caPem: string, { bundles, nowMs }: Published): readonly Certificate[] {
+  const extra = distinctCertificates(bundles.flatMap((bundle) => casMissingFrom(caPem, bundle)));
   return extra.filter((each) => !each.isExpiredAt(nowMs));
 }
 
-export function isCaInEveryBundle(bundles: readonly string[], caPem: string): boolean {
-  return bundles.every((bundle) => bundleContainsAllCas(bundle, caPem));
+export function isTrustedByAll(bundles: readonly string[], caPem: string): boolean {
+  return bundles.every((bundle) => trustsAll(bundle, caPem));
 }
 
-export function bundleContainsAllCas(bundle: string, caPem: string): boolean {
-  return authoritiesMissingFrom(bundle, caPem).length === 0;
+export function trustsAll(bundle: string, caPem: string): boolean {
+  return casMissingFrom(bundle, caPem).length === 0;
 }
 
-export function authoritiesMissingFrom(bundle: string, caPem: string): readonly Certificate[] {
+export function casMissingFrom(bundle: string, caPem: string): readonly Certificate[] {
   const trusted = new Set(splitBundle(bundle).map(({ fingerprint }) => fingerprint));
   return splitBundle(caPem).filter(({ fingerprint }) => !trusted.has(fingerprint));
 }

@@ -2,21 +2,21 @@
  * Lets a follower add its own CA to the `caBundle`, for when there is no leader or the leader uses another CA. This is safe for any
  * replica, because no CA is removed.
  */
-import { splitBundle, bundleWithAddedAuthorities } from './bundle.ts';
+import { splitBundle, widenBundle } from './bundle.ts';
 import { messageOf } from '../runtime/errors.ts';
 import type { KubeClient } from '../kube-client/client.ts';
-import { isKubeErrorOfKind } from '../kube-client/errors.ts';
+import { isKubeError } from '../kube-client/errors.ts';
 import { getOrThrow, update } from '../kube-client/requests.ts';
 import type { Logger, MonotonicClock } from '../runtime/ports.ts';
 import type { WebhookConfiguration } from '../kube-client/objects.ts';
-import type { ObjectApiLocation } from '../kube-client/paths.ts';
+import type { ObjectLocation } from '../kube-client/paths.ts';
 import { caBundleOfWebhook } from './observed-bundle.ts';
 
 interface CaBundleRepairOptions {
   readonly client: KubeClient;
   readonly clock: MonotonicClock;
   readonly logger: Logger;
-  readonly place: ObjectApiLocation<WebhookConfiguration>;
+  readonly place: ObjectLocation<WebhookConfiguration>;
 }
 
 /** LIMIT: how long a CA must be missing. A working leader would have restored it within a second. */
@@ -60,7 +60,7 @@ export class CaBundleRepair {
       const stored = await getOrThrow(client, place);
       const entries = stored.webhooks ?? [];
       const webhooks = entries.map((entry) => {
-        const caBundle = btoa(bundleWithAddedAuthorities(caBundleOfWebhook(entry), needed));
+        const caBundle = btoa(widenBundle(caBundleOfWebhook(entry), needed));
         return { ...entry, clientConfig: { ...entry.clientConfig, caBundle } };
       });
       if (JSON.stringify(webhooks) === JSON.stringify(entries)) return;
@@ -69,7 +69,7 @@ export class CaBundleRepair {
       logger.warn({ authorities: splitBundle(needed).length }, 'trust widened in the place of a leader');
     } catch (error) {
       // The watch will deliver a concurrent change or deletion.
-      if (isKubeErrorOfKind(error, 'conflict') || isKubeErrorOfKind(error, 'not-found')) return;
+      if (isKubeError(error, 'conflict') || isKubeError(error, 'not-found')) return;
       logger.warn({ reason: messageOf(error) }, 'trust not widened');
     }
   }

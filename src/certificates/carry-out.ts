@@ -1,12 +1,12 @@
 /** Carries out one step of a rotation: creates keys, signs certificates, and returns the new content of the CA Secret. */
 import { randomBytes } from 'node:crypto';
 import { LockwardenError } from '../runtime/errors.ts';
-import type { CaSecretState, PreparedNextAuthority } from './authority-state.ts';
+import type { CaSecretState, NextAuthority } from './authority-state.ts';
 import { createAuthority, crossSign } from './authority.ts';
 import type { CertificateWithKey } from './certificate.ts';
-import { issueLeafWithIntermediates, type IssueLeafOptions } from './leaf.ts';
-import { backdatedValidityPeriod } from './lifetimes.ts';
-import type { CaSecretWriteAction } from './plan.ts';
+import { issueLeaf, type IssueLeafOptions } from './leaf.ts';
+import { backdatedValidity } from './lifetimes.ts';
+import type { CaSecretAction } from './plan.ts';
 
 type Changes = Partial<CaSecretState>;
 
@@ -14,8 +14,8 @@ type Changes = Partial<CaSecretState>;
  * @param before the content that the step was planned from; null if the Secret is missing or broken
  * @throws LockwardenError `CertificateInvalid` if that content does not allow the step
  */
-export async function carryOutRotationStep(
-  action: CaSecretWriteAction,
+export async function carryOutStep(
+  action: CaSecretAction,
   before: CaSecretState | null,
   options: IssueLeafOptions & { readonly cluster?: string | null },
 ): Promise<CaSecretState> {
@@ -30,7 +30,7 @@ export async function carryOutRotationStep(
 }
 
 async function changesFor(
-  action: CaSecretWriteAction,
+  action: CaSecretAction,
   state: CaSecretState,
   options: IssueLeafOptions,
 ): Promise<Changes> {
@@ -45,7 +45,7 @@ async function changesFor(
       return switchToNext(state, options);
     case 'renewLeaf':
       return {
-        leaf: await issueLeafWithIntermediates(required(current), required(leaf).intermediates, options),
+        leaf: await issueLeaf(required(current), required(leaf).intermediates, options),
       };
     case 'confirm':
       return { confirmedAtMs: options.nowMs };
@@ -74,11 +74,11 @@ async function initialState(options: IssueLeafOptions): Promise<CaSecretState> {
 async function nextAuthority(
   current: CertificateWithKey | null,
   options: IssueLeafOptions,
-): Promise<PreparedNextAuthority> {
+): Promise<NextAuthority> {
   const { nowMs, lifetimes } = options;
   // Unique, so that a verifier that looks up the issuer by name finds the right one first.
   const name = `lockwarden ${new Date(nowMs).toISOString().slice(0, 10)} ${randomBytes(4).toString('hex')}`;
-  const next = await createAuthority(name, backdatedValidityPeriod(nowMs, lifetimes.caValidityMs));
+  const next = await createAuthority(name, backdatedValidity(nowMs, lifetimes.caValidityMs));
   const cross = current?.certificate.isValidAt(nowMs) ? await crossSign(next, current) : null;
   return { ...next, cross, preparedAtMs: nowMs };
 }
@@ -93,7 +93,7 @@ async function switchToNext(state: CaSecretState, options: IssueLeafOptions): Pr
     current: { certificate, keyPem },
     next: null,
     retired: [...replaced, ...retired].filter((each) => !each.certificate.isExpiredAt(nowMs)),
-    leaf: await issueLeafWithIntermediates({ certificate, keyPem }, intermediates, options),
+    leaf: await issueLeaf({ certificate, keyPem }, intermediates, options),
     switchedAtMs: nowMs,
     confirmedAtMs: null,
   };

@@ -2,28 +2,23 @@
  * The leader's loop that plans the next rotation step and writes its result to the CA Secret. Each step is one write, so the leader may
  * change between any two.
  */
-import { isKubeErrorOfKind, KubeError } from '../kube-client/errors.ts';
+import { isKubeError, KubeError } from '../kube-client/errors.ts';
 import { Loop } from '../runtime/loop.ts';
 import type { Logger, Sleep } from '../runtime/ports.ts';
 import type { LeaderTask } from '../election/leader-task.ts';
 import { NotLeading, type Term } from '../election/term.ts';
 import { messageOf } from '../runtime/errors.ts';
 import type { CertificateIssuer } from './issuer.ts';
-import type { TrustStateObserver } from './observed-bundle.ts';
-import { planRotation, type RotationPlan, type CaSecretWriteAction } from './plan.ts';
-import {
-  leaseTransitionsAnnotatedOn,
-  rotationRequestIn,
-  type CaSecretStore,
-  type SecretWriterLeadership,
-} from './secret-store.ts';
+import type { TrustObserver } from './observed-bundle.ts';
+import { planRotation, type RotationPlan, type CaSecretAction } from './plan.ts';
+import { fencingTokenOf, rotationRequestIn, type CaSecretStore, type WriterTerm } from './secret-store.ts';
 
 interface CertificateRotatorOptions {
   readonly store: CaSecretStore;
-  readonly view: TrustStateObserver;
+  readonly view: TrustObserver;
   readonly issuer: CertificateIssuer;
   readonly onPlan: (plan: RotationPlan) => void;
-  readonly onStep: (step: CaSecretWriteAction['kind'], why: string) => void;
+  readonly onStep: (step: CaSecretAction['kind'], why: string) => void;
   readonly onFailure: () => void;
   readonly logger: Logger;
   readonly sleep: Sleep;
@@ -65,7 +60,7 @@ export class CertificateRotator implements LeaderTask {
    * that was read.
    */
   stepAsFollower(): void {
-    const fence = Math.max(0, leaseTransitionsAnnotatedOn(this.#options.store.secret ?? null));
+    const fence = Math.max(0, fencingTokenOf(this.#options.store.secret ?? null));
     this.#stepping ??= this.#check({ fence, guard: () => undefined, remainingMs: () => Infinity })
       .catch((error: unknown) => this.#failed(error, tickMs))
       .finally(() => (this.#stepping = null));
@@ -76,7 +71,7 @@ export class CertificateRotator implements LeaderTask {
     await this.#stepping;
   }
 
-  async #check(term: SecretWriterLeadership, onPlan?: (plan: RotationPlan) => void): Promise<number> {
+  async #check(term: WriterTerm, onPlan?: (plan: RotationPlan) => void): Promise<number> {
     const { store, view, issuer, onStep, logger } = this.#options;
     if (this.#mustRead) await store.refresh();
     this.#mustRead = false;
@@ -98,7 +93,7 @@ export class CertificateRotator implements LeaderTask {
     } catch (error) {
       this.#mustRead = true;
       // A concurrent write, such as a rotation request, is no failure: the next round plans again.
-      if (isKubeErrorOfKind(error, 'conflict') || isKubeErrorOfKind(error, 'already-exists')) return tickMs;
+      if (isKubeError(error, 'conflict') || isKubeError(error, 'already-exists')) return tickMs;
       throw error;
     }
     logger.info({ step: action.kind, reason: action.why, fence: term.fence }, 'authority step');

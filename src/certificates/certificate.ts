@@ -82,7 +82,7 @@ export interface LeafCertificate extends CertificateWithKey {
   readonly intermediates: readonly Certificate[];
 }
 
-export function chainPemOfLeaf({ certificate, intermediates }: LeafCertificate): string {
+export function chainPemOf({ certificate, intermediates }: LeafCertificate): string {
   return pemOf([certificate, ...intermediates]);
 }
 
@@ -122,8 +122,8 @@ export function readCertificate(pem: string): Certificate {
 }
 
 /** OpenSSL's error on loading the leaf, for example for a key that is too short. */
-export function whyOpenSslRejectsLeaf(leaf: LeafCertificate): string | null {
-  const cert = chainPemOfLeaf(leaf);
+export function openSslProblemOf(leaf: LeafCertificate): string | null {
+  const cert = chainPemOf(leaf);
   const error = cached(`context ${cert} ${leaf.keyPem}`, () => {
     createSecureContext({ cert, key: leaf.keyPem });
     return null;

@@ -5,10 +5,10 @@
  * INVARIANT: a replica never switches to a leaf that has expired or that no `caBundle` trusts. One that only some trust is a last resort. A
  * replica stops serving a leaf shortly before its expiry.
  */
-import { chainPemOfLeaf, pemOf, type CertificateWithKey, type LeafCertificate } from './certificate.ts';
-import type { ObservedTrustState } from './observed-bundle.ts';
-import type { CertificateSourceContent } from './source.ts';
-import { fingerprintsOfVerifyingCas, whyLeafWouldBeRejected } from './verify.ts';
+import { chainPemOf, pemOf, type CertificateWithKey, type LeafCertificate } from './certificate.ts';
+import type { TrustState } from './observed-bundle.ts';
+import type { CertificateOffer } from './source.ts';
+import { trustAnchorsOf, leafProblem } from './verify.ts';
 
 export interface LeafTrustStatus {
   /** Why API servers would reject the leaf for at least one webhook. */
@@ -17,7 +17,7 @@ export interface LeafTrustStatus {
   readonly works: boolean;
 }
 
-interface ServingCertificateChoice extends LeafTrustStatus {
+interface LeafChoice extends LeafTrustStatus {
   /** The best existing leaf; null to serve none. */
   readonly leaf: LeafCertificate | null;
   readonly why: string;
@@ -39,11 +39,11 @@ interface Candidate extends LeafTrustStatus {
  */
 const expiryMarginMs = 3_000;
 
-export function chooseServingCertificate(
-  offer: CertificateSourceContent,
+export function chooseLeaf(
+  offer: CertificateOffer,
   servedLeaf: LeafCertificate | null,
-  facts: ObservedTrustState,
-): ServingCertificateChoice {
+  facts: TrustState,
+): LeafChoice {
   const offered = offer.leaf && assess(offer.leaf, facts);
   const served = servedLeaf && assess(servedLeaf, facts);
   const isGood = (candidate: Candidate): boolean =>
@@ -67,13 +67,13 @@ export function chooseServingCertificate(
   return { leaf: null, problem: served?.problem ?? why, works: false, why, issuer };
 }
 
-function assess(leaf: LeafCertificate, facts: ObservedTrustState): Candidate {
+function assess(leaf: LeafCertificate, facts: TrustState): Candidate {
   const bundles = facts.bundles.length === 0 ? [null] : [...new Set(facts.bundles)];
   const soon = { ...facts, nowMs: facts.nowMs + expiryMarginMs };
   const problems = bundles.map(
     (bundle) =>
-      whyLeafWouldBeRejected(leaf, bundle, facts) ??
-      (whyLeafWouldBeRejected(leaf, bundle, soon) === null ? null : 'the certificate expires within seconds'),
+      leafProblem(leaf, bundle, facts) ??
+      (leafProblem(leaf, bundle, soon) === null ? null : 'the certificate expires within seconds'),
   );
   const problem = problems.find((each) => each !== null) ?? null;
   return { leaf, leftMs: leaf.certificate.notAfterMs - facts.nowMs, problem, works: problems.includes(null) };
@@ -89,22 +89,20 @@ function isBetter(offered: Candidate, served: Candidate | null): boolean {
 /**
  * API servers get a fixed time to load the latest `caBundle`, unless every CA that verifies the served leaf also verifies the offered one.
  */
-function mustWait(served: LeafCertificate, offered: LeafCertificate, facts: ObservedTrustState): boolean {
+function mustWait(served: LeafCertificate, offered: LeafCertificate, facts: TrustState): boolean {
   const { bundles, bundleSinceMs, nowMs, lifetimes } = facts;
   if (nowMs - bundleSinceMs >= lifetimes.publishDwellMs) return false;
   return bundles.some((bundle) => {
-    const anchors = fingerprintsOfVerifyingCas(chainPemOfLeaf(offered), bundle, nowMs);
-    return fingerprintsOfVerifyingCas(chainPemOfLeaf(served), bundle, nowMs).some(
-      (each) => !anchors.includes(each),
-    );
+    const anchors = trustAnchorsOf(chainPemOf(offered), bundle, nowMs);
+    return trustAnchorsOf(chainPemOf(served), bundle, nowMs).some((each) => !anchors.includes(each));
   });
 }
 
 /** Null unless the replica has the CA's key, a new leaf would be valid for `minimumMs`, and every `caBundle` would trust it. */
 function usableIssuer(
-  { issuer, leaf }: CertificateSourceContent,
+  { issuer, leaf }: CertificateOffer,
   minimumMs: number,
-  facts: ObservedTrustState,
+  facts: TrustState,
 ): CertificateWithKey | null {
   const { bundles, nowMs, lifetimes } = facts;
   if (!issuer?.certificate.isValidAt(nowMs)) return null;
@@ -115,6 +113,6 @@ function usableIssuer(
     .filter(({ details }) => details.publicKey === issuer.certificate.details.publicKey)
     .map((each) => pemOf([each, ...intermediates]));
   const trusts = (bundle: string): boolean =>
-    chains.some((each) => fingerprintsOfVerifyingCas(each, bundle, nowMs).length > 0);
+    chains.some((each) => trustAnchorsOf(each, bundle, nowMs).length > 0);
   return bundles.every(trusts) ? issuer : null;
 }

@@ -7,7 +7,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { AsnConvert } from '@peculiar/asn1-schema';
 import * as asn from '@peculiar/asn1-x509';
-import { altNamesAndConstraintsOf, type AltNamesAndConstraints } from './name-constraints.ts';
+import { certificateNamesOf, type CertificateNames } from './name-constraints.ts';
 
 export interface CertificateDetails {
   /** These three are raw bytes in hexadecimal, because Go compares them byte for byte. */
@@ -18,7 +18,7 @@ export interface CertificateDetails {
   readonly isVersion3: boolean;
   /** How many intermediates may be below this CA; Infinity if there is no constraint. */
   readonly pathLength: number;
-  readonly names: AltNamesAndConstraints;
+  readonly names: CertificateNames;
   /** Why Go would reject the certificate: for each check, a phrase such as `has a negative serial number`, or null. */
   readonly flaws: Readonly<Record<'parsing' | 'extension' | 'signature' | 'asIssuer', string | null>>;
 }
@@ -60,7 +60,7 @@ export function certificateDetailsOf(x509: X509Certificate): CertificateDetails 
   const usages = extension(asn.id_ce_keyUsage, asn.KeyUsage)?.toJSON() ?? [];
   const isVersion3 = body.version === asn.Version.v3;
   const maySign = (constraints?.cA ?? !isVersion3) && (usages.length === 0 || usages.includes('keyCertSign'));
-  const names = altNamesAndConstraintsOf(
+  const names = certificateNamesOf(
     extension(asn.id_ce_subjectAltName, asn.SubjectAlternativeName),
     extension(asn.id_ce_nameConstraints, asn.NameConstraints),
   );
@@ -92,7 +92,7 @@ function parsingFlaw(body: asn.TBSCertificate): string | null {
   return wrong === undefined ? null : `must not mark the extension ${wrong.extnID} as critical`;
 }
 
-function extensionFlaw({ extensions }: asn.TBSCertificate, names: AltNamesAndConstraints): string | null {
+function extensionFlaw({ extensions }: asn.TBSCertificate, names: CertificateNames): string | null {
   const isUnderstood = (id: string): boolean =>
     id === asn.id_ce_nameConstraints ? !names.hasOtherConstraints : mayBeCritical.includes(id);
   const unknown = extensions?.find(({ critical, extnID }) => critical && !isUnderstood(extnID));

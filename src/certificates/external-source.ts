@@ -8,17 +8,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { Loop } from '../runtime/loop.ts';
 import type { Logger } from '../runtime/ports.ts';
 import { messageOf, systemErrorCodeOf } from '../runtime/errors.ts';
-import {
-  externalCertificateFileNames,
-  parseExternalCertificate,
-  type ExternalCertificateFiles,
-} from './read-external.ts';
+import { certificateFileNames, parseExternalCertificate, type CertificateFiles } from './read-external.ts';
 import { observeSecret, type SecretWatchOptions } from './secret-store.ts';
-import {
-  unusableCertificateSource,
-  type CertificateSourceContent,
-  type ServingCertificateSource,
-} from './source.ts';
+import { unusableOffer, type CertificateOffer, type LeafSource } from './source.ts';
 
 /**
  * LIMIT: reading the folder takes a millisecond, and a kubelet takes a minute or two to update a mounted Secret anyway. It is polled
@@ -33,16 +25,13 @@ interface Reporting {
 }
 
 /** Watches the Secret, because a mounted one would show changes up to two minutes later. */
-export function certificateSourceFromSecret(
-  name: string,
-  options: SecretWatchOptions & Reporting,
-): ServingCertificateSource {
+export function secretSource(name: string, options: SecretWatchOptions & Reporting): LeafSource {
   const secret = observeSecret(name, options);
   return externalSource(secret, options, (facts) => {
     if (!secret.known) return null;
-    if (secret.object === null) return unusableCertificateSource('the Secret does not exist');
-    const files: ExternalCertificateFiles = {};
-    for (const key of externalCertificateFileNames) {
+    if (secret.object === null) return unusableOffer('the Secret does not exist');
+    const files: CertificateFiles = {};
+    for (const key of certificateFileNames) {
       const value = secret.object.data?.[key] ?? '';
       // cert-manager leaves a value empty if its issuer does not provide that part.
       if (value !== '') files[key] = Buffer.from(value, 'base64');
@@ -51,12 +40,12 @@ export function certificateSourceFromSecret(
   });
 }
 
-export function certificateSourceFromFolder(
+export function folderSource(
   path: string,
   options: Pick<SecretWatchOptions, 'onChange' | 'sleep'> & Reporting,
-): ServingCertificateSource {
+): LeafSource {
   const { onChange, sleep, logger } = options;
-  let files: ExternalCertificateFiles | null = null;
+  let files: CertificateFiles | null = null;
   let lastFailure = '';
   const loop = new Loop({
     check: async () => {
@@ -77,13 +66,13 @@ export function certificateSourceFromFolder(
   return externalSource(loop, options, (facts) =>
     lastFailure === ''
       ? files && parseExternalCertificate(files, facts)
-      : unusableCertificateSource(`it cannot be read: ${lastFailure}`),
+      : unusableOffer(`it cannot be read: ${lastFailure}`),
   );
 }
 
-async function readFolder(path: string): Promise<ExternalCertificateFiles> {
-  const files: ExternalCertificateFiles = {};
-  const reads = externalCertificateFileNames.map(async (name) => {
+async function readFolder(path: string): Promise<CertificateFiles> {
+  const files: CertificateFiles = {};
+  const reads = certificateFileNames.map(async (name) => {
     try {
       files[name] = await readFile(join(path, name));
     } catch (error) {
@@ -96,12 +85,12 @@ async function readFolder(path: string): Promise<ExternalCertificateFiles> {
 
 /** While the files are invalid, returns the last valid leaf and CAs, and logs each problem once. */
 function externalSource(
-  watch: Pick<ServingCertificateSource, 'start' | 'stop'>,
+  watch: Pick<LeafSource, 'start' | 'stop'>,
   { logger, onRejected }: Reporting,
-  read: ServingCertificateSource['read'],
-): ServingCertificateSource {
+  read: LeafSource['read'],
+): LeafSource {
   let lastProblem: string | undefined;
-  let lastGood: CertificateSourceContent | null = null;
+  let lastGood: CertificateOffer | null = null;
   return {
     start: () => watch.start(),
     stop: () => watch.stop(),
@@ -114,7 +103,7 @@ function externalSource(
       }
       lastProblem = reason;
       if (reason === undefined) return (lastGood = offer);
-      return { ...(lastGood ?? unusableCertificateSource(reason)), problem: reason };
+      return { ...(lastGood ?? unusableOffer(reason)), problem: reason };
     },
   };
 }

@@ -4,7 +4,7 @@
  */
 import type { WebhookConfiguration } from '../kube-client/objects.ts';
 import type { MonotonicClock } from '../runtime/ports.ts';
-import { serverTimestampResolutionMs } from '../core/time.ts';
+import { stampResolutionMs } from '../core/time.ts';
 
 /**
  * LIMIT: an API server usually loads a written configuration within a second. The longer wait of a rotation is not used, because no other
@@ -12,7 +12,7 @@ import { serverTimestampResolutionMs } from '../core/time.ts';
  */
 const loadsMs = 3_000;
 
-export class StartupCaPropagationWait {
+export class FirstTrustWait {
   readonly #clock: MonotonicClock;
   /** The latest time, by managedFields and the API server's clock, at which the `caBundle` may have changed. */
   #writtenMs = -Infinity;
@@ -27,7 +27,7 @@ export class StartupCaPropagationWait {
     const stamps = (configuration?.metadata?.managedFields ?? []).map(
       (each) => Date.parse(each.time ?? '') || Infinity,
     );
-    const stampedMs = stamps.length === 0 ? Infinity : Math.max(...stamps) + serverTimestampResolutionMs;
+    const stampedMs = stamps.length === 0 ? Infinity : Math.max(...stamps) + stampResolutionMs;
     // Without webhooks, API servers make no calls yet, and will load the first webhooks together with their `caBundle`.
     this.#writtenMs = (configuration?.webhooks ?? []).length === 0 ? -Infinity : stampedMs;
   }

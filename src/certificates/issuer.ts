@@ -2,15 +2,15 @@
  * The operations that generate keys and sign certificates. They run on Node's thread pool, so tests with a virtual clock wrap this
  * interface to learn when they finish.
  */
-import { carryOutRotationStep } from './carry-out.ts';
-import { issueLeafWithIntermediates } from './leaf.ts';
+import { carryOutStep } from './carry-out.ts';
+import { issueLeaf } from './leaf.ts';
 
 export interface CertificateIssuer {
-  readonly carryOut: typeof carryOutRotationStep;
-  readonly newLeaf: typeof issueLeafWithIntermediates;
+  readonly carryOut: typeof carryOutStep;
+  readonly newLeaf: typeof issueLeaf;
 }
 
 export const webCryptoIssuer: CertificateIssuer = {
-  carryOut: carryOutRotationStep,
-  newLeaf: issueLeafWithIntermediates,
+  carryOut: carryOutStep,
+  newLeaf: issueLeaf,
 };

@@ -4,11 +4,11 @@ import { isIP } from 'node:net';
 import * as x509 from '@peculiar/x509';
 import { LockwardenError } from '../runtime/errors.ts';
 import {
-  generateKeyPairForDistinguishedName,
+  generateNamedKeyPair,
   loadAuthority,
-  overlapOfValidityPeriods,
+  commonValidity,
   signCertificate,
-  type DistinguishedNameAndKeyPair,
+  type NamedKeyPair,
   type ValidityPeriod,
 } from './authority.ts';
 import {
@@ -17,22 +17,19 @@ import {
   type CertificateWithKey,
   type LeafCertificate,
 } from './certificate.ts';
-import { backdatedValidityPeriod } from './lifetimes.ts';
-import type { ObservedTrustState } from './observed-bundle.ts';
+import { backdatedValidity } from './lifetimes.ts';
+import type { TrustState } from './observed-bundle.ts';
 
-export type IssueLeafOptions = Pick<ObservedTrustState, 'nowMs' | 'hosts' | 'lifetimes'>;
+export type IssueLeafOptions = Pick<TrustState, 'nowMs' | 'hosts' | 'lifetimes'>;
 
 /** Leaves out the `intermediates` that have expired. */
-export async function issueLeafWithIntermediates(
+export async function issueLeaf(
   authority: CertificateWithKey,
   intermediates: readonly Certificate[],
   { nowMs, hosts, lifetimes }: IssueLeafOptions,
 ): Promise<LeafCertificate> {
   const issuer = await loadAuthority(authority.certificate.pem, authority.keyPem);
-  const validity = overlapOfValidityPeriods(
-    backdatedValidityPeriod(nowMs, lifetimes.leafValidityMs),
-    authority.certificate,
-  );
+  const validity = commonValidity(backdatedValidity(nowMs, lifetimes.leafValidityMs), authority.certificate);
   const { certPem, keyPem } = await issueLeafPem(issuer, hosts, validity);
   const unexpired = intermediates.filter((each) => !each.isExpiredAt(nowMs));
   return { certificate: readCertificate(certPem), keyPem, intermediates: unexpired };
@@ -40,14 +37,14 @@ export async function issueLeafWithIntermediates(
 
 /** @throws LockwardenError `CertificateInvalid` if `hosts` is empty */
 export async function issueLeafPem(
-  issuer: DistinguishedNameAndKeyPair,
+  issuer: NamedKeyPair,
   hosts: readonly string[],
   validity: ValidityPeriod,
 ): Promise<{ readonly certPem: string; readonly keyPem: string }> {
   if (hosts.length === 0) throw new LockwardenError('CertificateInvalid', 'a certificate needs a host name');
   // The common name is not a host name: clients match hosts only against the alternative names, and a common name over 64 characters would
   // be invalid.
-  const subject = await generateKeyPairForDistinguishedName('CN=lockwarden-webhook');
+  const subject = await generateNamedKeyPair('CN=lockwarden-webhook');
   const names = hosts.map((value) => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value }) as const);
   const { pem } = await signCertificate(subject, issuer, validity, [
     new x509.BasicConstraintsExtension(false, undefined, true),

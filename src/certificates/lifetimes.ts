@@ -39,11 +39,11 @@ const renewFraction = 1 / 3;
 const backdateMs = hourMs;
 
 /** Replicas lack the key of an external CA, so they cannot issue their own leaves. */
-export function lifetimesForExternalCertificate(publishDwellMs: number): CertificateLifetimes {
+export function externalLifetimes(publishDwellMs: number): CertificateLifetimes {
   return { ...defaultLifetimes, publishDwellMs, breakGlassMs: 0 };
 }
 
-export function whyLifetimesAreInvalid(lifetimes: CertificateLifetimes): string | null {
+export function lifetimesProblem(lifetimes: CertificateLifetimes): string | null {
   const { caValidityMs, leafValidityMs, publishDwellMs, retireAfterMs, breakGlassMs } = lifetimes;
   // LIMIT: fifty years keep every date within the four-digit year of X.509.
   if (Math.max(caValidityMs, retireAfterMs) > 50 * 365 * dayMs)
@@ -59,14 +59,11 @@ export function whyLifetimesAreInvalid(lifetimes: CertificateLifetimes): string 
   return null;
 }
 
-export function backdatedValidityPeriod(nowMs: number, lifetimeMs: number): ValidityPeriod {
+export function backdatedValidity(nowMs: number, lifetimeMs: number): ValidityPeriod {
   return { notBeforeMs: nowMs - Math.min(backdateMs, lifetimeMs / 2), notAfterMs: nowMs + lifetimeMs };
 }
 
 /** The lifetime is capped at the configured `lifetimeMs`, so that backdating does not count. */
-export function certificateRenewalDueAtMs(
-  { notBeforeMs, notAfterMs }: ValidityPeriod,
-  lifetimeMs: number,
-): number {
+export function renewalDueAtMs({ notBeforeMs, notAfterMs }: ValidityPeriod, lifetimeMs: number): number {
   return notAfterMs - Math.min(lifetimeMs, notAfterMs - notBeforeMs) * renewFraction;
 }

@@ -13,17 +13,17 @@ interface Name {
 }
 
 /** A certificate's own alternative names, and those that it permits or excludes for the certificates below it. */
-export interface AltNamesAndConstraints extends Readonly<
+export interface CertificateNames extends Readonly<
   Record<'own' | 'permitted' | 'excluded', readonly Name[]>
 > {
   /** Whether it constrains a kind of name that Go does not check, such as directory names. */
   readonly hasOtherConstraints: boolean;
 }
 
-export function altNamesAndConstraintsOf(
+export function certificateNamesOf(
   own: Iterable<GeneralName> = [],
   constraints?: NameConstraints,
-): AltNamesAndConstraints {
+): CertificateNames {
   const bases = (subtrees: Iterable<GeneralSubtree> = []) => [...subtrees].map(({ base }) => base);
   const [permitted, excluded] = [bases(constraints?.permittedSubtrees), bases(constraints?.excludedSubtrees)];
   return {
@@ -41,8 +41,8 @@ function checkedName(name: GeneralName): readonly Name[] {
   );
 }
 
-export function firstNameViolatingConstraints(
-  { permitted, excluded }: AltNamesAndConstraints,
+export function firstForbiddenName(
+  { permitted, excluded }: CertificateNames,
   names: readonly Name[],
 ): string | null {
   const isForbidden = (name: Name): boolean => {

@@ -7,7 +7,7 @@ import type { Webhook, WebhookConfiguration } from '../kube-client/objects.ts';
 import type { MonotonicClock } from '../runtime/ports.ts';
 import type { CertificateLifetimes } from './lifetimes.ts';
 
-export interface ObservedTrustState {
+export interface TrustState {
   /** The API server's time, in Unix milliseconds. */
   readonly nowMs: number;
   /** The `caBundle` of each webhook, in PEM. Empty if there are no webhooks, so that no calls arrive. */
@@ -21,20 +21,20 @@ export interface ObservedTrustState {
     readonly needs?: readonly string[] | undefined;
   }[];
   /** Replicas that have stopped reporting without announcing a shutdown. They may be dead, or only cut off. */
-  readonly unheard?: ObservedTrustState['replicas'];
+  readonly unheard?: TrustState['replicas'];
   /** The DNS names and IP addresses at which API servers call the webhook. The leaf must name them all. */
   readonly hosts: readonly string[];
   readonly lifetimes: CertificateLifetimes;
 }
 
-interface ClusterViewOptions extends Pick<ObservedTrustState, 'hosts' | 'lifetimes'> {
+interface ClusterViewOptions extends Pick<TrustState, 'hosts' | 'lifetimes'> {
   readonly clock: MonotonicClock;
   readonly nowMs: () => number | null;
-  readonly replicas: () => ObservedTrustState['replicas'];
-  readonly unheard?: () => ObservedTrustState['replicas'];
+  readonly replicas: () => TrustState['replicas'];
+  readonly unheard?: () => TrustState['replicas'];
 }
 
-export class TrustStateObserver {
+export class TrustObserver {
   readonly #options: ClusterViewOptions;
   #observed: { readonly bundles: readonly string[]; readonly at: number } | null = null;
 
@@ -48,13 +48,13 @@ export class TrustStateObserver {
 
   /** Null means that the configuration does not exist. */
   observe(configuration: WebhookConfiguration | null): void {
-    const bundles = caBundlesInConfiguration(configuration) ?? [];
+    const bundles = caBundlesOf(configuration) ?? [];
     if (isDeepStrictEqual(bundles, this.#observed?.bundles)) return;
     this.#observed = { bundles, at: this.#options.clock.monotonicMs() };
   }
 
   /** Null until the configuration and the API server's time are known. */
-  facts(): ObservedTrustState | null {
+  facts(): TrustState | null {
     const { clock, replicas, unheard, hosts, lifetimes } = this.#options;
     const nowMs = this.#options.nowMs();
     if (nowMs === null || this.#observed === null) return null;
@@ -66,9 +66,7 @@ export class TrustStateObserver {
 }
 
 /** In PEM. Null if the configuration is missing or has no webhooks. */
-export function caBundlesInConfiguration(
-  configuration: WebhookConfiguration | null,
-): readonly string[] | null {
+export function caBundlesOf(configuration: WebhookConfiguration | null): readonly string[] | null {
   const bundles = (configuration?.webhooks ?? []).map(caBundleOfWebhook);
   return bundles.length === 0 ? null : bundles;
 }

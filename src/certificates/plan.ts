@@ -11,22 +11,22 @@
  * - `narrow`: remove the old CA from every `caBundle`.
  */
 import {
-  caBundleOfSecretState,
-  certificatesInCaSecret,
+  caBundleOfState,
+  offerInCaSecret,
   retiredAuthoritiesMax,
-  type CaSecretReadResult,
+  type CaSecretReading,
   type CaSecretState,
 } from './authority-state.ts';
 import {
   bundleToPublish,
-  publishedAuthoritiesExcept,
-  isCaInEveryBundle,
-  replicasNotServingLeaf,
-  bundleContainsAllCas,
+  publishedCasExcept,
+  isTrustedByAll,
+  replicasWithoutLeaf,
+  trustsAll,
 } from './bundle.ts';
-import { certificateRenewalDueAtMs } from './lifetimes.ts';
-import type { ObservedTrustState } from './observed-bundle.ts';
-import { hostsMissingFromCertificate } from './verify.ts';
+import { renewalDueAtMs } from './lifetimes.ts';
+import type { TrustState } from './observed-bundle.ts';
+import { hostsMissingFrom } from './verify.ts';
 
 export const rotationPhases = {
   Missing: 'there is no authority',
@@ -47,12 +47,12 @@ export interface RotationRequest {
   readonly token: string;
 }
 
-export interface RotationPlanInput extends ObservedTrustState {
-  readonly authority: CaSecretReadResult;
+export interface RotationPlanInput extends TrustState {
+  readonly authority: CaSecretReading;
   readonly request: RotationRequest | null;
 }
 
-export interface CaSecretWriteAction {
+export interface CaSecretAction {
   readonly writes: 'secret';
   readonly kind: 'create' | 'replaceBroken' | 'prepare' | 'switch' | 'renewLeaf' | 'confirm' | 'retire';
   readonly why: string;
@@ -64,7 +64,7 @@ export interface CaSecretWriteAction {
   readonly keep?: CaSecretState['retired'];
 }
 
-/** Planned only for reporting; `WebhookConfigurationWriter` writes it. */
+/** Planned only for reporting; `WebhookWriter` writes it. */
 interface BundleAction {
   readonly writes: 'bundle';
   readonly kind: 'publish' | 'narrow';
@@ -72,9 +72,9 @@ interface BundleAction {
   readonly bundle: string;
 }
 
-export type RotationAction = CaSecretWriteAction | BundleAction;
+export type RotationAction = CaSecretAction | BundleAction;
 
-interface PendingRotationStep {
+interface PendingStep {
   readonly what: string;
   /** Unix milliseconds; null if the step waits for a condition and not for a time. */
   readonly atMs: number | null;
@@ -85,11 +85,11 @@ export interface RotationPlan {
   readonly phase: RotationPhase;
   /** The due steps: at most one write of the Secret and one of the webhook configuration, in any order. */
   readonly actions: readonly RotationAction[];
-  readonly next: PendingRotationStep;
+  readonly next: PendingStep;
 }
 
 /** Null if the step does not apply. */
-type RotationStep = CaSecretWriteAction | PendingRotationStep | null;
+type RotationStep = CaSecretAction | PendingStep | null;
 
 /** By priority: steps that keep webhook calls working come before those that prepare or clean up. */
 const allSteps = [switchStep, renewStep, prepareStep, confirmStep, retireStep, narrowStep];
@@ -116,38 +116,38 @@ export function rotationPhaseOf(
   const { authority, bundles, nowMs } = facts;
   if (authority.kind !== 'state') return authority.kind === 'missing' ? 'Missing' : 'Broken';
   const { next, retired, confirmedAtMs } = authority.state;
-  if (next !== null) return isCaInEveryBundle(bundles, next.certificate.pem) ? 'Published' : 'Prepared';
-  const caPem = caBundleOfSecretState(authority.state, nowMs);
-  if (!isCaInEveryBundle(bundles, caPem)) return 'Unpublished';
+  if (next !== null) return isTrustedByAll(bundles, next.certificate.pem) ? 'Published' : 'Prepared';
+  const caPem = caBundleOfState(authority.state, nowMs);
+  if (!isTrustedByAll(bundles, caPem)) return 'Unpublished';
   if (confirmedAtMs === null) return 'Switched';
-  return retired.length > 0 || publishedAuthoritiesExcept(caPem, facts).length > 0 ? 'Confirmed' : 'Stable';
+  return retired.length > 0 || publishedCasExcept(caPem, facts).length > 0 ? 'Confirmed' : 'Stable';
 }
 
 /**
  * A step of a running CA rotation comes first, then one that waits for a condition (an operator may be able to help), then the one that is
  * due soonest.
  */
-function waitToReport(waits: readonly PendingRotationStep[]): PendingRotationStep {
+function waitToReport(waits: readonly PendingStep[]): PendingStep {
   const running = waits.find(({ what }) => what === 'switch' || what === 'confirm');
   const [earliest] = waits.toSorted((one, other) => (one.atMs ?? 0) - (other.atMs ?? 0));
   return running ?? earliest ?? waiting('prepare', null, 'nothing can be renewed');
 }
 
 function bundleAction(facts: RotationPlanInput): BundleAction | null {
-  const offer = certificatesInCaSecret(facts.authority, facts.nowMs);
+  const offer = offerInCaSecret(facts.authority, facts.nowMs);
   const bundle = bundleToPublish(offer, facts);
   if (bundle === null) return null;
-  const lacking = facts.bundles.filter((each) => !bundleContainsAllCas(each, offer.caPem)).length;
+  const lacking = facts.bundles.filter((each) => !trustsAll(each, offer.caPem)).length;
   if (lacking > 0) {
     const why = `${lacking} of ${facts.bundles.length} webhook entries do not trust every authority in use`;
     return { writes: 'bundle', kind: 'publish', why, bundle };
   }
-  const extra = publishedAuthoritiesExcept(bundle, facts).length;
+  const extra = publishedCasExcept(bundle, facts).length;
   const why = `webhook entries trust ${extra === 1 ? 'an authority' : `${extra} authorities`} that nobody needs`;
   return extra === 0 ? null : { writes: 'bundle', kind: 'narrow', why, bundle };
 }
 
-function createStep(facts: RotationPlanInput): CaSecretWriteAction {
+function createStep(facts: RotationPlanInput): CaSecretAction {
   const { authority, replicas, request } = facts;
   const action =
     authority.kind === 'broken'
@@ -155,7 +155,7 @@ function createStep(facts: RotationPlanInput): CaSecretWriteAction {
       : due('create', 'there is no authority yet', request?.token);
   // INVARIANT: if the Secret was lost while replicas still serve leaves of its CA, they keep those until API servers trust the new CA.
   const isServing = replicas.some(({ servesLeaf }) => servesLeaf !== null);
-  return { ...action, serveAtOnce: !isServing || publishedAuthoritiesExcept('', facts).length === 0 };
+  return { ...action, serveAtOnce: !isServing || publishedCasExcept('', facts).length === 0 };
 }
 
 function switchStep(state: CaSecretState, facts: RotationPlanInput): RotationStep {
@@ -166,21 +166,14 @@ function switchStep(state: CaSecretState, facts: RotationPlanInput): RotationSte
     return waiting('switch', next.notBeforeMs, 'the next authority is not valid yet');
   const atMs = bundleSinceMs + lifetimes.publishDwellMs;
   const skipReason = reasonToSkipWait(state, facts);
-  if (
-    next.isExpiredAt(nowMs) ||
-    !isCaInEveryBundle(bundles, next.pem) ||
-    (skipReason === null && nowMs < atMs)
-  )
+  if (next.isExpiredAt(nowMs) || !isTrustedByAll(bundles, next.pem) || (skipReason === null && nowMs < atMs))
     return waiting('switch', atMs, 'API servers are given time to hear of the next authority');
   const why = skipReason ?? 'every webhook entry has trusted the next authority for long enough';
   // A switch also issues a new leaf, so it fulfils a pending request for one.
   return due('switch', why, pendingToken('leaf', state, facts));
 }
 
-function reasonToSkipWait(
-  state: CaSecretState,
-  { bundles, replicas, nowMs }: ObservedTrustState,
-): string | null {
+function reasonToSkipWait(state: CaSecretState, { bundles, replicas, nowMs }: TrustState): string | null {
   if (bundles.length === 0) return 'no webhook entry exists, so nobody has to be told first';
   if (state.current?.certificate.isExpiredAt(nowMs))
     return 'the authority in use has expired, so no call can fail that would not have failed';
@@ -196,9 +189,9 @@ function renewStep(state: CaSecretState, facts: RotationPlanInput): RotationStep
   if (leaf === undefined || !current?.isValidAt(nowMs)) return null;
   const token = pendingToken('leaf', state, facts);
   if (token !== null) return due('renewLeaf', 'a new leaf was asked for', token);
-  const missing = hostsMissingFromCertificate(leaf, hosts);
+  const missing = hostsMissingFrom(leaf, hosts);
   if (missing.length > 0) return due('renewLeaf', `the leaf does not name ${missing.join(', ')}`);
-  const atMs = certificateRenewalDueAtMs(leaf, lifetimes.leafValidityMs);
+  const atMs = renewalDueAtMs(leaf, lifetimes.leafValidityMs);
   if (nowMs < atMs) return waiting('renewLeaf', atMs, 'the leaf is renewed before it comes near its end');
   // INVARIANT: do not renew a leaf that already expires with its CA. The new one would expire no later, and be renewed in an endless loop.
   if (Math.min(nowMs + lifetimes.leafValidityMs, current.notAfterMs) < leaf.notAfterMs + 1000) return null;
@@ -212,7 +205,7 @@ function prepareStep(state: CaSecretState, facts: RotationPlanInput): RotationSt
   const prepare = (why: string): RotationStep => due('prepare', why, token);
   const newest = (next ?? current)?.certificate;
   if (newest === undefined) return prepare('there is no authority in use');
-  const atMs = certificateRenewalDueAtMs(newest, lifetimes.caValidityMs);
+  const atMs = renewalDueAtMs(newest, lifetimes.caValidityMs);
   if (next !== null) return nowMs < atMs ? null : prepare('the next authority grew old before it was used');
   if (newest.isExpiredAt(nowMs)) return prepare('the authority has expired');
   if (nowMs >= atMs) return prepare('the authority is near its end');
@@ -231,18 +224,14 @@ function confirmStep(state: CaSecretState, facts: RotationPlanInput): RotationSt
  * Waits for silent replicas if the previous CA was lost with its Secret. Unlike a retired CA, a lost one leaves the `caBundle` right after
  * `confirm`. A replica that was only cut off would then return with a leaf that API servers reject.
  */
-function waitForUnheard(state: CaSecretState, facts: ObservedTrustState): PendingRotationStep | null {
+function waitForUnheard(state: CaSecretState, facts: TrustState): PendingStep | null {
   const { unheard = [], bundleSinceMs, nowMs, lifetimes } = facts;
-  const names = replicasNotServingLeaf(
+  const names = replicasWithoutLeaf(
     state.leaf,
     unheard.filter(({ servesLeaf }) => servesLeaf !== null),
   );
   const isOver = nowMs >= bundleSinceMs + lifetimes.retireAfterMs;
-  if (
-    names.length === 0 ||
-    isOver ||
-    publishedAuthoritiesExcept(caBundleOfSecretState(state, nowMs), facts).length === 0
-  )
+  if (names.length === 0 || isOver || publishedCasExcept(caBundleOfState(state, nowMs), facts).length === 0)
     return null;
   return waiting(
     'confirm',
@@ -271,7 +260,7 @@ function retireStep(state: CaSecretState, facts: RotationPlanInput): RotationSte
 
 /** Only reports the wait for replicas that may still need old CAs. `bundleAction` plans the removal. */
 function narrowStep(state: CaSecretState, facts: RotationPlanInput): RotationStep {
-  const extra = publishedAuthoritiesExcept(caBundleOfSecretState(state, facts.nowMs), facts);
+  const extra = publishedCasExcept(caBundleOfState(state, facts.nowMs), facts);
   return extra.length === 0 ? null : waitForReplicas('narrow', state, facts);
 }
 
@@ -279,11 +268,11 @@ function narrowStep(state: CaSecretState, facts: RotationPlanInput): RotationSte
 function waitForReplicas(
   what: RotationAction['kind'],
   state: CaSecretState,
-  facts: ObservedTrustState,
-): PendingRotationStep | null {
+  facts: TrustState,
+): PendingStep | null {
   // INVARIANT: an empty list does not prove that all replicas serve the new leaf.
   if (facts.replicas.length === 0) return waiting(what, null, 'no live replica was seen yet');
-  const names = replicasNotServingLeaf(state.leaf, facts.replicas);
+  const names = replicasWithoutLeaf(state.leaf, facts.replicas);
   if (names.length === 0) return null;
   return waiting(what, null, `waits for ${names.join(', ')} to be seen serving the leaf in the Secret`);
 }
@@ -292,14 +281,10 @@ function pendingToken(what: RotationRequest['what'], state: CaSecretState, { req
   return request?.what === what && request.token !== state.rotatedFor ? request.token : null;
 }
 
-function due(
-  kind: CaSecretWriteAction['kind'],
-  why: string,
-  token: string | null = null,
-): CaSecretWriteAction {
+function due(kind: CaSecretAction['kind'], why: string, token: string | null = null): CaSecretAction {
   return { writes: 'secret', kind, why, token };
 }
 
-function waiting(what: RotationAction['kind'], atMs: number | null, why: string): PendingRotationStep {
+function waiting(what: RotationAction['kind'], atMs: number | null, why: string): PendingStep {
   return { what, atMs, why };
 }

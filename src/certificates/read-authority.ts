@@ -7,7 +7,7 @@ import { isObject, parseJson, textAt, type JsonObject } from '../core/locks/json
 import {
   retiredAuthoritiesMax,
   caSecretDataKeys,
-  type CaSecretReadResult,
+  type CaSecretReading,
   type CaSecretState,
   type CaSecretDataKey,
 } from './authority-state.ts';
@@ -38,7 +38,7 @@ export function parseCaSecret(
   data: JsonObject,
   nowMs: number,
   cluster: string | null = null,
-): CaSecretReadResult {
+): CaSecretReading {
   if (!caSecretDataKeys.some((key) => key in data)) return { kind: 'missing' };
   try {
     const state = new SecretReader(data, nowMs).state();

@@ -4,64 +4,58 @@ import { systemErrorCodeOf } from '../runtime/errors.ts';
 import { decodeText } from '../text/input/decode.ts';
 import { splitBundle } from './bundle.ts';
 import { pemOf, parseCertificateChain } from './certificate.ts';
-import { unusableCertificateSource, type CertificateSourceContent } from './source.ts';
-import { untrustedCertificateMessage, whyLeafWouldBeRejected, type HandshakeHostsAndTime } from './verify.ts';
+import { unusableOffer, type CertificateOffer } from './source.ts';
+import { untrustedMessage, leafProblem, type HandshakeFacts } from './verify.ts';
 
-export const externalCertificateFileNames = ['tls.crt', 'tls.key', 'ca.crt'] as const;
+export const certificateFileNames = ['tls.crt', 'tls.key', 'ca.crt'] as const;
 
 /** In PEM or DER. A missing file has no property. */
-export type ExternalCertificateFiles = Partial<Record<(typeof externalCertificateFileNames)[number], Buffer>>;
+export type CertificateFiles = Partial<Record<(typeof certificateFileNames)[number], Buffer>>;
 
 /** LIMIT: chains and CA bundles take a few kilobytes, even those of public CAs. */
-const certificateFileLengthMax = 256 * 1024;
+const fileLengthMax = 256 * 1024;
 
 /** Checks that the files belong together, cover the webhook's hosts and are valid now. */
 export function parseExternalCertificate(
-  files: ExternalCertificateFiles,
-  handshake: HandshakeHostsAndTime,
-): CertificateSourceContent {
-  const [chainPem, keyPem, ca] = externalCertificateFileNames.map(
-    (name) => files[name] && toPem(files[name]),
-  );
+  files: CertificateFiles,
+  handshake: HandshakeFacts,
+): CertificateOffer {
+  const [chainPem, keyPem, ca] = certificateFileNames.map((name) => files[name] && toPem(files[name]));
   if (chainPem === undefined || keyPem === undefined || ca === undefined)
-    return unusableCertificateSource(missingFiles(files));
-  if ([chainPem, keyPem, ca].some((each) => each.length > certificateFileLengthMax))
-    return unusableCertificateSource('a file is longer than 256 KB');
+    return unusableOffer(missingFiles(files));
+  if ([chainPem, keyPem, ca].some((each) => each.length > fileLengthMax))
+    return unusableOffer('a file is longer than 256 KB');
 
   const chain = parseCertificateChain(chainPem);
   if (chain === null)
-    return unusableCertificateSource(
+    return unusableOffer(
       `\`tls.crt\` is cut short or is not a certificate chain${hint('CERTIFICATE', chainPem)}`,
     );
   const problemOfKey = keyProblem(keyPem);
-  if (problemOfKey !== null) return unusableCertificateSource(`\`tls.key\` ${problemOfKey}`);
+  if (problemOfKey !== null) return unusableOffer(`\`tls.key\` ${problemOfKey}`);
   // Find the leaf by its key, because people put the certificates of a chain in any order.
   const certificate = chain.find((each) => each.hasKey(keyPem));
-  if (certificate === undefined) return unusableCertificateSource('`tls.key` is not the key of `tls.crt`');
+  if (certificate === undefined) return unusableOffer('`tls.key` is not the key of `tls.crt`');
   const leaf = { certificate, keyPem, intermediates: chain.filter((each) => each !== certificate) };
 
   // Skips unparsable certificates, as API servers do in a `caBundle`.
   const authorities = splitBundle(ca);
   if (authorities.length === 0)
-    return unusableCertificateSource(
-      `\`ca.crt\` is cut short or is not a certificate${hint('CERTIFICATE', ca)}`,
-    );
+    return unusableOffer(`\`ca.crt\` is cut short or is not a certificate${hint('CERTIFICATE', ca)}`);
 
   const caPem = pemOf(authorities);
-  const problem = whyLeafWouldBeRejected(leaf, caPem, handshake);
+  const problem = leafProblem(leaf, caPem, handshake);
   if (problem === null) return { leaf, caPem };
-  return unusableCertificateSource(
-    problem === untrustedCertificateMessage ? '`tls.crt` was not signed by what is in `ca.crt`' : problem,
+  return unusableOffer(
+    problem === untrustedMessage ? '`tls.crt` was not signed by what is in `ca.crt`' : problem,
   );
 }
 
-function missingFiles(files: ExternalCertificateFiles): string {
-  const missing = externalCertificateFileNames.filter((name) => files[name] === undefined);
+function missingFiles(files: CertificateFiles): string {
+  const missing = certificateFileNames.filter((name) => files[name] === undefined);
   const list = missing.map((name) => `\`${name}\``).join(', ');
   if (list === '`ca.crt`') return `${list} is missing: API servers have to be told which authority to trust`;
-  return missing.length === externalCertificateFileNames.length
-    ? `there is none of ${list}`
-    : `${list} missing`;
+  return missing.length === certificateFileNames.length ? `there is none of ${list}` : `${list} missing`;
 }
 
 /** Content that is neither PEM nor DER is left for the parser to reject. */

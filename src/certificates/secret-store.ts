@@ -3,23 +3,23 @@ import { asText } from '../core/locks/json.ts';
 import { defaultRequestTimeoutMs } from '../kube-client/client.ts';
 import type { Secret } from '../kube-client/objects.ts';
 import { SingleObjectWatch, type SingleObjectWatchOptions } from '../kube-client/single-object-watch.ts';
-import type { ObjectApiLocation } from '../kube-client/paths.ts';
+import type { ObjectLocation } from '../kube-client/paths.ts';
 import { secrets } from '../kube-client/resources.ts';
 import type { Term } from '../election/term.ts';
 import {
-  certificatesInCaSecret,
+  offerInCaSecret,
   encodeCaSecretData,
-  type CaSecretReadResult,
+  type CaSecretReading,
   type CaSecretState,
 } from './authority-state.ts';
-import type { ObservedTrustState } from './observed-bundle.ts';
+import type { TrustState } from './observed-bundle.ts';
 import type { RotationRequest } from './plan.ts';
 import { parseCaSecret } from './read-authority.ts';
-import type { CertificateSourceContent, ServingCertificateSource } from './source.ts';
+import type { CertificateOffer, LeafSource } from './source.ts';
 
 export const caSecretName = 'lockwarden-certs';
 /** Its value is `leaf:TOKEN` or `authority:TOKEN`, with a new token for each request. */
-export const rotationRequestAnnotation = 'lockwarden.dev/rotate';
+export const rotateAnnotation = 'lockwarden.dev/rotate';
 /** The `leaseTransitions` of the leader that wrote last. Replicas of lockwarden 0.1 check it as a fencing token. */
 const fenceAnnotation = 'lockwarden.dev/fence';
 const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'authority' };
@@ -28,14 +28,14 @@ export interface SecretWatchOptions extends Omit<SingleObjectWatchOptions, 'what
   readonly namespace: string;
 }
 
-export type SecretWriterLeadership = Pick<Term, 'fence' | 'guard' | 'remainingMs'>;
+export type WriterTerm = Pick<Term, 'fence' | 'guard' | 'remainingMs'>;
 
 interface StoreOptions extends SecretWatchOptions {
   readonly isStandalone: boolean;
   readonly identity: { readonly cluster: string | null };
 }
 
-export class CaSecretStore implements ServingCertificateSource {
+export class CaSecretStore implements LeafSource {
   readonly #options: StoreOptions;
   /** Null if lockwarden runs standalone, and keeps the Secret only in memory. */
   readonly #observed: SingleObjectWatch<Secret> | null;
@@ -45,7 +45,7 @@ export class CaSecretStore implements ServingCertificateSource {
     readonly secret: Secret | null | undefined;
     readonly cluster: string | null;
     readonly nowMs: number;
-    readonly reading: CaSecretReadResult;
+    readonly reading: CaSecretReading;
   } | null = null;
 
   constructor(options: StoreOptions) {
@@ -76,7 +76,7 @@ export class CaSecretStore implements ServingCertificateSource {
     await this.#observed?.refresh();
   }
 
-  authority(nowMs: number): CaSecretReadResult {
+  authority(nowMs: number): CaSecretReading {
     const { secret, cluster } = this;
     const last = this.#lastValid;
     // Time alone cannot make a valid Secret invalid, because an expired CA is not a parse error.
@@ -87,8 +87,8 @@ export class CaSecretStore implements ServingCertificateSource {
     return reading;
   }
 
-  read({ nowMs }: ObservedTrustState): CertificateSourceContent | null {
-    return this.secret === undefined ? null : certificatesInCaSecret(this.authority(nowMs), nowMs);
+  read({ nowMs }: TrustState): CertificateOffer | null {
+    return this.secret === undefined ? null : offerInCaSecret(this.authority(nowMs), nowMs);
   }
 
   /**
@@ -96,7 +96,7 @@ export class CaSecretStore implements ServingCertificateSource {
    *
    * @throws KubeError `conflict` or `already-exists` after a concurrent write
    */
-  async write(state: CaSecretState, before: Secret | null, term: SecretWriterLeadership): Promise<void> {
+  async write(state: CaSecretState, before: Secret | null, term: WriterTerm): Promise<void> {
     const body = secretFor(state, before, term.fence);
     term.guard();
     if (this.#observed === null) {
@@ -132,18 +132,18 @@ function secretFor(state: CaSecretState, before: Secret | null, fence: number): 
 }
 
 /** -1 if the annotation is missing or invalid. */
-export function leaseTransitionsAnnotatedOn(secret: Secret | null): number {
+export function fencingTokenOf(secret: Secret | null): number {
   const text = asText(secret?.metadata?.annotations?.[fenceAnnotation]);
   return /^\d{1,15}$/.test(text) ? Number(text) : -1;
 }
 
 export function rotationRequestIn(secret: Secret | null): RotationRequest | null {
-  const text = secret?.metadata?.annotations?.[rotationRequestAnnotation] ?? '';
+  const text = secret?.metadata?.annotations?.[rotateAnnotation] ?? '';
   const [, what, token] = /^(\w+):([-\w.:]{1,100})$/.exec(text) ?? [];
   return (what === 'leaf' || what === 'authority') && token !== undefined ? { what, token } : null;
 }
 
-export function caSecretApiLocation(namespace: string): ObjectApiLocation<Secret> {
+export function caSecretLocation(namespace: string): ObjectLocation<Secret> {
   return { ...secrets, namespace, name: caSecretName };
 }
 

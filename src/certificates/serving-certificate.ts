@@ -6,12 +6,12 @@ import { Loop } from '../runtime/loop.ts';
 import type { Logger, Sleep } from '../runtime/ports.ts';
 import { messageOf } from '../runtime/errors.ts';
 import { bundleToPublish } from './bundle.ts';
-import { chainPemOfLeaf, type Certificate, type LeafCertificate } from './certificate.ts';
-import { chooseServingCertificate, type LeafTrustStatus } from './choose-leaf.ts';
+import { chainPemOf, type Certificate, type LeafCertificate } from './certificate.ts';
+import { chooseLeaf, type LeafTrustStatus } from './choose-leaf.ts';
 import type { CertificateIssuer } from './issuer.ts';
-import type { ObservedTrustState, TrustStateObserver } from './observed-bundle.ts';
-import type { CertificateSourceContent, ServingCertificateSource } from './source.ts';
-import { firstToExpireInChain } from './verify.ts';
+import type { TrustState, TrustObserver } from './observed-bundle.ts';
+import type { CertificateOffer, LeafSource } from './source.ts';
+import { firstToExpire } from './verify.ts';
 
 export interface ReloadableTlsServer {
   /** Takes effect with the next handshake. @throws if the certificate cannot be loaded */
@@ -19,17 +19,17 @@ export interface ReloadableTlsServer {
   withhold(): void;
 }
 
-interface ServingCertificateOptions {
-  readonly source: ServingCertificateSource;
-  readonly view: TrustStateObserver;
+interface LeafReloaderOptions {
+  readonly source: LeafSource;
+  readonly view: TrustObserver;
   readonly issuer: CertificateIssuer;
   readonly servers: readonly ReloadableTlsServer[];
   readonly isStandalone?: boolean;
   readonly onChecked: (
     served: LeafCertificate | null,
     status: LeafTrustStatus,
-    offer: CertificateSourceContent,
-    facts: ObservedTrustState,
+    offer: CertificateOffer,
+    facts: TrustState,
   ) => void;
   readonly onReload: () => void;
   readonly onFailure: () => void;
@@ -41,13 +41,13 @@ interface ServingCertificateOptions {
 const tickMs = 1_000;
 
 /** When the loop stops, the servers keep the last leaf. */
-export class ServingCertificateReloader extends Loop {
-  readonly #options: ServingCertificateOptions;
+export class LeafReloader extends Loop {
+  readonly #options: LeafReloaderOptions;
   #served: LeafCertificate | null = null;
   #hasServed = false;
   #lastProblem = '';
 
-  constructor(options: ServingCertificateOptions) {
+  constructor(options: LeafReloaderOptions) {
     super({
       ...options,
       check: (signal) => this.#check(signal),
@@ -84,7 +84,7 @@ export class ServingCertificateReloader extends Loop {
     const offer = facts && source.read(facts);
     if (facts === null || offer === null) return tickMs;
 
-    let choice = chooseServingCertificate(offer, this.#served, facts);
+    let choice = chooseLeaf(offer, this.#served, facts);
     let failure: string | null = null;
     if (choice.issuer !== null) {
       try {
@@ -104,18 +104,18 @@ export class ServingCertificateReloader extends Loop {
     return tickMs;
   }
 
-  #serve(leaf: LeafCertificate | null, reason: string, { bundles, nowMs }: ObservedTrustState): void {
+  #serve(leaf: LeafCertificate | null, reason: string, { bundles, nowMs }: TrustState): void {
     const { servers, onReload, logger } = this.#options;
     if (leaf === null) {
       this.#served = null;
       for (const server of servers) server.withhold();
       return;
     }
-    const certPem = chainPemOfLeaf(leaf);
-    if (leaf.keyPem === this.#served?.keyPem && certPem === chainPemOfLeaf(this.#served)) return;
+    const certPem = chainPemOf(leaf);
+    if (leaf.keyPem === this.#served?.keyPem && certPem === chainPemOf(this.#served)) return;
     for (const server of servers) server.reload({ certPem, keyPem: leaf.keyPem });
     const { fingerprint } = leaf.certificate;
-    const { notAfterMs } = firstToExpireInChain(leaf, [...new Set(bundles)].join('\n'), nowMs);
+    const { notAfterMs } = firstToExpire(leaf, [...new Set(bundles)].join('\n'), nowMs);
     const message = this.#hasServed ? 'serving certificate replaced' : 'serving certificate loaded';
     this.#hasServed = true;
     this.#served = leaf;

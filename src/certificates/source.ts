@@ -1,17 +1,17 @@
 /** Where a replica gets its leaf: from lockwarden's own CA (`secret-store.ts`), or from an external issuer (`external-source.ts`). */
 import type { CertificateWithKey, LeafCertificate } from './certificate.ts';
-import type { ObservedTrustState } from './observed-bundle.ts';
+import type { TrustState } from './observed-bundle.ts';
 
-export interface ServingCertificateSource {
+export interface LeafSource {
   /** The API server need not be reachable yet. */
   start(): void;
   stop(): Promise<void>;
   /** Null until the first read has finished. */
-  read(facts: ObservedTrustState): CertificateSourceContent | null;
+  read(facts: TrustState): CertificateOffer | null;
 }
 
 /** What a Secret or a folder currently offers. */
-export interface CertificateSourceContent {
+export interface CertificateOffer {
   readonly leaf: LeafCertificate | null;
   /** Why it holds no usable leaf. For an external certificate, the other fields then hold the last valid content, if any. */
   readonly problem?: string;
@@ -23,6 +23,6 @@ export interface CertificateSourceContent {
   readonly isUnconfirmed?: boolean;
 }
 
-export function unusableCertificateSource(problem: string): CertificateSourceContent {
+export function unusableOffer(problem: string): CertificateOffer {
   return { leaf: null, problem, caPem: '' };
 }

@@ -8,23 +8,23 @@
 import { isIP } from 'node:net';
 import { splitBundle } from './bundle.ts';
 import {
-  chainPemOfLeaf,
+  chainPemOf,
   commonNameOf,
   parseCertificateChain,
-  whyOpenSslRejectsLeaf,
+  openSslProblemOf,
   type Certificate,
   type LeafCertificate,
 } from './certificate.ts';
 import { sha1SignatureMessage } from './details.ts';
-import { firstNameViolatingConstraints } from './name-constraints.ts';
-import type { ObservedTrustState } from './observed-bundle.ts';
+import { firstForbiddenName } from './name-constraints.ts';
+import type { TrustState } from './observed-bundle.ts';
 
-export type HandshakeHostsAndTime = Pick<ObservedTrustState, 'hosts' | 'nowMs'>;
+export type HandshakeFacts = Pick<TrustState, 'hosts' | 'nowMs'>;
 
 /** The leaf first, and each certificate followed by its issuer. */
 type Path = readonly [Certificate, ...Certificate[]];
 
-export const untrustedCertificateMessage =
+export const untrustedMessage =
   'no authority that the webhook configuration trusts vouches for the certificate';
 
 /** LIMIT: the search for a path gives up after this many signature checks, as Go's does. */
@@ -36,43 +36,39 @@ const serverAuth = '1.3.6.1.5.5.7.3.1';
 const anyUsage = '2.5.29.37.0';
 
 /** If `bundle` is null, the path to a CA is not checked. */
-export function whyLeafWouldBeRejected(
+export function leafProblem(
   leaf: LeafCertificate,
   bundle: string | null,
-  handshake: HandshakeHostsAndTime,
+  handshake: HandshakeFacts,
 ): string | null {
   const { hosts, nowMs } = handshake;
   const problem = handshakeProblem(leaf) ?? pathProblem([leaf.certificate], nowMs);
   if (problem !== null) return problem;
-  const missing = hostsMissingFromCertificate(leaf.certificate, hosts);
+  const missing = hostsMissingFrom(leaf.certificate, hosts);
   if (missing.length > 0) return `the certificate does not name ${missing.join(', ')}`;
   if (bundle !== null) {
     if (splitBundle(bundle).length === 0) return 'the webhook configuration trusts no authority';
     const path = bestPath(leaf, bundle, nowMs);
-    const why = path === undefined ? untrustedCertificateMessage : pathProblem(path, nowMs);
+    const why = path === undefined ? untrustedMessage : pathProblem(path, nowMs);
     if (why !== null) return why;
   }
-  const rejection = whyOpenSslRejectsLeaf(leaf);
+  const rejection = openSslProblemOf(leaf);
   return rejection === null ? null : `it cannot be served: ${rejection}`;
 }
 
 /** In the best path from `leaf` to `bundle`, including the leaf itself. */
-export function firstToExpireInChain(leaf: LeafCertificate, bundle: string, nowMs: number): Certificate {
+export function firstToExpire(leaf: LeafCertificate, bundle: string, nowMs: number): Certificate {
   return earliestOf(bestPath(leaf, bundle, nowMs) ?? [leaf.certificate]);
 }
 
 /** The fingerprints of the CAs in `bundle` to which a valid path leads from the first certificate of `chainPem`. */
-export function fingerprintsOfVerifyingCas(
-  chainPem: string,
-  bundle: string,
-  nowMs: number,
-): readonly string[] {
+export function trustAnchorsOf(chainPem: string, bundle: string, nowMs: number): readonly string[] {
   const paths = pathsOf(chainPem, bundle).filter((path) => pathProblem(path, nowMs) === null);
   return [...new Set(paths.flatMap((path) => path.at(-1)?.fingerprint ?? []))];
 }
 
 /** As in Go, only subject alternative names count, and a wildcard matches exactly the first label of a host. */
-export function hostsMissingFromCertificate(
+export function hostsMissingFrom(
   { x509, details }: Certificate,
   hosts: readonly string[],
 ): readonly string[] {
@@ -87,7 +83,7 @@ export function hostsMissingFromCertificate(
 /** The valid path that expires last. If none is valid, the invalid one that expires last, so that its problem can be reported. */
 function bestPath(leaf: LeafCertificate, bundle: string, nowMs: number): Path | undefined {
   const endMs = (path: Path): number => earliestOf(path).notAfterMs;
-  const paths = pathsOf(chainPemOfLeaf(leaf), bundle).toSorted((one, other) => endMs(other) - endMs(one));
+  const paths = pathsOf(chainPemOf(leaf), bundle).toSorted((one, other) => endMs(other) - endMs(one));
   return paths.find((path) => pathProblem(path, nowMs) === null) ?? paths[0];
 }
 
@@ -147,7 +143,7 @@ function pathProblem(path: Path, nowMs: number): string | null {
       (index === 0 ? null : flawAsIssuer(each, index - 1, isAnchor));
     if (flaw !== null) return `${describeCertificate(each, path[0])} ${flaw}`;
     const below = path.slice(0, index).flatMap(({ details }) => details.names.own);
-    const name = firstNameViolatingConstraints(each.details.names, below);
+    const name = firstForbiddenName(each.details.names, below);
     if (name !== null) return `the name constraints of an authority forbid ${name}`;
   }
   return null;

@@ -16,7 +16,7 @@ import { addReviewCommands } from './review/flags.ts';
 import { addServeCommand } from './serve/flags.ts';
 import { addStartCommand } from './start/flags.ts';
 import { addStatusCommand } from './status/flags.ts';
-import { addSuspendAndResumeCommands } from './suspend/flags.ts';
+import { addSuspendCommands } from './suspend/flags.ts';
 import { addTestCommand } from './test/flags.ts';
 import { addUiCommand } from './ui/flags.ts';
 
@@ -84,7 +84,7 @@ export function buildCommandTree(version: string): CliCommand {
   addServeCommand(program);
   addStartCommand(program);
   addStatusCommand(program);
-  addSuspendAndResumeCommands(program);
+  addSuspendCommands(program);
   addPreflightCommand(program);
   addReplayCommand(program);
   addLocksCommand(program);

@@ -3,16 +3,16 @@
  * rejects them, or their old object was outdated. So one counts only once it is seen stored, on the object and resource version that it was
  * made for.
  */
-import type { WriteTargetVersion, WriteEffectOnLockMemory, LeaseEndedByOrSuspected } from './decision.ts';
+import type { WriteTargetVersion, WriteEffect, Attribution } from './decision.ts';
 import type { LockState } from './lock.ts';
-import { leastSuspiciousDeleter, acquireTimeAndTransitionsOf } from './shared-facts.ts';
+import { lessSuspicious, termMarksOf } from './shared-facts.ts';
 import { lockRecordOf } from './stamps.ts';
-import { holderAndRenewTimeOf, isSameRenewal, type ObservedStoredLock } from './stored.ts';
+import { renewalPairOf, isSameRenewal, type ObservedStoredLock } from './stored.ts';
 import type { MonotonicMs } from './time.ts';
 
-export type AdmittedWrite = WriteEffectOnLockMemory & { readonly at: MonotonicMs };
-export type AdmittedTakeoverOrRenewal = Extract<AdmittedWrite, { kind: 'asserted' }>;
-export type AdmittedLeaseEndingWrite = Extract<AdmittedWrite, { kind: 'ended' }>;
+export type AdmittedWrite = WriteEffect & { readonly at: MonotonicMs };
+export type AdmittedClaim = Extract<AdmittedWrite, { kind: 'asserted' }>;
+export type AdmittedEnding = Extract<AdmittedWrite, { kind: 'ended' }>;
 type Writes = readonly AdmittedWrite[];
 
 export const noAdmittedWrites: Writes = [];
@@ -34,7 +34,7 @@ export function withAdmittedWrite(admitted: Writes, write: AdmittedWrite): Write
  * The writes that may still be stored after `state`. Those without a resource version are dropped: they come from audit logs, which show
  * the result of each write before the next.
  */
-export function writesThatMayStillBeStored(admitted: Writes, state: LockState, at: MonotonicMs): Writes {
+export function stillPending(admitted: Writes, state: LockState, at: MonotonicMs): Writes {
   const open = admitted.filter((write) => {
     const { uid, replaces } = basisOf(write);
     if (replaces === null || at - write.at > keptMs) return false;
@@ -44,11 +44,11 @@ export function writesThatMayStillBeStored(admitted: Writes, state: LockState, a
 }
 
 /** The takeovers and renewals for the holder in `state` that may have been stored since `previous`. */
-export function admittedTakeoversAndRenewals(
+export function admittedClaims(
   admitted: Writes,
   previous: ObservedStoredLock | null,
   state: LockState,
-): AdmittedTakeoverOrRenewal[] {
+): AdmittedClaim[] {
   const claims = admitted.filter((write) => write.kind === 'asserted');
   return claims.filter(
     (write) => write.holder === lockRecordOf(state)?.holder && fits(write, previous, state),
@@ -66,39 +66,33 @@ export function renewalAdmittedAt(
 ): MonotonicMs | null {
   if (admitted.length === 0) return null;
   return (
-    admittedTakeoversAndRenewals(admitted, previous, state).find((write) =>
-      isSameRenewal(write, holderAndRenewTimeOf(state)),
-    )?.at ?? null
+    admittedClaims(admitted, previous, state).find((write) => isSameRenewal(write, renewalPairOf(state)))
+      ?.at ?? null
   );
 }
 
 /** Whether an admitted write created the lock free, or updated it while it was free. Such a state is no sign of a missed holder. */
-export function isFreeLockFromAdmittedWrite(
+export function isAdmittedVacancy(
   admitted: Writes,
   previous: ObservedStoredLock | null,
   state: LockState,
 ): boolean {
   const vacancies = admitted.filter((write) => write.kind === 'vacant');
-  return vacancies.some(
-    (write) => write.traces === timesAndTransitionsKeyOf(state) && fits(write, previous, state),
-  );
+  return vacancies.some((write) => write.traces === tracesOf(state) && fits(write, previous, state));
 }
 
-export function isFreedByForcedRelease(
+export function isFreedByForce(
   admitted: Writes,
   previous: ObservedStoredLock | null,
   state: LockState,
 ): boolean {
   const releases = admitted.filter((write) => write.kind === 'vacant' && write.frees === true);
-  return isFreeLockFromAdmittedWrite(releases, previous, state);
+  return isAdmittedVacancy(releases, previous, state);
 }
 
 /** A holder that took and released the lock unnoticed usually changes this string. */
-export function timesAndTransitionsKeyOf(state: LockState): string {
-  return JSON.stringify([
-    holderAndRenewTimeOf(state).renewTime,
-    acquireTimeAndTransitionsOf(lockRecordOf(state)),
-  ]);
+export function tracesOf(state: LockState): string {
+  return JSON.stringify([renewalPairOf(state).renewTime, termMarksOf(lockRecordOf(state))]);
 }
 
 /**
@@ -109,31 +103,28 @@ export function whoEndedLease(
   admitted: Writes,
   last: LockState,
   how?: 'deleted' | 'emptied',
-): LeaseEndedByOrSuspected | null {
-  const enders = admittedLeaseEndingWrites(admitted)
+): Attribution | null {
+  const enders = admittedEndings(admitted)
     .filter(({ isEmptying }) => how === undefined || how === (isEmptying ? 'emptied' : 'deleted'))
     .filter(({ state }) => isSameLockVersion(state, last))
     .map(({ attribution }) => attribution);
-  return enders.length === 0 ? null : enders.reduce(leastSuspiciousDeleter);
+  return enders.length === 0 ? null : enders.reduce(lessSuspicious);
 }
 
 /** Null if all old objects are older than `shown`, the lock's last watched state. */
-export function newestOldObjectOfLeaseEndingWrites(
-  ends: readonly AdmittedLeaseEndingWrite[],
-  shown: LockState | null,
-): LockState | null {
+export function newestEndedState(ends: readonly AdmittedEnding[], shown: LockState | null): LockState | null {
   let last: LockState | null = null;
   for (const { state } of ends)
     if ((state.version ?? Infinity) >= ((last ?? shown)?.version ?? 0)) last = state;
   return last;
 }
 
-export function admittedLeaseEndingWrites(admitted: Writes): AdmittedLeaseEndingWrite[] {
+export function admittedEndings(admitted: Writes): AdmittedEnding[] {
   return admitted.filter((write) => write.kind === 'ended');
 }
 
 export function isSameLockVersion(a: LockState, b: LockState): boolean {
-  if (a.uid !== b.uid || !isSameRenewal(holderAndRenewTimeOf(a), holderAndRenewTimeOf(b))) return false;
+  if (a.uid !== b.uid || !isSameRenewal(renewalPairOf(a), renewalPairOf(b))) return false;
   return a.version === null || b.version === null || a.version === b.version;
 }
 

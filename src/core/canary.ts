@@ -9,7 +9,7 @@ import { lockRecordOf } from './stamps.ts';
 export const canaryLeaseName = 'lockwarden-canary';
 
 /** The thief's identity tells the webhook whether to reject or only to warn, because API servers count and log every rejection. */
-export const canaryTakeoverIdentities = {
+export const canaryIdentities = {
   /** This takeover is rejected. Earlier releases know no other identity. */
   refused: 'lockwarden-canary-rogue',
   /** This takeover is allowed with a warning. */
@@ -22,25 +22,22 @@ export const canaryTakeoverIdentities = {
 export const dryRunHolderIdentity = 'lockwarden-probe';
 
 // Proves that the webhook was called. INVARIANT: the text never changes, because replicas and commands of other releases compare it.
-export const canaryWouldRejectWarning = 'lockwarden was called, and would refuse this takeover of its canary';
+export const canaryWarning = 'lockwarden was called, and would refuse this takeover of its canary';
 
-export function isWarnOnlyCanaryTakeover({ after }: LockWrite): boolean {
+export function isWarnOnlyProbe({ after }: LockWrite): boolean {
   const holder = lockRecordOf(after)?.holder;
-  return holder === canaryTakeoverIdentities.routine || holder === canaryTakeoverIdentities.unlessSuspended;
+  return holder === canaryIdentities.routine || holder === canaryIdentities.unlessSuspended;
 }
 
 /** A theft of the canary must always be rejected, so the exceptions for handovers (U20) and dead holders (U21) are off. */
-export const canaryLeasePolicySettings: Settings = {
+export const canarySettings: Settings = {
   ...builtInDefaults,
   policy: 'built-in canary',
   enforcement: { ...builtInDefaults.enforcement, HandedOn: 'Deny', DeadHolderTakeover: 'Deny' },
 };
 
 /** The webhook checks no other write in lockwarden's namespace, so that lockwarden's objects can be changed while it is down. */
-export function isDryRunTakeoverOfCanary(
-  { operation, dryRun, lock }: LockWrite,
-  ownNamespace: string,
-): boolean {
+export function isCanaryProbe({ operation, dryRun, lock }: LockWrite, ownNamespace: string): boolean {
   const isCanary = lock.kind === 'Lease' && lock.namespace === ownNamespace && lock.name === canaryLeaseName;
   return isCanary && dryRun && operation === 'UPDATE';
 }

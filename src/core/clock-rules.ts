@@ -7,15 +7,15 @@
  * duration.
  */
 import type { RuleContext } from './context.ts';
-import { isLeaseWithDurationAndTime } from './expiry.ts';
+import { isTimed } from './expiry.ts';
 import type { Rule } from './finding.ts';
-import { formatDurationInSeconds } from './message.ts';
+import { formatSeconds } from './message.ts';
 import type { Enforcement } from './reasons.ts';
 import { formatTimeSpan } from './span.ts';
-import { serverTimestampResolutionMs } from './time.ts';
+import { stampResolutionMs } from './time.ts';
 
 /** LIMIT: clients tolerate clock skew. A minute is more than any NTP error, and less than a time zone mistake. */
-const skewWorthAWarningMs = 60_000;
+const skewWarningMs = 60_000;
 
 /**
  * Reports a new holder whose renew time is so old that its lease has already expired (S1), or that repeats a renew time which the same
@@ -31,11 +31,11 @@ export const staleRenewTimeRule: Rule = (context) => {
   const behind = `the new renew time is ${offBy(now.min - renewedAt)} behind the API server's clock`;
   const stale = { reason: 'StaleRenewTime', ...atMostOf(context) } as const;
   if (after.leaseDurationMs !== null && behindMs >= after.leaseDurationMs) {
-    const detail = `${behind}, its duration only ${formatDurationInSeconds(after.leaseDurationMs)}: ${adviceFor(context)}`;
+    const detail = `${behind}, its duration only ${formatSeconds(after.leaseDurationMs)}: ${adviceFor(context)}`;
     return { clause: 'S1', ...stale, detail };
   }
   // Leader annotations have whole seconds, so honest writes can repeat a renew time. Only an old time counts as a replay.
-  if (behindMs > serverTimestampResolutionMs && facts.storedRenewTimes.includes(renewedAt)) {
+  if (behindMs > stampResolutionMs && facts.storedRenewTimes.includes(renewedAt)) {
     const detail = `${behind}, and repeats one that this identity has stored before: ${adviceFor(context)}`;
     return { clause: 'S2', ...stale, detail };
   }
@@ -46,10 +46,10 @@ export const clockSkewRule: Rule = (context) => {
   const { before, after, now } = context;
   const renewedAt = after?.renewTime?.at ?? null;
   if (renewedAt === null || now === null || after?.renewTime?.raw === before?.renewTime?.raw) return null;
-  if (renewedAt > now.max + skewWorthAWarningMs) {
+  if (renewedAt > now.max + skewWarningMs) {
     return { clause: 'W1', reason: 'RenewTimeSkewed', detail: `${offBy(renewedAt - now.max)} ahead` };
   }
-  if (renewedAt < now.min - skewWorthAWarningMs) {
+  if (renewedAt < now.min - skewWarningMs) {
     const detail = `${offBy(now.min - renewedAt)} behind`;
     return { clause: 'W1', reason: 'RenewTimeSkewed', detail, ...atMostOf(context) };
   }
@@ -58,14 +58,13 @@ export const clockSkewRule: Rule = (context) => {
 
 /** The error is often hours, for example if the client writes local time. */
 function offBy(ms: number): string {
-  return ms < 3_600_000 ? formatDurationInSeconds(ms) : formatTimeSpan(ms);
+  return ms < 3_600_000 ? formatSeconds(ms) : formatTimeSpan(ms);
 }
 
 /** How much longer an expired lock is reserved for candidates with a correct clock: until two leases after its last renewal. */
 function precedenceMs({ transition, expiry }: RuleContext): number {
   // Without a known time of the last renewal, the reservation would never end.
-  if (transition !== 'takeover' || !isLeaseWithDurationAndTime(expiry) || expiry.source === 'recorded')
-    return 0;
+  if (transition !== 'takeover' || !isTimed(expiry) || expiry.source === 'recorded') return 0;
   return Math.max(0, 2 * expiry.leaseDurationMs - expiry.ageMs.min);
 }
 

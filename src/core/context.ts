@@ -1,17 +1,17 @@
 /** The input that all rules share, derived from a write, its settings and the facts about the lock. */
-import { expiryOf, leaseMayBeLive, serverTimeBoundsOfWrite, type Expiry } from './expiry.ts';
+import { expiryOf, leaseMayBeLive, writeTimeOf, type Expiry } from './expiry.ts';
 import type { KnownHolderPods, DecisionFacts } from './facts.ts';
-import { requesterMayBeRealHolder } from './found-pod.ts';
+import { mayBeRealHolder } from './found-pod.ts';
 import {
-  requesterUsedAnotherIdentity,
+  usedAnotherIdentity,
   isExempt,
   relationToHolder,
-  forcedReleaseUserGroup,
-  type RequesterRelationToHolder,
+  releasersGroup,
+  type HolderRelation,
 } from './identity.ts';
 import type { LockRecord, LockWrite } from './lock.ts';
 import type { Settings } from './settings.ts';
-import { lockRecordOf, managedFieldsEntryOfWrite } from './stamps.ts';
+import { lockRecordOf, stampOfWrite } from './stamps.ts';
 import type { Interval } from './time.ts';
 import { lockWriteKindOf, type LockWriteKind } from './transition.ts';
 
@@ -28,18 +28,17 @@ export interface RuleContext {
   readonly expiry: Expiry;
   /** The state of the lease that the object no longer shows, because the lock was deleted, released or shortened. */
   readonly predecessor: Expiry;
-  readonly relation: RequesterRelationToHolder;
+  readonly relation: HolderRelation;
   /** The requester's relation to the holder of `predecessor`. */
-  readonly predecessorRelation: RequesterRelationToHolder;
+  readonly predecessorRelation: HolderRelation;
 }
 
 /** Never throws. */
 export function ruleContextOf(write: LockWrite, facts: DecisionFacts, settings: Settings): RuleContext {
   const before = lockRecordOf(write.before);
   const after = lockRecordOf(write.after);
-  const stamp =
-    write.after === null ? null : (managedFieldsEntryOfWrite(write.before, write.after)?.at ?? null);
-  const now = serverTimeBoundsOfWrite(stamp, facts.serverNow);
+  const stamp = write.after === null ? null : (stampOfWrite(write.before, write.after)?.at ?? null);
+  const now = writeTimeOf(stamp, facts.serverNow);
   const { tombstone } = facts;
   return {
     write,
@@ -61,11 +60,11 @@ export function ruleContextOf(write: LockWrite, facts: DecisionFacts, settings: 
   };
 }
 
-export function requesterMayBreakRules(context: RuleContext): boolean {
+export function mayBreakRules(context: RuleContext): boolean {
   const { write, transition, settings } = context;
   const releases = transition === 'release' || isReleaseCommand(context);
   return (
-    (releases && write.requester.groups.includes(forcedReleaseUserGroup)) ||
+    (releases && write.requester.groups.includes(releasersGroup)) ||
     isExempt(write.requester, settings.exempt)
   );
 }
@@ -76,7 +75,7 @@ export function isReleaseCommand({ write, after }: RuleContext): boolean {
 }
 
 /** Whether the write takes a deleted, released or shortened lock under its last holder's identity. */
-export function reusesHolderOfDeletedLock({ predecessor, after }: RuleContext): boolean {
+export function reusesLastHolder({ predecessor, after }: RuleContext): boolean {
   return leaseMayBeLive(predecessor) && after?.holder === predecessor.holder;
 }
 
@@ -87,39 +86,32 @@ export function lengthensLease({ before, after }: RuleContext): boolean {
 }
 
 /** Whether a renewal is unusual enough to check who sent it. */
-export function renewalNeedsHolderCheck(context: RuleContext): boolean {
+export function isUnusualRenewal(context: RuleContext): boolean {
   const { before, write, facts } = context;
-  const isAnother = requesterUsedAnotherIdentity(before?.holder ?? null, write.requester, facts.bindings);
+  const isAnother = usedAnotherIdentity(before?.holder ?? null, write.requester, facts.bindings);
   return isAnother || facts.bindings.requesterSuperseded || lengthensLease(context);
 }
 
 /** Whether the decision must wait for a lookup of the last holder's pod. If its process has ended, its lease needs no more protection. */
-export function needsHolderProcessLookup(context: RuleContext): boolean {
+export function needsPredecessorLookup(context: RuleContext): boolean {
   const { predecessor, predecessorRelation, facts } = context;
   const { tombstone, bindings } = facts;
   if (predecessor.verdict !== 'live' || tombstone?.holderPod == null || bindings.holderProcess !== 'unasked')
     return false;
-  return reusesHolderOfDeletedLock(context)
+  return reusesLastHolder(context)
     ? predecessorRelation === 'ask'
     : predecessorRelation !== 'own' && tombstone.attribution !== 'unknown';
 }
 
-function predecessorRelationOf(
-  write: LockWrite,
-  { tombstone, bindings }: DecisionFacts,
-): RequesterRelationToHolder {
+function predecessorRelationOf(write: LockWrite, { tombstone, bindings }: DecisionFacts): HolderRelation {
   const holder = tombstone === null ? null : (lockRecordOf(tombstone.state)?.holder ?? null);
   const holderPod = tombstone?.holderPod ?? null;
   return relationOf(holder, write, { ...bindings, holderPod, takenBy: null });
 }
 
-function relationOf(
-  holder: string | null,
-  write: LockWrite,
-  bindings: KnownHolderPods,
-): RequesterRelationToHolder {
+function relationOf(holder: string | null, write: LockWrite, bindings: KnownHolderPods): HolderRelation {
   const { holderPod } = bindings;
   const relation = relationToHolder(holder, write.requester, bindings);
   if (relation === 'own' || holder === null || holderPod?.isFound !== true) return relation;
-  return requesterMayBeRealHolder(holderPod, holder, write) ? 'unknown' : relation;
+  return mayBeRealHolder(holderPod, holder, write) ? 'unknown' : relation;
 }

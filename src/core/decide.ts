@@ -5,27 +5,27 @@
  * and a pod lookup that it needs as its `question`. The specification is docs/semantics.md; test/unit/core/semantics has a test for each of
  * its clauses.
  */
-import { timesAndTransitionsKeyOf } from './admitted.ts';
+import { tracesOf } from './admitted.ts';
 import {
-  needsHolderProcessLookup,
+  needsPredecessorLookup,
   ruleContextOf,
-  requesterMayBreakRules,
+  mayBreakRules,
   isReleaseCommand,
-  renewalNeedsHolderCheck,
+  isUnusualRenewal,
   type RuleContext,
 } from './context.ts';
 import type {
   LeaseEndedBy,
   WriteTargetVersion,
   Decision,
-  WriteEffectOnLockMemory,
-  LeaseEndedByOrSuspected,
+  WriteEffect,
+  Attribution,
   Violation,
 } from './decision.ts';
 import { leaseMayBeLive } from './expiry.ts';
-import type { DecisionFacts, PodRef, HolderProcessLookup } from './facts.ts';
+import type { DecisionFacts, PodRef, ProcessLookup } from './facts.ts';
 import type { RuleFinding } from './finding.ts';
-import { possiblePodNamesInIdentity } from './holder-pod.ts';
+import { guessPodNames } from './holder-pod.ts';
 import {
   mayBeGarbageCollector,
   isControlPlaneDeleter,
@@ -33,23 +33,19 @@ import {
   identityRefersToPod,
   isIdentityOfOnePod,
   isSharedIdentity,
-  identityMayBeResourceUid,
+  mayBeResourceUid,
   requesterPodOf,
 } from './identity.ts';
 import type { LockState, LockWrite } from './lock.ts';
 import { violationMessageFor } from './message.ts';
-import { arePodsOfSameWorkload, identityContainsPodName } from './pod-names.ts';
-import { holderAcquireAndRenewTimesOf } from './process.ts';
+import { isSameWorkload, containsPodName } from './pod-names.ts';
+import { tenancyOf } from './process.ts';
 import { milderEnforcement, enforcementSeverity } from './reasons.ts';
 import { applyRules } from './rules.ts';
-import {
-  firstPodWithIdentity,
-  isOnePodPerIdentityEnforced,
-  isSecondPodWithSameIdentity,
-} from './second-pod.ts';
+import { firstPodWithIdentity, enforcesOnePod, isSecondPod } from './second-pod.ts';
 import { responsiblePolicyFor, type PolicyFloorSettings, type Settings } from './settings.ts';
-import { isLastWriteARenewal, isRenewTimeSetBack, lockRecordOf } from './stamps.ts';
-import { mayBeSuccessorOfPodManagingLock, isTakeoverAllowedIfHolderDead } from './succession.ts';
+import { endsWithRenewal, isRenewTimeSetBack, lockRecordOf } from './stamps.ts';
+import { mayBeNewKeeper, mayReplaceDeadHolder } from './succession.ts';
 
 export function decide(write: LockWrite, facts: DecisionFacts, settings: Settings): Decision {
   const decision = decideBy(write, facts, settings);
@@ -72,7 +68,7 @@ function decideBy(
   const contexts = [context];
   for (const { values, atMost } of settings.floors ?? []) {
     const ofFloor = ruleContextOf(write, facts, { ...settings, ...values });
-    found = withViolationsOfFloor(found, violationsIn(ofFloor, responsible, atMost));
+    found = withFloorViolations(found, violationsIn(ofFloor, responsible, atMost));
     contexts.push(ofFloor);
   }
   const violations = found.map(({ violation }) => violation);
@@ -125,7 +121,7 @@ function isSpared({ reason }: RuleFinding, { settings, transition, relation, fac
  * Keeps one violation for each rule. If both the team's policy and the floor would reject the write, the floor's policy is named, because
  * changing the team's would not help.
  */
-function withViolationsOfFloor(own: readonly Found[], ofFloor: readonly Found[]): readonly Found[] {
+function withFloorViolations(own: readonly Found[], ofFloor: readonly Found[]): readonly Found[] {
   const all = [...own];
   for (const found of ofFloor) {
     const twin = all.find(({ violation }) => violation.reason === found.violation.reason);
@@ -140,7 +136,7 @@ function withViolationsOfFloor(own: readonly Found[], ofFloor: readonly Found[])
 function violationOf(finding: RuleFinding, context: RuleContext): Violation {
   const { settings } = context;
   const asked = milderEnforcement(settings.enforcement[finding.reason], finding.atMost ?? 'Deny');
-  const exempt = requesterMayBreakRules(context);
+  const exempt = mayBreakRules(context);
   const clause = exempt && finding.clause === 'U15' ? 'U14' : finding.clause;
   // `isCapped` means that no policy can reject the write. That is not so for handovers (U20) and dead holders (U21): `Deny` rejects them as
   // ordinary thefts (U15).
@@ -155,7 +151,7 @@ function violationOf(finding: RuleFinding, context: RuleContext): Violation {
   };
 }
 
-function effectOf(context: RuleContext): WriteEffectOnLockMemory | null {
+function effectOf(context: RuleContext): WriteEffect | null {
   const { write, after, transition, facts } = context;
   const ending = endingOf(context);
   if (ending !== null || write.after === null) return ending;
@@ -164,8 +160,8 @@ function effectOf(context: RuleContext): WriteEffectOnLockMemory | null {
       ? { uid: write.after.uid, replaces: 'nothing' }
       : { uid: write.before.uid, replaces: write.before.version };
   if (transition === 'create-free' || transition === 'unheld') {
-    const vacant = { kind: 'vacant', ...basis, traces: timesAndTransitionsKeyOf(write.after) } as const;
-    if (isReleaseCommand(context) && requesterMayBreakRules(context)) return { ...vacant, frees: true };
+    const vacant = { kind: 'vacant', ...basis, traces: tracesOf(write.after) } as const;
+    if (isReleaseCommand(context) && mayBreakRules(context)) return { ...vacant, frees: true };
     const isGuarded = facts.tombstone !== null && facts.tombstone.mayBeOver !== true;
     return isGuarded ? vacant : null;
   }
@@ -178,12 +174,12 @@ function effectOf(context: RuleContext): WriteEffectOnLockMemory | null {
     ...asserted,
     pod: pod !== null && carriesOn(after.holder, pod, context) ? pod : null,
     renews: true,
-    ...(isOnePodPerIdentityEnforced(context) && { refreshes: true }),
+    ...(enforcesOnePod(context) && { refreshes: true }),
   };
 }
 
 /** The effect of a write that deletes, releases or shortens a held lock. Null for other writes. */
-function endingOf(context: RuleContext): WriteEffectOnLockMemory | null {
+function endingOf(context: RuleContext): WriteEffect | null {
   const { write, before, transition, relation } = context;
   const state = write.before;
   if (state === null || before?.holder == null) return null;
@@ -203,25 +199,25 @@ function endingOf(context: RuleContext): WriteEffectOnLockMemory | null {
 /** Whether a renewal makes its pod the holder's pod. Not every one may, or a thief could pass for the holder after one harmless renewal. */
 function carriesOn(holder: string, pod: PodRef, context: RuleContext): boolean {
   // A second pod with the same identity may be allowed to renew for lack of proof. The first must still count as the holder's pod.
-  if (isSecondPodWithSameIdentity(context)) return false;
+  if (isSecondPod(context)) return false;
   const { facts, expiry } = context;
   const { bindings } = facts;
   const { holderPod, holderProcess } = bindings;
   if (holderPod === null)
     return (
-      identityContainsPodName(holder, pod.name) ||
+      containsPodName(holder, pod.name) ||
       (!isIdentityOfOnePod(holder, pod) && !namesAnotherReplica(holder, pod))
     );
   if (holderPod.uid === pod.uid) return true;
   if (identityRefersToPod(holder, pod, holderPod) || isSharedIdentity(holder, bindings)) return true;
   // With one pod per identity (P5), another pod may renew as soon as the lease may have expired. It must then become the holder's pod, so
   // that the rule protects it.
-  const isOver = isOnePodPerIdentityEnforced(context) ? expiry.verdict !== 'live' : !leaseMayBeLive(expiry);
-  return identityMayBeResourceUid(holder, holderPod) && (holderProcess === 'ended' || isOver);
+  const isOver = enforcesOnePod(context) ? expiry.verdict !== 'live' : !leaseMayBeLive(expiry);
+  return mayBeResourceUid(holder, holderPod) && (holderProcess === 'ended' || isOver);
 }
 
 /** Whether an allowed write releases, shortens or deletes the lock of another holder, whose process may still run. */
-export function endsLeaseOfAnotherHolder(
+export function endsForeignLease(
   { before, requester }: LockWrite,
   { transition, effect }: Decision,
 ): boolean {
@@ -229,11 +225,11 @@ export function endsLeaseOfAnotherHolder(
   const by = effect?.kind === 'ended' ? effect.attribution : 'unknown';
   if (by !== 'unknown' && by !== 'suspected') return by === 'other';
   const [holder, pod] = [lockRecordOf(before)?.holder ?? '', requesterPodOf(requester)];
-  return pod !== null && !identityContainsPodName(holder, pod.name) && namesAnotherReplica(holder, pod);
+  return pod !== null && !containsPodName(holder, pod.name) && namesAnotherReplica(holder, pod);
 }
 
 function namesAnotherReplica(holder: string, pod: PodRef): boolean {
-  return possiblePodNamesInIdentity(holder).some((name) => arePodsOfSameWorkload(pod, { ...pod, name }));
+  return guessPodNames(holder).some((name) => isSameWorkload(pod, { ...pod, name }));
 }
 
 /**
@@ -251,7 +247,7 @@ function asserts({ transition, write, before, after }: RuleContext): boolean {
  * Who released, shortened or deleted a lock, once a late lookup of the holder's pod has finished. Null for other writes, and if the state
  * of the holder's process is still unknown.
  */
-export function whoEndedLeaseAfterPodLookup(
+export function lateAttributionOf(
   write: LockWrite,
   facts: DecisionFacts,
   settings: Settings,
@@ -262,9 +258,9 @@ export function whoEndedLeaseAfterPodLookup(
   return attribution === 'suspected' ? null : attribution;
 }
 
-function attributionOf(context: RuleContext): LeaseEndedByOrSuspected {
+function attributionOf(context: RuleContext): Attribution {
   const { write, relation, facts } = context;
-  if (requesterMayBreakRules(context)) return 'system';
+  if (mayBreakRules(context)) return 'system';
   if (isControlPlaneDeleter(write.requester))
     return mayBeGarbageCollector(write.requester) ? collectedFor(context) : 'system';
   // Once the holder's process has ended, releasing or deleting its lock is harmless, whoever does it.
@@ -281,7 +277,7 @@ function attributionOf(context: RuleContext): LeaseEndedByOrSuspected {
  * The garbage collector's deletions never count as the holder's own. They are routine, so the lease stays protected only if the holder's
  * process may still run.
  */
-function collectedFor({ relation, facts }: RuleContext): LeaseEndedByOrSuspected {
+function collectedFor({ relation, facts }: RuleContext): Attribution {
   if (relation === 'foreign') return 'other';
   return facts.bindings.holderProcess === 'unknown' ? 'suspected' : 'system';
 }
@@ -291,7 +287,7 @@ function collectedFor({ relation, facts }: RuleContext): LeaseEndedByOrSuspected
  */
 function isSuspected(context: RuleContext): boolean {
   const { transition, expiry, relation, facts } = context;
-  if (requesterMayBreakRules(context)) return false;
+  if (mayBreakRules(context)) return false;
   const ends = transition === 'release' || transition === 'shorten';
   return (
     ends && expiry.verdict === 'live' && relation === 'unknown' && facts.bindings.holderProcess === 'unknown'
@@ -299,22 +295,21 @@ function isSuspected(context: RuleContext): boolean {
 }
 
 /** Null if it does not matter whether the holder's process still runs. */
-function questionOf(context: RuleContext): HolderProcessLookup | null {
+function questionOf(context: RuleContext): ProcessLookup | null {
   const { facts, write, transition, expiry, relation } = context;
-  if (isReleaseCommand(context) && needsHolderProcessLookup(context)) return aboutPredecessor(context);
+  if (isReleaseCommand(context) && needsPredecessorLookup(context)) return aboutPredecessor(context);
   if (isExempt(write.requester, context.settings.exempt)) return null;
-  const first = holderProcessLookupFor(firstPodWithIdentity(context), write.before);
+  const first = processLookupFor(firstPodWithIdentity(context), write.before);
   if (first !== null)
     return { ...first, tenancy: { ...first.tenancy, isExclusive: true }, needsConfirmation: true };
   const isAsked = expiry.verdict === 'live' && relation === 'ask';
-  const aboutHolder = (): HolderProcessLookup | null =>
-    holderProcessLookupFor(facts.bindings.holderPod, write.before);
+  const aboutHolder = (): ProcessLookup | null => processLookupFor(facts.bindings.holderPod, write.before);
   switch (transition) {
     case 'release':
     case 'shorten':
       return isAsked ? aboutHolder() : null;
     case 'renew':
-      return isAsked && renewalNeedsHolderCheck(context) ? aboutHolder() : null;
+      return isAsked && isUnusualRenewal(context) ? aboutHolder() : null;
     case 'delete':
       return leaseMayBeLive(expiry) && relation === 'ask' && isAttributed(context) ? aboutHolder() : null;
     case 'create-held':
@@ -329,39 +324,34 @@ function questionOf(context: RuleContext): HolderProcessLookup | null {
   }
 }
 
-function aboutPredecessor(context: RuleContext): HolderProcessLookup | null {
+function aboutPredecessor(context: RuleContext): ProcessLookup | null {
   const { holderPod = null, state = null } = context.facts.tombstone ?? {};
-  return needsHolderProcessLookup(context) ? holderProcessLookupFor(holderPod, state) : null;
+  return needsPredecessorLookup(context) ? processLookupFor(holderPod, state) : null;
 }
 
 /**
  * The lookup that could justify an early takeover, by showing that the holder's process has ended (U21), or that the pod which managed the
  * lock for others was replaced (U20). It is optional: without it, the takeover is a theft (U15).
  */
-export function processLookupForEarlyTakeover(
+export function takeoverLookupFor(
   write: LockWrite,
   facts: DecisionFacts,
   settings: Settings,
-): HolderProcessLookup | null {
+): ProcessLookup | null {
   const { holderProcess, holderPod, takenBy } = facts.bindings;
   if (holderProcess !== 'unasked') return null;
   const context = ruleContextOf(write, facts, settings);
-  if (mayBeSuccessorOfPodManagingLock(context)) return holderProcessLookupFor(takenBy, write.before);
-  const question = isTakeoverAllowedIfHolderDead(context)
-    ? holderProcessLookupFor(holderPod, write.before)
-    : null;
+  if (mayBeNewKeeper(context)) return processLookupFor(takenBy, write.before);
+  const question = mayReplaceDeadHolder(context) ? processLookupFor(holderPod, write.before) : null;
   return question && { ...question, asksForDeath: true };
 }
 
 /** Null if the lock is free or the pod is unknown. */
-export function holderProcessLookupFor(
-  pod: PodRef | null,
-  state: LockState | null,
-): HolderProcessLookup | null {
-  const tenancy = state === null ? null : holderAcquireAndRenewTimesOf(state);
+export function processLookupFor(pod: PodRef | null, state: LockState | null): ProcessLookup | null {
+  const tenancy = state === null ? null : tenancyOf(state);
   if (pod === null || state === null || tenancy === null) return null;
   const question = { pod, tenancy, version: state.version };
-  const mayBeCarriedOn = identityMayBeResourceUid(tenancy.holder, pod) && isLastWriteARenewal(state);
+  const mayBeCarriedOn = mayBeResourceUid(tenancy.holder, pod) && endsWithRenewal(state);
   return mayBeCarriedOn ? { ...question, mayBeCarriedOn } : question;
 }
 

@@ -1,6 +1,6 @@
 /** The decision on one write to a lock. It is pure data, so that it can be logged, replayed and compared. */
 import type { Expiry } from './expiry.ts';
-import type { PodRef, HolderProcessLookup } from './facts.ts';
+import type { PodRef, ProcessLookup } from './facts.ts';
 import type { LockState } from './lock.ts';
 import type { Enforcement, ViolationReason } from './reasons.ts';
 import type { ResourceVersion } from './resource-version.ts';
@@ -28,7 +28,7 @@ export interface Violation {
 export type LeaseEndedBy = 'holder' | 'system' | 'other' | 'unknown';
 
 /** `suspected` holds while the lookup of the holder's pod has no result. It becomes `other` if the holder's process turns out to run. */
-export type LeaseEndedByOrSuspected = LeaseEndedBy | 'suspected';
+export type Attribution = LeaseEndedBy | 'suspected';
 
 /** The object and resource version that a write replaces. The API server stores the write only if that version is still current. */
 export interface WriteTargetVersion {
@@ -39,7 +39,7 @@ export interface WriteTargetVersion {
 }
 
 /** What a replica remembers of an allowed write, once it sees it stored. Dry runs and rejected writes have no effect. */
-export type WriteEffectOnLockMemory =
+export type WriteEffect =
   | (WriteTargetVersion & {
       readonly kind: 'asserted';
       readonly holder: string;
@@ -63,7 +63,7 @@ export type WriteEffectOnLockMemory =
   | {
       readonly kind: 'ended';
       readonly state: LockState;
-      readonly attribution: LeaseEndedByOrSuspected;
+      readonly attribution: Attribution;
       readonly isEmptying?: true;
     };
 
@@ -76,7 +76,7 @@ export interface Decision {
   readonly violations: readonly Violation[];
   /** The state of the lease before the write. For a deleted or released lock, that of its last lease. */
   readonly expiry: Expiry;
-  readonly effect: WriteEffectOnLockMemory | null;
+  readonly effect: WriteEffect | null;
   /** If not null, the caller should look up whether the holder's process still runs, and decide again with the answer. */
-  readonly question: HolderProcessLookup | null;
+  readonly question: ProcessLookup | null;
 }

@@ -3,26 +3,26 @@
  * itself, no other candidate may take the lock until the lease has expired. A replica learns of an ending from its own watch, from another
  * replica, or from both.
  */
-import type { LeaseEndedByOrSuspected } from './decision.ts';
+import type { Attribution } from './decision.ts';
 import type { PodRef } from './facts.ts';
 import type { LockRecord, LockState } from './lock.ts';
-import { lockStateFromDeletionFact, leastSuspiciousDeleter, type LockDeletionFact } from './shared-facts.ts';
+import { deletedStateOf, lessSuspicious, type LockDeletionFact } from './shared-facts.ts';
 import { lockRecordOf, startOfLease } from './stamps.ts';
 import type { ObservedStoredLock } from './stored.ts';
 import type { MonotonicMs, ServerMs } from './time.ts';
 
-export interface DeletedOrReleasedLease {
+export interface LeaseEnding {
   /** The last stored state that showed the lease. */
   readonly promise: ObservedStoredLock;
   /** Null if this replica did not get the admission request. */
-  readonly by: LeaseEndedByOrSuspected | null;
+  readonly by: Attribution | null;
   /** True if the lock was released or shortened, and false if it was deleted. */
   readonly isEmptying: boolean;
 }
 
-export interface EndedLeaseWithSharedFacts {
+export interface MergedEnding {
   readonly promise: ObservedStoredLock;
-  readonly by: LeaseEndedByOrSuspected;
+  readonly by: Attribution;
   readonly holderPod: PodRef | null;
   /** When the lease has certainly expired. Null if no replica has shared the ending. */
   readonly spentBy: ServerMs | null;
@@ -31,29 +31,25 @@ export interface EndedLeaseWithSharedFacts {
 /**
  * The lease then needs no more protection. `system` is the control plane, an exempt user, or anybody after the holder's process has ended.
  */
-export function isEndedByHolderOrSystem(by: LeaseEndedByOrSuspected | null): by is 'holder' | 'system' {
+export function isLegitimateEnd(by: Attribution | null): by is 'holder' | 'system' {
   return by === 'holder' || by === 'system';
 }
 
 /** Chooses between two endings of one lease, for example if it is shortened and then deleted. */
-export function endedLeaseToRemember(
-  earlier: DeletedOrReleasedLease | null,
-  later: DeletedOrReleasedLease,
-): DeletedOrReleasedLease {
+export function endingToKeep(earlier: LeaseEnding | null, later: LeaseEnding): LeaseEnding {
   const isByStranger = earlier?.by === 'other' || earlier?.by === 'suspected';
   return isByStranger && (later.by === null || later.by === 'unknown') ? earlier : later;
 }
 
 /** The order in which the two arrived does not matter. */
-export function mergeEndedLeaseWithSharedFact(
-  own: DeletedOrReleasedLease | null,
+export function mergeEnding(
+  own: LeaseEnding | null,
   fact: LockDeletionFact | null,
   at: MonotonicMs,
-): EndedLeaseWithSharedFacts | null {
+): MergedEnding | null {
   if (fact !== null && own !== null && isDeletionOfLease(fact, own.promise.state)) {
     const { attribution, holderPod, spentBy } = fact;
-    const by =
-      own.by === null || own.by === 'suspected' ? attribution : leastSuspiciousDeleter(own.by, attribution);
+    const by = own.by === null || own.by === 'suspected' ? attribution : lessSuspicious(own.by, attribution);
     return { promise: own.promise, by, holderPod, spentBy };
   }
   // Holders release their locks all the time, and replicas do not share that. So a release by an unknown writer counts as the holder's own,
@@ -87,10 +83,10 @@ export function wasLockNeverHeld(record: LockRecord | null): boolean {
 }
 
 /** Rebuilds an ending from a shared fact alone. Of the last renewal, this replica then knows only that it was stored before `at`. */
-function toldEnding(fact: LockDeletionFact, at: MonotonicMs): EndedLeaseWithSharedFacts {
+function toldEnding(fact: LockDeletionFact, at: MonotonicMs): MergedEnding {
   const { version, holder, renewTime, attribution, holderPod, spentBy } = fact;
   const promise: ObservedStoredLock = {
-    state: lockStateFromDeletionFact(fact),
+    state: deletedStateOf(fact),
     holder,
     renewTime: renewTime.raw,
     version,

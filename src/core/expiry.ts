@@ -18,14 +18,14 @@
  * to some milliseconds (docs/decisions/0002-tolerance.md).
  */
 import type { RenewalObservation } from './facts.ts';
-import { protectedLeaseDurationMaxMs, type LockState } from './lock.ts';
-import type { ApiServerTimeBounds } from './server-clock.ts';
+import { protectedLeaseMaxMs, type LockState } from './lock.ts';
+import type { ServerTimeBounds } from './server-clock.ts';
 import { lockRecordOf, startOfLease } from './stamps.ts';
 import {
   enclosingInterval,
   intersect,
   oneSecondIntervalFrom,
-  serverTimestampResolutionMs,
+  stampResolutionMs,
   type Interval,
   type ServerMs,
 } from './time.ts';
@@ -46,7 +46,7 @@ export interface HeldLeaseExpiry {
   readonly source: RenewalTimeSource;
 }
 
-export function isLeaseWithDurationAndTime(expiry: Expiry): expiry is HeldLeaseExpiry {
+export function isTimed(expiry: Expiry): expiry is HeldLeaseExpiry {
   return expiry.verdict !== 'free' && expiry.verdict !== 'untimed';
 }
 
@@ -74,7 +74,7 @@ export function expiryOf(
   const { holder, renewTime } = record;
   const { time, stamp } = startOfLease(state);
   if (record.leaseDurationMs === null || time === null) return { verdict: 'untimed' };
-  const leaseDurationMs = Math.min(record.leaseDurationMs, protectedLeaseDurationMaxMs);
+  const leaseDurationMs = Math.min(record.leaseDurationMs, protectedLeaseMaxMs);
 
   // Without a renew time, an observation could not tell a new holder that writes none from an old holder whose renew time was removed.
   const seen = renewTime === null ? null : observation;
@@ -92,10 +92,7 @@ export function expiryOf(
 }
 
 /** From the write's stamp and the replica's estimate. Null without either. */
-export function serverTimeBoundsOfWrite(
-  stamp: ServerMs | null,
-  serverNow: ApiServerTimeBounds | null,
-): Interval | null {
+export function writeTimeOf(stamp: ServerMs | null, serverNow: ServerTimeBounds | null): Interval | null {
   if (stamp === null) return serverNow;
   const stamped = oneSecondIntervalFrom(stamp);
   if (serverNow === null) return stamped;
@@ -122,7 +119,7 @@ function stampedBounds(
     recorded !== null &&
     stamp <= now.max + stampAheadMaxMs &&
     recorded >= stamp - toleranceMs &&
-    recorded <= stamp + serverTimestampResolutionMs + toleranceMs;
+    recorded <= stamp + stampResolutionMs + toleranceMs;
   // INVARIANT: the client's renew time may only increase the lease's maximum age. It never makes a lease younger than its stamp says.
   if (agrees) return { min: age.min, max: Math.max(age.max, now.max - recorded) };
   return { min: age.min, max: Infinity };
@@ -130,7 +127,7 @@ function stampedBounds(
 
 function ageSince(stamp: ServerMs, now: Interval): Interval {
   return {
-    min: Math.max(0, now.min - stamp - serverTimestampResolutionMs),
+    min: Math.max(0, now.min - stamp - stampResolutionMs),
     max: Math.max(0, now.max - stamp),
   };
 }

@@ -1,8 +1,8 @@
 /** What a replica knows about a lock when it decides on a write. Every field has a value for "unknown", which never causes a rejection. */
 import type { LockKind, LockState } from './lock.ts';
-import type { HolderProcessState, HolderAcquireAndRenewTimes } from './process.ts';
+import type { HolderProcessState, Tenancy } from './process.ts';
 import type { ResourceVersion } from './resource-version.ts';
-import type { ApiServerTimeBounds } from './server-clock.ts';
+import type { ServerTimeBounds } from './server-clock.ts';
 import type { Interval, ServerMs } from './time.ts';
 
 /**
@@ -39,9 +39,9 @@ export interface LeaseTombstone {
 }
 
 /** A request to look up whether the holder's process still runs in `pod`. */
-export interface HolderProcessLookup {
+export interface ProcessLookup {
   readonly pod: PodRef;
-  readonly tenancy: HolderAcquireAndRenewTimes;
+  readonly tenancy: Tenancy;
   /** The lock's version, which is usually that of its last renewal. Null if it is unknown. */
   readonly version: ResourceVersion | null;
   /**
@@ -79,7 +79,7 @@ export interface KnownHolderPods {
 }
 
 /** A lock of the same namespace and name but another kind, such as a ConfigMap beside a new Lease. */
-export interface SameNamedLockOfOtherKind {
+export interface Namesake {
   readonly kind: LockKind;
   readonly state: LockState;
   readonly observation: RenewalObservation | null;
@@ -87,7 +87,7 @@ export interface SameNamedLockOfOtherKind {
 
 export interface DecisionFacts {
   /** Null until the replica has learnt it. */
-  readonly serverNow: ApiServerTimeBounds | null;
+  readonly serverNow: ServerTimeBounds | null;
   /** When the renewal in the request's old object was stored. */
   readonly observation: RenewalObservation | null;
   readonly tombstone: LeaseTombstone | null;
@@ -95,7 +95,7 @@ export interface DecisionFacts {
   /** What the write's holder has stored in this lock before, in Unix milliseconds. They reveal a replayed time. */
   readonly storedRenewTimes: readonly number[];
   /** Given only for a Lease that was never held. */
-  readonly namesakes?: readonly SameNamedLockOfOtherKind[];
+  readonly namesakes?: readonly Namesake[];
 }
 
 export const emptyDecisionFacts: DecisionFacts = {

@@ -8,10 +8,10 @@ import type { MonotonicMs } from './time.ts';
 /** LIMIT: about as long as a slow rollout of a few replicas. */
 export const flappingWindowMs = 600_000;
 /** LIMIT: a rollout of three replicas causes at most three changes of holder. */
-export const flappingHolderChangesMin = 4;
+export const flappingChangesMin = 4;
 
-export const flappingSentence = `it changed hands at least ${flappingHolderChangesMin} times in ${formatTimeSpan(flappingWindowMs)} without a release by its holder`;
+export const flappingSentence = `it changed hands at least ${flappingChangesMin} times in ${formatTimeSpan(flappingWindowMs)} without a release by its holder`;
 
 export function isFlapping(losses: readonly { readonly at: MonotonicMs }[], now: MonotonicMs): boolean {
-  return losses.filter(({ at }) => now - at < flappingWindowMs).length >= flappingHolderChangesMin;
+  return losses.filter(({ at }) => now - at < flappingWindowMs).length >= flappingChangesMin;
 }

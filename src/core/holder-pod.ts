@@ -1,7 +1,7 @@
 /** Works out which pod is behind a holder identity, and how certain that answer is. */
 import type { PodRef } from './facts.ts';
 import type { LockRef } from './lock.ts';
-import { identityContainsPodName, withoutUuids, workloadOf } from './pod-names.ts';
+import { containsPodName, withoutUuids, workloadOf } from './pod-names.ts';
 
 /**
  * `seen`: lockwarden saw the pod's token write the identity. `found`: the identity names a pod that exists and is old enough. `likely`: it
@@ -19,7 +19,7 @@ interface ResolvedHolderPod extends PodRef {
  * LIMIT: a longer identity is neither searched for a pod name nor shared between replicas. client-go's identities are a host name (64
  * characters) and a UUID, and four times a host name's length is not a name any more.
  */
-export const holderIdentityLengthMax = 256;
+export const identityLengthMax = 256;
 /**
  * LIMIT: looking up a guessed name costs a request. The usual identities give one name, and those with a prefix or a suffix up to three.
  */
@@ -35,22 +35,22 @@ export function resolveHolderPod(
   known: PodRef | null = null,
 ): ResolvedHolderPod | null {
   if (known !== null) return { ...known, certainty: known.isFound === true ? 'found' : 'seen' };
-  const name = staticPodName(lock, holder) ?? possiblePodNamesInIdentity(holder)[0];
+  const name = staticPodName(lock, holder) ?? guessPodNames(holder)[0];
   if (name === undefined) return null;
-  const isLikely = workloadOf(name) !== null && identityContainsPodName(holder, name);
+  const isLikely = workloadOf(name) !== null && containsPodName(holder, name);
   return { namespace: lock.namespace, name, uid: '', certainty: isLikely ? 'likely' : 'possible' };
 }
 
 /** The most likely first. */
-export function possiblePodNamesInIdentity(holder: string): readonly string[] {
-  if (holder.length > holderIdentityLengthMax) return [];
+export function guessPodNames(holder: string): readonly string[] {
+  if (holder.length > identityLengthMax) return [];
   const [first = [], ...later] = withoutUuids(holder)
     .split(/[^-a-zA-Z0-9]/)
     .map((word) => word.split('-').filter((part) => part !== ''));
   const [whole = '', ...beginnings] = beginningsOf(first);
   const others = [...beginnings, ...later.flatMap(beginningsOf), ...endingsOf(first)];
   const names = [whole, ...others.filter((each) => workloadOf(each) !== null)].filter(
-    (each) => /^[-a-z0-9]+$/.test(each) && /[a-z]/.test(each) && identityContainsPodName(holder, each),
+    (each) => /^[-a-z0-9]+$/.test(each) && /[a-z]/.test(each) && containsPodName(holder, each),
   );
   // No other text has the form of a Deployment's pod name by chance.
   const ofDeployments = names.filter((each) => workloadOf(each)?.kind === 'Deployment');
@@ -73,7 +73,7 @@ export function staticPodName(
   holder: string,
 ): string | null {
   if (namespace !== 'kube-system' || !controlPlaneLocks.includes(name)) return null;
-  const [host = ''] = holder.slice(0, holderIdentityLengthMax).split('_');
+  const [host = ''] = holder.slice(0, identityLengthMax).split('_');
   if (!/^[-.a-z0-9]+$/.test(host)) return null;
   return host.startsWith(name) ? host : `${name}-${host}`;
 }

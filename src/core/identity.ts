@@ -6,29 +6,29 @@
  * renewals usually do not reach lockwarden.
  */
 import type { KnownHolderPods, PodRef } from './facts.ts';
-import { possiblePodNamesInIdentity } from './holder-pod.ts';
+import { guessPodNames } from './holder-pod.ts';
 import type { LockWrite, Requester } from './lock.ts';
-import { identityContainsPodName, hostNameOf, hostInIdentity, uuidsIn } from './pod-names.ts';
+import { containsPodName, hostNameOf, hostInIdentity, uuidsIn } from './pod-names.ts';
 
 /**
  * `own`: the requester's pod took or renewed the lock for the holder, or is the pod that the identity names. `foreign`: the holder is
  * another pod, whose process may still run. `ask`: a lookup must first show whether that process runs. `unknown`: there is no evidence
  * either way, or no holder.
  */
-export type RequesterRelationToHolder = 'own' | 'foreign' | 'ask' | 'unknown';
+export type HolderRelation = 'own' | 'foreign' | 'ask' | 'unknown';
 
 export function relationToHolder(
   holder: string | null,
   requester: Requester,
   bindings: KnownHolderPods,
-): RequesterRelationToHolder {
+): HolderRelation {
   const { holderPod, holderProcess, requesterSuperseded } = bindings;
   if (holder === null) return 'unknown';
   const pod = requesterPodOf(requester);
   if (holderPod === null) return pod !== null && namesFirst(holder, pod) ? 'own' : 'unknown';
   if (pod !== null && (pod.uid === holderPod.uid || hasAppointed(holder, pod, bindings))) return 'own';
   // A recreated StatefulSet pod has the old pod's name. Once it has written the identity, the old pod is no longer the holder.
-  const isOlder = requesterSuperseded && identityContainsPodName(holder, holderPod.name);
+  const isOlder = requesterSuperseded && containsPodName(holder, holderPod.name);
   if (pod !== null && identityRefersToPod(holder, pod, holderPod) && !isOlder) return 'own';
   if (isSharedIdentity(holder, bindings)) return 'unknown';
   switch (holderProcess) {
@@ -42,7 +42,7 @@ export function relationToHolder(
     case 'unasked':
       return 'ask';
     case 'unknown':
-      return requesterUsedAnotherIdentity(holder, requester, bindings) ? 'foreign' : 'unknown';
+      return usedAnotherIdentity(holder, requester, bindings) ? 'foreign' : 'unknown';
     case 'ended':
       return 'unknown';
   }
@@ -50,10 +50,10 @@ export function relationToHolder(
 
 /** Whether the pod's name is the likeliest one in the identity. The substring test comes first: it is cheap, and rarely true. */
 function namesFirst(holder: string, { name }: PodRef): boolean {
-  return identityContainsPodName(holder, name) && possiblePodNamesInIdentity(holder)[0] === name;
+  return containsPodName(holder, name) && guessPodNames(holder)[0] === name;
 }
 
-export function requesterUsedAnotherIdentity(
+export function usedAnotherIdentity(
   holder: string | null,
   requester: Requester,
   { requesterAsserted }: KnownHolderPods,
@@ -63,12 +63,12 @@ export function requesterUsedAnotherIdentity(
 
 /** A UUID counts too, because a process generates it itself. */
 export function isIdentityOfOnePod(holder: string, pod: PodRef): boolean {
-  return identityContainsPodName(holder, pod.name) || uuidsIn(holder).length > 0;
+  return containsPodName(holder, pod.name) || uuidsIn(holder).length > 0;
 }
 
 /** Whether an identity may be the UID of a resource, such as a job, and not a UUID that a process generated. */
-export function identityMayBeResourceUid(holder: string, holderPod: PodRef): boolean {
-  return !identityContainsPodName(holder, holderPod.name) && hostInIdentity(holder) === null;
+export function mayBeResourceUid(holder: string, holderPod: PodRef): boolean {
+  return !containsPodName(holder, holderPod.name) && hostInIdentity(holder) === null;
 }
 
 /**
@@ -82,7 +82,7 @@ export function isSharedIdentity(
   if (holderPod === null) return false;
   if (!isIdentityOfOnePod(holder, holderPod)) return true;
   const isCarriedOn = holderProcess === 'outlived' || (takenBy !== null && takenBy.name !== holderPod.name);
-  return isCarriedOn && identityMayBeResourceUid(holder, holderPod);
+  return isCarriedOn && mayBeResourceUid(holder, holderPod);
 }
 
 /**
@@ -90,15 +90,15 @@ export function isSharedIdentity(
  * behalf. If the identity contains both names, the longer counts: `db-1.db.svc` does not mean the pod `db`.
  */
 export function identityRefersToPod(holder: string, pod: PodRef, holderPod: PodRef): boolean {
-  if (!identityContainsPodName(holder, pod.name)) return false;
-  if (!identityContainsPodName(holder, holderPod.name)) return true;
+  if (!containsPodName(holder, pod.name)) return false;
+  if (!containsPodName(holder, holderPod.name)) return true;
   return pod.namespace === holderPod.namespace && pod.name.includes(hostNameOf(holderPod.name));
 }
 
 /** Whether `pod` wrote another pod's identity into the lock, and that pod has renewed since. */
 function hasAppointed(holder: string, pod: PodRef, { holderPod, takenBy }: KnownHolderPods): boolean {
   if (takenBy?.uid !== pod.uid || holderPod === null) return false;
-  return identityContainsPodName(holder, holderPod.name) && !identityContainsPodName(holder, pod.name);
+  return containsPodName(holder, holderPod.name) && !containsPodName(holder, pod.name);
 }
 
 export function serviceAccountOf(
@@ -121,7 +121,7 @@ export const garbageCollectorUser = 'system:serviceaccount:kube-system:generic-g
 /** The user of all controllers if kube-controller-manager runs without `--use-service-account-credentials`. */
 const controllerManager = 'system:kube-controller-manager';
 /** Their deletions of locks are never rejected. */
-export const controlPlaneDeleterUsers: readonly string[] = [
+export const controlPlaneDeleters: readonly string[] = [
   apiServerUser,
   garbageCollectorUser,
   'system:serviceaccount:kube-system:namespace-controller',
@@ -134,7 +134,7 @@ export function mayBeGarbageCollector({ username }: Requester): boolean {
 }
 
 export function isControlPlaneDeleter(requester: Requester): boolean {
-  return controlPlaneDeleterUsers.includes(requester.username);
+  return controlPlaneDeleters.includes(requester.username);
 }
 
 /**
@@ -142,11 +142,11 @@ export function isControlPlaneDeleter(requester: Requester): boolean {
  * RBAC has authorised them before a write reaches the webhook.
  * SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/user-impersonation/
  */
-export const forcedReleaseUserGroup = 'lockwarden:releasers';
+export const releasersGroup = 'lockwarden:releasers';
 
-export function withForcedReleaseUserGroup(write: LockWrite): LockWrite {
+export function withReleasersGroup(write: LockWrite): LockWrite {
   const { requester } = write;
-  return { ...write, requester: { ...requester, groups: [...requester.groups, forcedReleaseUserGroup] } };
+  return { ...write, requester: { ...requester, groups: [...requester.groups, releasersGroup] } };
 }
 
 /** An exempt requester's violations only cause warnings. */

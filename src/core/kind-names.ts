@@ -19,9 +19,9 @@ export const lockKindPatterns = {
 const shortForms = lockKinds.map((kind) => `${kind.toLowerCase()}/NAME`);
 
 /** `lease/NAME, configmap/NAME or endpoints/NAME` */
-export const lockArgumentFormsText = `${shortForms.slice(0, -1).join(', ')} or ${shortForms.at(-1)}`;
+export const lockArgumentForms = `${shortForms.slice(0, -1).join(', ')} or ${shortForms.at(-1)}`;
 
-export function lockResourcesByApiGroup(
+export function lockResourcesByGroup(
   kinds: readonly LockKind[],
 ): readonly { readonly group: string; readonly resources: readonly string[] }[] {
   const groups = Map.groupBy(kinds, (kind) => lockKindApiInfo[kind].group);

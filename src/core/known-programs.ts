@@ -35,9 +35,9 @@ interface KeepingForNodes extends Program {
   readonly account: string;
 }
 
-export type KnownRuleBreakingProgram = TakingByPriority | ElectingNobody | KeepingForNodes;
+export type ExceptedProgram = TakingByPriority | ElectingNobody | KeepingForNodes;
 
-export const knownRuleBreakingPrograms = {
+export const exceptedPrograms = {
   Istio: {
     habit: 'TakesByPriority',
     namespace: 'istio-system',
@@ -81,15 +81,13 @@ export const knownRuleBreakingPrograms = {
       'https://github.com/longhorn/longhorn-manager/blob/master/controller/share_manager_controller.go',
     ],
   },
-} as const satisfies Readonly<Record<string, KnownRuleBreakingProgram>>;
+} as const satisfies Readonly<Record<string, ExceptedProgram>>;
 
-export function knownProgramsWithBehavior<Habit extends KnownRuleBreakingProgram['habit']>(
+export function programsWithHabit<Habit extends ExceptedProgram['habit']>(
   habit: Habit,
-): readonly Extract<KnownRuleBreakingProgram, { habit: Habit }>[] {
-  const all: readonly KnownRuleBreakingProgram[] = Object.values(knownRuleBreakingPrograms);
-  return all.filter(
-    (each): each is Extract<KnownRuleBreakingProgram, { habit: Habit }> => each.habit === habit,
-  );
+): readonly Extract<ExceptedProgram, { habit: Habit }>[] {
+  const all: readonly ExceptedProgram[] = Object.values(exceptedPrograms);
+  return all.filter((each): each is Extract<ExceptedProgram, { habit: Habit }> => each.habit === habit);
 }
 
 export function matchesAnyName(names: readonly string[], name: string): boolean {

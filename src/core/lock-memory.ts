@@ -6,27 +6,27 @@
  * every order of the events.
  */
 import * as writes from './admitted.ts';
-import type { LeaseEndedBy, WriteEffectOnLockMemory, LeaseEndedByOrSuspected } from './decision.ts';
+import type { LeaseEndedBy, WriteEffect, Attribution } from './decision.ts';
 import {
   isDeletionOfLease,
   isLeaseShortened,
-  isEndedByHolderOrSystem,
-  endedLeaseToRemember,
+  isLegitimateEnd,
+  endingToKeep,
   wasLockNeverHeld,
-  type DeletedOrReleasedLease,
+  type LeaseEnding,
 } from './ending.ts';
 import type { PodRef } from './facts.ts';
 import type { LockState } from './lock.ts';
-import { withRenewTime, type RecentRenewTimesByHolder } from './renew-times.ts';
+import { withRenewTime, type RenewTimesByHolder } from './renew-times.ts';
 import { versionPlus, type ResourceVersion } from './resource-version.ts';
 import * as facts from './shared-facts.ts';
 import type { HolderPodFact, SharedLockFacts } from './shared-facts.ts';
 import { lockRecordOf } from './stamps.ts';
 import {
   holderPodOf,
-  isHolderPodFactOutdated,
+  isPodFactOutdated,
   isSameRenewal,
-  podIfSeenWritingLock,
+  podIfSeen,
   nextStoredLock,
   type LockStateSource,
   type ObservedStoredLock,
@@ -37,9 +37,9 @@ export interface LockMemory {
   /** The object as this replica last saw it. Null if there is none. */
   readonly stored: ObservedStoredLock | null;
   /** The last lease, if the lock was deleted, released or shortened since. The next takeover or renewal clears it. */
-  readonly ending: DeletedOrReleasedLease | null;
+  readonly ending: LeaseEnding | null;
   /** Who deleted the lock, for as long as a finalizer keeps the object. */
-  readonly deleter: LeaseEndedByOrSuspected | null;
+  readonly deleter: Attribution | null;
   /** The version of the last takeover or renewal. 0 if this replica has seen neither. */
   readonly heldAt: ResourceVersion;
   /** Before this version, a holder may have taken and released the lock without the watch showing it. */
@@ -50,7 +50,7 @@ export interface LockMemory {
   readonly own: SharedLockFacts;
   /** Its own facts, merged with those of the other replicas. */
   readonly known: SharedLockFacts;
-  readonly renewTimes: RecentRenewTimesByHolder;
+  readonly renewTimes: RenewTimesByHolder;
   /** When the replica last learnt something that it must remember for a while, even if the object is gone. Null if never. */
   readonly learntAt: MonotonicMs | null;
 }
@@ -77,7 +77,7 @@ type Moment = ServerTime & { readonly at: MonotonicMs };
 
 export type LockMemoryEvent =
   /** This replica has allowed a write, which may still fail. */
-  | { readonly kind: 'admitted'; readonly effect: WriteEffectOnLockMemory; readonly at: MonotonicMs }
+  | { readonly kind: 'admitted'; readonly effect: WriteEffect; readonly at: MonotonicMs }
   /** A watch, a list or the old object of an admission request shows a stored state. */
   | ({ readonly kind: 'shown'; readonly state: LockState; readonly source: LockStateSource } & Moment)
   /** `state` is the deleted object's last state, or null if only its absence was noticed. */
@@ -114,7 +114,7 @@ export function nextLockMemory(memory: LockMemory, event: LockMemoryEvent): Lock
     case 'found':
       return withAuthor(memory, event.stored, { ...event.pod, isFound: true });
     case 'shared': {
-      const known = facts.mergeSharedLockFacts(memory.known, event.facts);
+      const known = facts.mergeSharedFacts(memory.known, event.facts);
       return known === memory.known ? memory : corrected({ ...memory, known, learntAt: event.at });
     }
     case 'namespace deleted': {
@@ -140,9 +140,9 @@ function shown(before: LockMemory, event: EventOf<'shown'>): LockMemory {
   const isFreed =
     previous?.holder == null &&
     changed.stored?.holder === null &&
-    writes.isFreedByForcedRelease(admitted, previous, state);
+    writes.isFreedByForce(admitted, previous, state);
   const settled = isFreed ? freed(told, event.serverNow) : withAuthors(told, previous, source);
-  return { ...settled, admitted: writes.writesThatMayStillBeStored(admitted, state, at) };
+  return { ...settled, admitted: writes.stillPending(admitted, state, at) };
 }
 
 /**
@@ -170,14 +170,14 @@ function withPromise(memory: LockMemory, stored: ObservedStoredLock, source: Loc
       by: writes.whoEndedLease(admitted, previous.state, 'emptied'),
       isEmptying: true,
     };
-    return { ...memory, stored, deleter, ending: endedLeaseToRemember(memory.ending, ending) };
+    return { ...memory, stored, deleter, ending: endingToKeep(memory.ending, ending) };
   }
   if (holder === null) {
     const isSeen = source === 'watch' || version === previous?.version;
     const mayHaveBeenHeld =
       !isSeen &&
       !wasLockNeverHeld(lockRecordOf(state)) &&
-      !writes.isFreeLockFromAdmittedWrite(admitted, previous, state);
+      !writes.isAdmittedVacancy(admitted, previous, state);
     return { ...memory, stored, deleter, unseenUntil: mayHaveBeenHeld ? version : memory.unseenUntil };
   }
   if (previous !== null && isSameRenewal(previous, stored)) return { ...memory, stored, deleter };
@@ -192,7 +192,7 @@ function withPromise(memory: LockMemory, stored: ObservedStoredLock, source: Loc
 function deleterOf(
   { stored: previous, deleter, admitted }: LockMemory,
   stored: ObservedStoredLock,
-): LeaseEndedByOrSuspected | null {
+): Attribution | null {
   if (previous === null) return null;
   const earlier = previous.state.terminating
     ? deleter
@@ -209,7 +209,7 @@ function gone(memory: LockMemory, { state, at, serverNow }: EventOf<'gone'>): Lo
   // The memory of a lock that had a holder is kept, to recognise that a late fact from another replica is older than that holder.
   const learntAt = memory.heldAt > 0 ? at : memory.learntAt;
   const ends = writes
-    .admittedLeaseEndingWrites(memory.admitted)
+    .admittedEndings(memory.admitted)
     .filter((write) => write.state.uid === promise?.state.uid);
   const admitted = memory.admitted.filter((write) => write.kind !== 'ended' || !ends.includes(write));
   const without = { ...memory, stored: null, deleter: null, admitted, learntAt };
@@ -217,11 +217,10 @@ function gone(memory: LockMemory, { state, at, serverNow }: EventOf<'gone'>): Lo
   const isShown = previous?.state.uid === promise.state.uid && isSameRenewal(previous, promise);
   // If the watch has missed the deletion, it may also have missed a renewal or a release. The old objects of admitted writes may then be
   // newer than the last watched state.
-  const last =
-    state === null ? writes.newestOldObjectOfLeaseEndingWrites(ends, promise.state) : previous?.state;
+  const last = state === null ? writes.newestEndedState(ends, promise.state) : previous?.state;
   const ender = last && writes.whoEndedLease(ends, last, state === null ? undefined : 'deleted');
   const by = isShown ? (ender ?? memory.deleter) : null;
-  const ending = endedLeaseToRemember(memory.ending, { promise, by, isEmptying: false });
+  const ending = endingToKeep(memory.ending, { promise, by, isEmptying: false });
   return published({ ...without, ending }, serverNow);
 }
 
@@ -252,13 +251,13 @@ function withAuthors(
   // A renewal that was already seen stored gets no second author: another request with the same content is a retry or a forgery.
   if (stored?.holder == null || (previous !== null && isSameRenewal(previous, stored))) return memory;
   const isNewHolder = previous?.holder !== stored.holder;
-  const knownPod = isNewHolder ? null : podIfSeenWritingLock(holderPodOf(previous, known.asserted, Infinity));
-  const claims = writes.admittedTakeoversAndRenewals(admitted, previous, stored.state);
-  const isTaking = (write: writes.AdmittedTakeoverOrRenewal): boolean => write.renews !== true;
+  const knownPod = isNewHolder ? null : podIfSeen(holderPodOf(previous, known.asserted, Infinity));
+  const claims = writes.admittedClaims(admitted, previous, stored.state);
+  const isTaking = (write: writes.AdmittedClaim): boolean => write.renews !== true;
   const exact = claims.filter((write) => isSameRenewal(write, stored));
-  const isNews = ({ pod, refreshes }: writes.AdmittedTakeoverOrRenewal): boolean =>
+  const isNews = ({ pod, refreshes }: writes.AdmittedClaim): boolean =>
     pod !== null &&
-    (pod.uid !== knownPod?.uid || (refreshes === true && isHolderPodFactOutdated(stored, known.asserted)));
+    (pod.uid !== knownPod?.uid || (refreshes === true && isPodFactOutdated(stored, known.asserted)));
   const authors = exact.filter((write) => isTaking(write) || isNews(write));
   const renewed = authors.reduce((each, { pod }) => withAuthor(each, stored, pod), memory);
   if (!isNewHolder || exact.some(isTaking)) return renewed;
@@ -282,7 +281,7 @@ function withAuthor(
     version,
     holder,
     pod,
-    ...facts.acquireTimeAndTransitionsOf(lockRecordOf(state)),
+    ...facts.termMarksOf(lockRecordOf(state)),
   };
   const told = withOwn(memory, { asserted: [assertion], deleted: null });
   // A state without a resource version is ordered by a local counter, which means nothing to other replicas. So its author is not shared.
@@ -319,7 +318,7 @@ function corrected(memory: LockMemory): LockMemory {
   if (deleted === null) return memory;
   const hasLetGo =
     ending !== null &&
-    isEndedByHolderOrSystem(ending.by) &&
+    isLegitimateEnd(ending.by) &&
     (ending.promise.version >= deleted.version || isDeletionOfLease(deleted, ending.promise.state));
   return heldAt > deleted.version || hasLetGo ? revoked(memory) : memory;
 }
@@ -329,11 +328,11 @@ function corrected(memory: LockMemory): LockMemory {
  * it.
  */
 function revoked(memory: LockMemory): LockMemory {
-  const deleted = memory.known.deleted && facts.deletionFactThatKeepsNobodyOut(memory.known.deleted);
+  const deleted = memory.known.deleted && facts.asHarmless(memory.known.deleted);
   return deleted === null ? memory : withOwn(memory, { asserted: [], deleted });
 }
 
 function withOwn(memory: LockMemory, told: SharedLockFacts): LockMemory {
-  const own = facts.mergeSharedLockFacts(memory.own, told, ownAssertionsMax);
-  return { ...memory, own, known: facts.mergeSharedLockFacts(memory.known, told) };
+  const own = facts.mergeSharedFacts(memory.own, told, ownAssertionsMax);
+  return { ...memory, own, known: facts.mergeSharedFacts(memory.known, told) };
 }

@@ -131,7 +131,7 @@ export function isSameAcquireTime(earlier: string | null, later: string | null):
  * LIMIT: a day, so that every rejection ends eventually. The longest leases of real programs last an hour (node maintenance), but a typo
  * can create one of 68 years.
  */
-export const protectedLeaseDurationMaxMs = 86_400_000;
+export const protectedLeaseMaxMs = 86_400_000;
 
 export const emptyLockRecord: LockRecord = {
   holder: null,
@@ -145,13 +145,13 @@ export const emptyLockRecord: LockRecord = {
  * `none`: a ConfigMap or Endpoints without the leader annotation. `unreadable`: clients in different languages would read the record
  * differently, or not at all. `why` is a short phrase.
  */
-export type LockRecordParseResult =
+export type RecordReading =
   | { readonly kind: 'record'; readonly record: LockRecord }
   | { readonly kind: 'none' }
   | { readonly kind: 'unreadable'; readonly why: string };
 
 /** What lockwarden reads of one `metadata.managedFields` entry. */
-export interface ManagedFieldsStamp {
+export interface Stamp {
   /** Identifies the entry by its manager, operation, apiVersion and subresource. */
   readonly key: string;
   readonly manager: string;
@@ -169,8 +169,8 @@ export interface ManagedFieldsStamp {
  * `count` is the length of the whole list. If that is too long, `entries` has only a part, with the owners of the renew time and the holder
  * first.
  */
-export interface ManagedFieldsStamps {
-  readonly entries: readonly ManagedFieldsStamp[];
+export interface Stamps {
+  readonly entries: readonly Stamp[];
   readonly count: number;
 }
 
@@ -180,9 +180,9 @@ export interface ManagedFieldsStamps {
  * more than ten managers have updated an object. It grows only if each leader uses server-side apply under its own manager.
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/managedfields/internal/fieldmanager.go (DefaultMaxUpdateManagers)
  */
-export const managedFieldsEntriesMax = 64;
+export const stampsMax = 64;
 
-export function managedFieldsStampsForRenewalAt(at: ServerMs | null): ManagedFieldsStamps {
+export function renewalStampsAt(at: ServerMs | null): Stamps {
   if (at === null) return { entries: [], count: 0 };
   return { entries: [{ key: '', manager: '', at, ownsRenewTime: true, ownsHolder: true }], count: 1 };
 }
@@ -192,8 +192,8 @@ export interface LockState {
   readonly uid: string;
   /** Null if it is absent or not a number. */
   readonly version: ResourceVersion | null;
-  readonly reading: LockRecordParseResult;
-  readonly stamps: ManagedFieldsStamps;
+  readonly reading: RecordReading;
+  readonly stamps: Stamps;
   /** In whole seconds. Only the API server can write it. Null if it is absent. */
   readonly createdAt: ServerMs | null;
   readonly terminating: boolean;
@@ -234,7 +234,7 @@ export function parseLockRef(text: string): LockRef {
   return { kind, namespace: text.slice(first + 1, second), name: text.slice(second + 1) };
 }
 
-export interface LockRecordWithHolderUser {
+export interface RecordWithRequester {
   readonly record: LockRecord;
   /** Who acquired the lock. Null if that is unknown. */
   readonly requester: Requester | null;

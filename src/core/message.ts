@@ -2,10 +2,10 @@
  * Builds the message that a client gets for a rule violation: the lock, its holder, the age of the last renewal and how that is known, the
  * time left to wait, the rule and the policy. The message of a rejection drops details until it is short enough.
  */
-import { requesterMayBreakRules, type RuleContext } from './context.ts';
-import { isLeaseWithDurationAndTime, type RenewalTimeSource, type HeldLeaseExpiry } from './expiry.ts';
+import { mayBreakRules, type RuleContext } from './context.ts';
+import { isTimed, type RenewalTimeSource, type HeldLeaseExpiry } from './expiry.ts';
 import { describeLock, testNamespacePrefix, type LockRef } from './lock.ts';
-import { violationReasonDescriptions } from './reasons.ts';
+import { reasonDescriptions } from './reasons.ts';
 import type { RuleFinding } from './finding.ts';
 
 /** LIMIT: the API server does not truncate Status messages, but logs and Events do. */
@@ -40,9 +40,7 @@ export function violationMessageFor(finding: RuleFinding, context: RuleContext):
 }
 
 function rejects({ reason, atMost = 'Deny' }: RuleFinding, context: RuleContext): boolean {
-  return (
-    atMost === 'Deny' && context.settings.enforcement[reason] === 'Deny' && !requesterMayBreakRules(context)
-  );
+  return atMost === 'Deny' && context.settings.enforcement[reason] === 'Deny' && !mayBreakRules(context);
 }
 
 /**
@@ -50,7 +48,7 @@ function rejects({ reason, atMost = 'Deny' }: RuleFinding, context: RuleContext)
  * every version names the command that fixes that.
  */
 function* wordingsOf(finding: RuleFinding, context: RuleContext, isRejected: boolean): Iterable<Wording> {
-  const { clause, summary = violationReasonDescriptions[finding.reason], detail } = finding;
+  const { clause, summary = reasonDescriptions[finding.reason], detail } = finding;
   const what = detail === '' ? summary : `${summary} (${detail})`;
   const { held, term, renewed, evidence, expires } = promiseOf(finding, context);
   const wayOut = isRejected ? lockoutAdvice(finding, context) : '';
@@ -80,7 +78,7 @@ export function releaseCommandLine({ kind, namespace, name }: LockRef, { force =
 /** Points a person who empties a live lock to the command that first checks the holder. */
 function releaseAdvice({ clause }: RuleFinding, context: RuleContext): string {
   const { write } = context;
-  if ((write.releaseReason ?? '') !== '' || requesterMayBreakRules(context)) return '';
+  if ((write.releaseReason ?? '') !== '' || mayBreakRules(context)) return '';
   return clause === 'U11' && write.requester.pod === null
     ? `to free it by hand: ${releaseCommandLine(write.lock)}`
     : '';
@@ -117,13 +115,12 @@ interface PromiseWords extends Record<'term' | 'renewed' | 'evidence' | 'expires
 function promiseOf({ clause }: RuleFinding, { expiry, predecessor }: RuleContext): PromiseWords {
   const isFormer = clause === 'C3' || clause === 'U3';
   const about = isFormer ? predecessor : expiry;
-  if (!isLeaseWithDurationAndTime(about))
-    return { held: () => '', term: '', renewed: '', evidence: '', expires: '' };
+  if (!isTimed(about)) return { held: () => '', term: '', renewed: '', evidence: '', expires: '' };
   const { holder, leaseDurationMs, ageMs, source } = about;
   return {
     held: (lengthMax) =>
       `${isFormer ? 'last ' : ''}held by ${quoteUntrustedText(lengthMax === undefined ? holder : abbreviated(holder, lengthMax))}`,
-    term: ` for ${formatDurationInSeconds(leaseDurationMs)} at a time`,
+    term: ` for ${formatSeconds(leaseDurationMs)} at a time`,
     renewed: `last renewed ${describeAge(ageMs)} ago`,
     evidence: ` (${evidenceWords[source]})`,
     expires: about.verdict === 'live' ? `expires in at most ${waitOf(about)}` : '',
@@ -148,8 +145,8 @@ const evidenceWords: Readonly<Record<RenewalTimeSource, string>> = {
 };
 
 function describeAge(ageMs: { readonly min: number; readonly max: number }): string {
-  if (ageMs.max === Infinity) return `at least ${formatDurationInSeconds(ageMs.min)}`;
-  const [min, max] = [formatDurationInSeconds(ageMs.min), formatDurationInSeconds(ageMs.max)];
+  if (ageMs.max === Infinity) return `at least ${formatSeconds(ageMs.min)}`;
+  const [min, max] = [formatSeconds(ageMs.min), formatSeconds(ageMs.max)];
   return min === max ? min : `${min} to ${max}`;
 }
 
@@ -158,6 +155,6 @@ function waitOf(expiry: HeldLeaseExpiry): string {
 }
 
 /** Rounds to a tenth: `12.5 s`. */
-export function formatDurationInSeconds(ms: number): string {
+export function formatSeconds(ms: number): string {
   return `${Math.round(ms / 100) / 10} s`;
 }

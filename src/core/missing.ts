@@ -2,12 +2,12 @@
  * Finds out whether a replica should wait briefly, because something that could change its decision is on its way. A thief can delete and
  * recreate a lock faster than a watch event or another replica's report arrives. `src/webhook/judge/update-waiter.ts` does the waiting.
  */
-import { admittedLeaseEndingWrites } from './admitted.ts';
+import { admittedEndings } from './admitted.ts';
 import {
   ruleContextOf,
-  requesterMayBreakRules,
+  mayBreakRules,
   lengthensLease,
-  reusesHolderOfDeletedLock,
+  reusesLastHolder,
   type RuleContext,
 } from './context.ts';
 import type { Decision } from './decision.ts';
@@ -17,7 +17,7 @@ import type { DecisionFacts } from './facts.ts';
 import { mayBeGarbageCollector, isControlPlaneDeleter } from './identity.ts';
 import type { LockMemory } from './lock-memory.ts';
 import { hasRecordInAnnotation, type LockWrite } from './lock.ts';
-import { lockMemoryCaughtUpToRequest } from './recall.ts';
+import { caughtUpMemory } from './recall.ts';
 import { laterVersion } from './resource-version.ts';
 import type { Settings } from './settings.ts';
 import { holderPodsOf } from './stored.ts';
@@ -27,7 +27,7 @@ import type { MonotonicMs } from './time.ts';
  * `event`: the watch has yet to show an earlier write. `deletion`: the request creates a lock that the watch still shows, so either the
  * watch is behind, or the creation will fail. `fact`: another replica has yet to share which pod took the lock, or who deleted it.
  */
-export type MissingDecisionInput = 'event' | 'deletion' | 'fact';
+export type MissingInput = 'event' | 'deletion' | 'fact';
 
 export interface DecisionInputs {
   readonly write: LockWrite;
@@ -44,17 +44,17 @@ const expectedMs = 3_000;
 const spreadMs = 250;
 
 /** Null if the replica can decide at once. */
-export function decisionInputToWaitFor(
+export function missingInputOf(
   memory: LockMemory,
   given: DecisionInputs,
   at: MonotonicMs,
-): MissingDecisionInput | null {
+): MissingInput | null {
   const { write, facts, settings } = given;
   const context = ruleContextOf(write, facts, settings);
   if (isHarmless(context) || isOvertaken(memory, write) || isOutOfSight(memory, given)) return null;
   if (write.before === null && memory.stored !== null) return 'deletion';
   if (lacksEvent(memory, context, at)) return 'event';
-  const view = lockMemoryCaughtUpToRequest(memory, write.before, at);
+  const view = caughtUpMemory(memory, write.before, at);
   return lacksAuthor(view, context, at) || lacksDeleter(view, context, at) ? 'fact' : null;
 }
 
@@ -62,10 +62,10 @@ export function decisionInputToWaitFor(
  * The answer is delayed when somebody other than the holder deletes a lock that was only just taken, so that the other replicas first learn
  * of the holder. One that knew of neither the holder nor the deletion would treat the recreated lock as new, and allow the theft.
  */
-export function deletionResponseDelayMs(memory: LockMemory, { effect }: Decision, at: MonotonicMs): number {
+export function deletionDelayMs(memory: LockMemory, { effect }: Decision, at: MonotonicMs): number {
   if (effect?.kind !== 'ended' || effect.isEmptying === true) return 0;
   if (effect.attribution !== 'other' && effect.attribution !== 'suspected') return 0;
-  const shownAt = lockMemoryCaughtUpToRequest(memory, effect.state, at).stored?.term.shownAt ?? -Infinity;
+  const shownAt = caughtUpMemory(memory, effect.state, at).stored?.term.shownAt ?? -Infinity;
   return Math.max(0, Math.min(shownAt, at) + spreadMs - at);
 }
 
@@ -83,7 +83,7 @@ function isHarmless(context: RuleContext): boolean {
     !mayBeGarbageCollector(write.requester)
   )
     return true;
-  return requesterMayBreakRules(context) || !Object.values(settings.enforcement).includes('Deny');
+  return mayBreakRules(context) || !Object.values(settings.enforcement).includes('Deny');
 }
 
 /** The API server cannot store a write whose old object is outdated, and repeats the request with the current one. */
@@ -117,7 +117,7 @@ function hasUnshownHolder({ known, admitted, heldAt, learntAt }: LockMemory, at:
   const knownUpTo = laterVersion(known.deleted?.version ?? 0, heldAt);
   const isTold = known.asserted.some(({ version, pod }) => version > knownUpTo && pod?.isFound !== true);
   if (isTold && isRecent(learntAt, at)) return true;
-  return admittedLeaseEndingWrites(admitted).some(
+  return admittedEndings(admitted).some(
     (end) => (end.state.version ?? 0) > knownUpTo && isRecent(end.at, at),
   );
 }
@@ -137,7 +137,7 @@ function lacksDeleter(
 ): boolean {
   if (ending?.by !== null || ending.isEmptying || !leaseMayBeLive(context.predecessor)) return false;
   // A holder that recreates its own lock only continues its lease, whoever deleted it.
-  if (reusesHolderOfDeletedLock(context) && context.predecessorRelation === 'own') return false;
+  if (reusesLastHolder(context) && context.predecessorRelation === 'own') return false;
   const { deleted } = known;
   const { state, version } = ending.promise;
   const isTold = deleted !== null && (deleted.version > version || isDeletionOfLease(deleted, state));

@@ -5,16 +5,13 @@ import type { LockRef } from './lock.ts';
 /** lockwarden's leader election, its canary and its heartbeat. */
 const ownLeases: readonly string[] = ['lockwarden', canaryLeaseName, 'lockwarden-guard'];
 
-export function isForeignLockInOwnNamespace(
-  { kind, namespace, name }: LockRef,
-  ownNamespace: string,
-): boolean {
+export function isNeighbourLock({ kind, namespace, name }: LockRef, ownNamespace: string): boolean {
   return namespace === ownNamespace && !(kind === 'Lease' && ownLeases.includes(name));
 }
 
-export const lockInOwnNamespaceAdvice =
+export const neighbourLockAdvice =
   'all locks in lockwarden’s namespace are excluded: move the program to another one, or give lockwarden a namespace of its own';
 
-export function isLockwardensOwnLock(lock: LockRef, ownNamespace: string): boolean {
-  return lock.namespace === ownNamespace && !isForeignLockInOwnNamespace(lock, ownNamespace);
+export function isOwnLock(lock: LockRef, ownNamespace: string): boolean {
+  return lock.namespace === ownNamespace && !isNeighbourLock(lock, ownNamespace);
 }

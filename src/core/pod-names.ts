@@ -27,7 +27,7 @@ export function hostNameOf(podName: string): string {
 }
 
 /** No letter or digit may stand next to the name: `web-1` is in `web-1.shop.svc`, but not in `web-10`. */
-export function identityContainsPodName(holder: string, podName: string): boolean {
+export function containsPodName(holder: string, podName: string): boolean {
   // `indexOf` always finds an empty string, so the search would never end.
   if (podName === '') return false;
   const name = hostNameOf(podName);
@@ -38,9 +38,9 @@ export function identityContainsPodName(holder: string, podName: string): boolea
 }
 
 /** Only the first DNS label counts, because the host name is often just that. */
-export function identityContainsNodeName(holder: string, node: string): boolean {
+export function containsNodeName(holder: string, node: string): boolean {
   const [label = ''] = node.split('.');
-  return identityContainsPodName(holder, /^\d+$/.test(label) ? node : label);
+  return containsPodName(holder, /^\d+$/.test(label) ? node : label);
 }
 
 /**
@@ -80,7 +80,7 @@ interface NamedPod {
   readonly name: string;
 }
 
-export function arePodsOfSameWorkload(a: NamedPod, b: NamedPod): boolean {
+export function isSameWorkload(a: NamedPod, b: NamedPod): boolean {
   const [ofA, ofB] = [workloadOf(a.name), workloadOf(b.name)];
   return a.namespace === b.namespace && ofA !== null && ofA.kind === ofB?.kind && ofA.name === ofB.name;
 }

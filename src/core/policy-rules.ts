@@ -3,9 +3,9 @@
  * conditions (P1 to P4 in docs/semantics.md).
  */
 import type { Rule } from './finding.ts';
-import { quoteUntrustedText, formatDurationInSeconds } from './message.ts';
+import { quoteUntrustedText, formatSeconds } from './message.ts';
 import type { CompiledPolicyCondition } from './settings.ts';
-import { lockWriteForCelOf, type LockWriteForCel } from './view.ts';
+import { celWriteOf, type CelWrite } from './view.ts';
 
 export const durationBoundsRule: Rule = ({ after, settings }) => {
   const { min, max } = settings.leaseDurationMs;
@@ -17,9 +17,9 @@ export const durationBoundsRule: Rule = ({ after, settings }) => {
     detail,
   });
   if (min !== null && durationMs < min)
-    return finding(`${formatDurationInSeconds(durationMs)} is less than ${formatDurationInSeconds(min)}`);
+    return finding(`${formatSeconds(durationMs)} is less than ${formatSeconds(min)}`);
   if (max !== null && durationMs > max)
-    return finding(`${formatDurationInSeconds(durationMs)} is more than ${formatDurationInSeconds(max)}`);
+    return finding(`${formatSeconds(durationMs)} is more than ${formatSeconds(max)}`);
   return null;
 };
 
@@ -33,7 +33,7 @@ export const forbiddenCandidateRule: Rule = ({ write, settings }) => {
   };
 };
 
-export const holderMustMatchPodRule: Rule = (context) => {
+export const holderMismatchRule: Rule = (context) => {
   const { write, after, settings } = context;
   const { holder: rule, holderCondition } = settings.candidates;
   const holder = after?.holder ?? '';
@@ -47,13 +47,13 @@ export const holderMustMatchPodRule: Rule = (context) => {
   }
   return holderCondition === null
     ? null
-    : unmet(holderCondition, lockWriteForCelOf(context), { clause: 'P3', reason: 'HolderMismatch' });
+    : unmet(holderCondition, celWriteOf(context), { clause: 'P3', reason: 'HolderMismatch' });
 };
 
 export const policyConditionsRule: Rule = (context) => {
-  let view: LockWriteForCel | undefined;
+  let view: CelWrite | undefined;
   for (const condition of context.settings.conditions) {
-    view ??= lockWriteForCelOf(context);
+    view ??= celWriteOf(context);
     const finding = unmet(condition, view, { clause: 'P4', reason: 'ConditionNotMet' });
     if (finding !== null) return finding;
   }
@@ -62,7 +62,7 @@ export const policyConditionsRule: Rule = (context) => {
 
 function unmet(
   condition: CompiledPolicyCondition,
-  view: LockWriteForCel,
+  view: CelWrite,
   as:
     | { readonly clause: 'P3'; readonly reason: 'HolderMismatch' }
     | { readonly clause: 'P4'; readonly reason: 'ConditionNotMet' },

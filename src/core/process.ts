@@ -5,8 +5,8 @@
  * SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/kubelet_pods.go (convertToAPIContainerStatuses)
  */
 import type { LockState, ClientWrittenTime } from './lock.ts';
-import { identityContainsPodName, hostInIdentity, uuidsIn } from './pod-names.ts';
-import { serverTimeOfLastRenewal, lockRecordOf } from './stamps.ts';
+import { containsPodName, hostInIdentity, uuidsIn } from './pod-names.ts';
+import { lastRenewalStamp, lockRecordOf } from './stamps.ts';
 
 /** Times are Unix milliseconds on the node's clock. */
 export interface ContainerRunStatus {
@@ -44,7 +44,7 @@ export interface PodProcessStatus {
 }
 
 /** A lock's holder, and when it acquired and last renewed the lock at the latest, in Unix milliseconds. Null means unknown. */
-export interface HolderAcquireAndRenewTimes {
+export interface Tenancy {
   readonly holder: string;
   readonly acquiredAt: number | null;
   readonly renewedAt: number | null;
@@ -83,7 +83,7 @@ const resolutionMs = 1_000;
  * times are moved forward by as much as the renew time is behind its stamp, and are unknown without a stamp. Python's client writes times
  * without a zone, so only the stamp tells when it renewed.
  */
-export function holderAcquireAndRenewTimesOf(state: LockState): HolderAcquireAndRenewTimes | null {
+export function tenancyOf(state: LockState): Tenancy | null {
   const record = lockRecordOf(state);
   if (record?.holder == null) return null;
   const behindMs = holderClockBehindMs(state);
@@ -93,7 +93,7 @@ export function holderAcquireAndRenewTimesOf(state: LockState): HolderAcquireAnd
   return {
     holder: record.holder,
     acquiredAt: atLatest(record.acquireTime),
-    renewedAt: record.renewTime && (atLatest(record.renewTime) ?? serverTimeOfLastRenewal(state)),
+    renewedAt: record.renewTime && (atLatest(record.renewTime) ?? lastRenewalStamp(state)),
     aheadMs: Math.max(0, -(behindMs ?? 0)),
     isAppointed:
       entries.some((each) => each.ownsRenewTime) &&
@@ -103,7 +103,7 @@ export function holderAcquireAndRenewTimesOf(state: LockState): HolderAcquireAnd
 
 /** How far the renew time is behind its stamp; negative if ahead. Null if either is missing. */
 export function holderClockBehindMs(state: LockState): number | null {
-  const [stampedAt, writtenAt] = [serverTimeOfLastRenewal(state), lockRecordOf(state)?.renewTime?.at ?? null];
+  const [stampedAt, writtenAt] = [lastRenewalStamp(state), lockRecordOf(state)?.renewTime?.at ?? null];
   return stampedAt === null || writtenAt === null ? null : stampedAt - writtenAt;
 }
 
@@ -111,21 +111,18 @@ export function holderClockBehindMs(state: LockState): number | null {
 export function isHolderPod(
   report: PodProcessStatus,
   taker: KnownPod,
-  { holder, renewedAt }: HolderAcquireAndRenewTimes,
+  { holder, renewedAt }: Tenancy,
 ): boolean {
   if (report.uid === taker.uid) return true;
   const hasRenewed = report.createdAt !== null && renewedAt !== null && report.createdAt <= renewedAt;
-  return hasRenewed && report.name === taker.name && identitySurvivesPodRecreation(holder, taker.name);
+  return hasRenewed && report.name === taker.name && survivesPodRecreation(holder, taker.name);
 }
 
-export function identitySurvivesPodRecreation(holder: string, podName: string): boolean {
-  return identityContainsPodName(holder, podName) && uuidsIn(holder).length === 0;
+export function survivesPodRecreation(holder: string, podName: string): boolean {
+  return containsPodName(holder, podName) && uuidsIn(holder).length === 0;
 }
 
-export function proveHolderProcessEnded(
-  pod: PodProcessStatus,
-  tenancy: HolderAcquireAndRenewTimes,
-): ProcessEndVerdict {
+export function proveProcessEnded(pod: PodProcessStatus, tenancy: Tenancy): ProcessEndVerdict {
   const isShared = tenancy.isExclusive !== true && mayBeSharedIdentity(pod, tenancy);
   return isShared ? unproven(sharedName) : endInPod(pod, tenancy);
 }
@@ -134,9 +131,9 @@ export function proveHolderProcessEnded(
  * A pod that took the lock, never renewed it, and completed may be a pipeline step that takes a lock for later steps. Those may release it,
  * but the holder does not count as dead.
  */
-export function podCompletedLeavingLockHeld(
+export function isHeldOnPurpose(
   { hasCompleted = false }: PodProcessStatus,
-  { acquiredAt, renewedAt }: HolderAcquireAndRenewTimes,
+  { acquiredAt, renewedAt }: Tenancy,
 ): boolean {
   return (
     hasCompleted && (acquiredAt === null || renewedAt === null || renewedAt <= acquiredAt + resolutionMs)
@@ -144,7 +141,7 @@ export function podCompletedLeavingLockHeld(
 }
 
 /** Assumes that no other pod uses the holder's identity. */
-function endInPod(pod: PodProcessStatus, tenancy: HolderAcquireAndRenewTimes): ProcessEndVerdict {
+function endInPod(pod: PodProcessStatus, tenancy: Tenancy): ProcessEndVerdict {
   if (pod.isDeleted && !pod.isScheduled) return { proof: 'NeverStarted' };
   const electors = electorsOf(pod, tenancy);
   if (electors.length === 0) return unproven('the pod tells of no container');
@@ -157,7 +154,7 @@ function endInPod(pod: PodProcessStatus, tenancy: HolderAcquireAndRenewTimes): P
   return isOver ? { proof: 'PodEnded' } : containerEnd(pod, electors, tenancy);
 }
 
-function hasEndedBefore({ endedAt }: ContainerRunStatus, { renewedAt }: HolderAcquireAndRenewTimes): boolean {
+function hasEndedBefore({ endedAt }: ContainerRunStatus, { renewedAt }: Tenancy): boolean {
   return endedAt !== null && renewedAt !== null && endedAt + resolutionMs < renewedAt;
 }
 
@@ -174,12 +171,11 @@ type KnownPod = Pick<PodProcessStatus, 'name' | 'uid'> &
  */
 export function mayBeSharedIdentity(
   { name, uid, uuids = [], hostNames = null }: KnownPod,
-  { holder, isAppointed = false }: Pick<HolderAcquireAndRenewTimes, 'holder' | 'isAppointed'>,
+  { holder, isAppointed = false }: Pick<Tenancy, 'holder' | 'isAppointed'>,
 ): boolean {
-  if (identityContainsPodName(holder, name)) return false;
+  if (containsPodName(holder, name)) return false;
   const host = hostInIdentity(holder);
-  const isElsewhere =
-    host !== null && hostNames?.some((each) => identityContainsPodName(host, each)) === false;
+  const isElsewhere = host !== null && hostNames?.some((each) => containsPodName(host, each)) === false;
   return isAppointed || isElsewhere || !uuidsIn(holder).some((each) => each === uid || !uuids.includes(each));
 }
 
@@ -190,7 +186,7 @@ export function isIdentityOfOneProcess({ uid, uuids = [] }: KnownPod, holder: st
 
 function electorsOf(
   { containers }: PodProcessStatus,
-  { container = null }: HolderAcquireAndRenewTimes,
+  { container = null }: Tenancy,
 ): readonly ContainerRunStatus[] {
   return containers.filter(({ name }) => container === null || name === container);
 }
@@ -198,7 +194,7 @@ function electorsOf(
 function containerEnd(
   pod: PodProcessStatus,
   electors: readonly ContainerRunStatus[],
-  tenancy: HolderAcquireAndRenewTimes,
+  tenancy: Tenancy,
 ): ProcessEndVerdict {
   const { holder, acquiredAt, renewedAt } = tenancy;
   const running = electors.find(({ endedAt }) => endedAt === null);
@@ -228,7 +224,7 @@ function containerEnd(
 function isPostdated(
   { endedAt }: ContainerRunStatus,
   { reportedAt = null }: PodProcessStatus,
-  { aheadMs = 0 }: HolderAcquireAndRenewTimes,
+  { aheadMs = 0 }: Tenancy,
 ): boolean {
   return endedAt !== null && reportedAt !== null && endedAt > reportedAt + aheadMs + resolutionMs;
 }
@@ -238,10 +234,7 @@ function unproven(why: string): ProcessEndVerdict {
 }
 
 /** Null if no obstacle is known. */
-export function whyHolderCrashIsUnprovable(
-  pod: KnownPod | PodProcessStatus,
-  tenancy: HolderAcquireAndRenewTimes,
-): string | null {
+export function whyCrashUnprovable(pod: KnownPod | PodProcessStatus, tenancy: Tenancy): string | null {
   const { holder, acquiredAt, container = null } = tenancy;
   if (mayBeSharedIdentity(pod, tenancy)) return sharedName;
   if ('containers' in pod) {
@@ -262,12 +255,9 @@ export function whyHolderCrashIsUnprovable(
  */
 export type HolderProcessState = 'running' | 'ended' | 'abandoned' | 'outlived' | 'unknown';
 
-export function holderProcessStateOf(
-  report: PodProcessStatus | null,
-  tenancy: HolderAcquireAndRenewTimes,
-): HolderProcessState {
+export function holderProcessStateOf(report: PodProcessStatus | null, tenancy: Tenancy): HolderProcessState {
   if (report === null) return 'unknown';
-  if (proveHolderProcessEnded(report, tenancy).proof !== null) return 'ended';
+  if (proveProcessEnded(report, tenancy).proof !== null) return 'ended';
   // This pod's process has ended, but another pod may hold the lock under the same identity.
   if (endInPod(report, tenancy).proof !== null) return 'unknown';
   const hasTakerEnded = endInPod(report, { ...tenancy, renewedAt: tenancy.acquiredAt }).proof !== null;

@@ -1,7 +1,7 @@
 /** All rules by their reason codes, with the default action for each. docs/semantics.md specifies them. */
 
 /** It appears in rejections, logs and metrics, and never changes. */
-export type ViolationReason = keyof typeof violationReasonDescriptions;
+export type ViolationReason = keyof typeof reasonDescriptions;
 
 /** What a rule violation causes: a rejection (`Deny`), a warning to the client (`Warn`), or only a record (`Audit`). */
 export const enforcementActions = ['Deny', 'Warn', 'Audit'] as const;
@@ -14,7 +14,7 @@ export function milderEnforcement(a: Enforcement, b: Enforcement): Enforcement {
   return enforcementSeverity[a] <= enforcementSeverity[b] ? a : b;
 }
 
-export const violationReasonDescriptions = {
+export const reasonDescriptions = {
   PrematureTakeover: "another identity takes the lock before the holder's lease has expired",
   PrematureRecreation: 'a live lock was deleted, and another identity takes it before its lease has expired',
   HandedOn: 'a pod that keeps the lock for others gives it to the next before the lease has expired',
@@ -42,10 +42,10 @@ export const violationReasonDescriptions = {
   CouldNotJudge: 'lockwarden could not check the write',
 } as const;
 
-export const allViolationReasons = Object.keys(violationReasonDescriptions) as readonly ViolationReason[];
+export const allViolationReasons = Object.keys(reasonDescriptions) as readonly ViolationReason[];
 
 /** The default profile. Rules that a policy must configure first are set to `Deny`. */
-export const compatibleEnforcementProfile: Readonly<Record<ViolationReason, Enforcement>> = {
+export const compatibleProfile: Readonly<Record<ViolationReason, Enforcement>> = {
   PrematureTakeover: 'Deny',
   PrematureRecreation: 'Deny',
   StaleRenewTime: 'Deny',
@@ -74,8 +74,8 @@ export const compatibleEnforcementProfile: Readonly<Record<ViolationReason, Enfo
 };
 
 /** For client-go and similar clients. It also rejects what client-go never writes. */
-export const strictEnforcementProfile: Readonly<Record<ViolationReason, Enforcement>> = {
-  ...compatibleEnforcementProfile,
+export const strictProfile: Readonly<Record<ViolationReason, Enforcement>> = {
+  ...compatibleProfile,
   DeadHolderTakeover: 'Deny',
   RenewTimeSkewed: 'Deny',
   RenewTimeBackward: 'Deny',

@@ -3,18 +3,8 @@
  * with the request's old object. The copy is discarded: the old object may be outdated, and anybody who reaches the webhook's port can
  * forge an AdmissionReview.
  */
-import {
-  renewalAdmittedAt,
-  admittedLeaseEndingWrites,
-  isSameLockVersion,
-  newestOldObjectOfLeaseEndingWrites,
-} from './admitted.ts';
-import {
-  isLeaseShortened,
-  isEndedByHolderOrSystem,
-  mergeEndedLeaseWithSharedFact,
-  type EndedLeaseWithSharedFacts,
-} from './ending.ts';
+import { renewalAdmittedAt, admittedEndings, isSameLockVersion, newestEndedState } from './admitted.ts';
+import { isLeaseShortened, isLegitimateEnd, mergeEnding, type MergedEnding } from './ending.ts';
 import type { KnownHolderPods, DecisionFacts, RenewalObservation, LeaseTombstone } from './facts.ts';
 import { requesterPodOf } from './identity.ts';
 import { nextLockMemory, type LockMemory } from './lock-memory.ts';
@@ -24,10 +14,10 @@ import { lockRecordOf } from './stamps.ts';
 import {
   holderPodsOf,
   holderPodOf,
-  isHolderPodFactOutdated,
+  isPodFactOutdated,
   lastKnownWriterPod,
   renewalObservationOf,
-  holderAndRenewTimeOf,
+  renewalPairOf,
   isSameRenewal,
   podThatTookLock,
 } from './stored.ts';
@@ -37,7 +27,7 @@ import type { Interval, MonotonicMs } from './time.ts';
 const shownWithinMs = 2_000;
 
 /** `voidBefore` is when a clock last jumped; durations that began earlier have no reliable upper bound. */
-export function decisionFactsFromLockMemory(
+export function recallFacts(
   memory: LockMemory,
   write: LockWrite,
   at: MonotonicMs,
@@ -46,7 +36,7 @@ export function decisionFactsFromLockMemory(
 ): DecisionFacts {
   const { before } = write;
   const taker = lockRecordOf(write.after)?.holder;
-  const view = lockMemoryCaughtUpToRequest(memory, before, at);
+  const view = caughtUpMemory(memory, before, at);
   const ending = guardingEnding(view, at, serverNow);
   const tombstone = ending && tombstoneOf(view, ending, at, voidBefore);
   const isUnsure = tombstone !== null && isWatchBehind(memory, before, serverNow);
@@ -60,27 +50,19 @@ export function decisionFactsFromLockMemory(
 }
 
 /** The memory as it will be once the watch has reached the request's old object. */
-export function lockMemoryCaughtUpToRequest(
-  memory: LockMemory,
-  before: LockState | null,
-  at: MonotonicMs,
-): LockMemory {
+export function caughtUpMemory(memory: LockMemory, before: LockState | null, at: MonotonicMs): LockMemory {
   const show = (view: LockMemory, state: LockState): LockMemory =>
     state.version === view.stored?.version && state.uid === view.stored.state.uid
       ? view
       : nextLockMemory(view, { kind: 'shown', state, source: 'request', at, serverNow: null });
   // A review may be forged. So an admitted deletion of an object that the watch has not shown yet counts only if it lets candidates take
   // the lock, and never to reject one.
-  const ends = admittedLeaseEndingWrites(memory.admitted)
+  const ends = admittedEndings(memory.admitted)
     .filter(
-      ({ state, attribution }) =>
-        state.uid === memory.stored?.state.uid || isEndedByHolderOrSystem(attribution),
+      ({ state, attribution }) => state.uid === memory.stored?.state.uid || isLegitimateEnd(attribution),
     )
     .filter(({ state }) => (state.version ?? 0) < (before?.version ?? Infinity));
-  const ended = newestOldObjectOfLeaseEndingWrites(
-    ends,
-    (memory.stored ?? memory.ending?.promise)?.state ?? null,
-  );
+  const ended = newestEndedState(ends, (memory.stored ?? memory.ending?.promise)?.state ?? null);
   const isShown = ended === null || (memory.stored !== null && isSameLockVersion(ended, memory.stored.state));
   const view = isShown ? memory : show(memory, ended);
   if (before !== null) return show(view, before);
@@ -96,10 +78,10 @@ function guardingEnding(
   memory: LockMemory,
   at: MonotonicMs,
   serverNow: Interval | null,
-): EndedLeaseWithSharedFacts | null {
+): MergedEnding | null {
   const { stored, heldAt, known } = memory;
   const fact = known.deleted !== null && known.deleted.version >= heldAt ? known.deleted : null;
-  const ending = mergeEndedLeaseWithSharedFact(memory.ending, fact, at);
+  const ending = mergeEnding(memory.ending, fact, at);
   if (ending === null) return null;
   const { promise, spentBy } = ending;
   if (spentBy !== null && serverNow !== null && serverNow.min >= spentBy) return null;
@@ -116,11 +98,11 @@ function guardingEnding(
 
 function tombstoneOf(
   { stored, unseenUntil, known }: LockMemory,
-  { promise, by, holderPod }: EndedLeaseWithSharedFacts,
+  { promise, by, holderPod }: MergedEnding,
   at: MonotonicMs,
   voidBefore: MonotonicMs | null,
 ): LeaseTombstone | null {
-  if (isEndedByHolderOrSystem(by)) return null;
+  if (isLegitimateEnd(by)) return null;
   // A free lock with a renew or acquire time suggests a missed holder, but only if it was recreated. One that was merely released still has
   // the times of its known holder.
   const mayBeOver = unseenUntil > promise.version && stored?.state.uid !== promise.state.uid;
@@ -150,7 +132,7 @@ function isWatchBehind(
 function bindingsFor(
   { stored, known }: LockMemory,
   write: LockWrite,
-  ending: EndedLeaseWithSharedFacts | null,
+  ending: MergedEnding | null,
 ): KnownHolderPods {
   const { asserted } = known;
   const uid = requesterPodOf(write.requester)?.uid ?? null;
@@ -169,7 +151,7 @@ function bindingsFor(
     holderProcess: 'unasked',
     requesterAsserted: isAuthorKnown ? lastIdentityOfPod(asserted, uid) : null,
     requesterSuperseded: uid !== null && uid !== holderPod?.uid && authors.some((each) => each?.uid === uid),
-    ...(held && holderPod && isHolderPodFactOutdated(held, asserted) && { isHolderPodOutdated: true }),
+    ...(held && holderPod && isPodFactOutdated(held, asserted) && { isHolderPodOutdated: true }),
   };
 }
 
@@ -181,7 +163,7 @@ function observationFor(
   voidBefore: MonotonicMs | null,
 ): RenewalObservation | null {
   const isSameObject = stored?.state.uid === before.uid;
-  if (isSameObject && isSameRenewal(stored, holderAndRenewTimeOf(before)))
+  if (isSameObject && isSameRenewal(stored, renewalPairOf(before)))
     return renewalObservationOf(stored, at, voidBefore);
   const min = renewalAdmittedAt(admitted, stored, before);
   if (min !== null) return renewalObservationOf({ since: { min, max: at }, stampedAt: null }, at, voidBefore);

@@ -6,7 +6,7 @@ import type { LockState } from './lock.ts';
 import { lockRecordOf } from './stamps.ts';
 
 /** In Unix milliseconds. The oldest holder and the oldest time come first. */
-export type RecentRenewTimesByHolder = readonly {
+export type RenewTimesByHolder = readonly {
   readonly holder: string;
   readonly times: readonly number[];
 }[];
@@ -19,16 +19,16 @@ const timesMax = 16;
 /** LIMIT: a replayed time matters for two lease durations, and a lock rarely has more holders in that time. */
 const holdersMax = 4;
 
-export function withRenewTime(known: RecentRenewTimesByHolder, state: LockState): RecentRenewTimesByHolder {
+export function withRenewTime(known: RenewTimesByHolder, state: LockState): RenewTimesByHolder {
   const record = lockRecordOf(state);
   const time = record?.renewTime?.at ?? null;
   if (record?.holder == null || time === null) return known;
   const own = known.find(({ holder }) => holder === record.holder) ?? { holder: record.holder, times: [] };
   const others = known.filter((each) => each !== own).slice(1 - holdersMax);
-  return others.concat({ holder: own.holder, times: appendRecentRenewTime(own.times, time) });
+  return others.concat({ holder: own.holder, times: appendRenewTime(own.times, time) });
 }
 
-export function appendRecentRenewTime(times: readonly number[], time: number): readonly number[] {
+export function appendRenewTime(times: readonly number[], time: number): readonly number[] {
   const earlier = times.includes(time) ? times.filter((each) => each !== time) : times;
   return earlier.slice(1 - timesMax).toSpliced(timesMax, 0, time);
 }

@@ -4,11 +4,11 @@
  */
 import { clockSkewRule, staleRenewTimeRule } from './clock-rules.ts';
 import {
-  needsHolderProcessLookup,
-  requesterMayBreakRules,
+  needsPredecessorLookup,
+  mayBreakRules,
   isReleaseCommand,
   lengthensLease,
-  reusesHolderOfDeletedLock,
+  reusesLastHolder,
   type RuleContext,
 } from './context.ts';
 import type { SpecClauseId } from './decision.ts';
@@ -17,30 +17,22 @@ import type { RuleFinding, Rule } from './finding.ts';
 import {
   apiServerUser,
   isControlPlaneDeleter,
-  requesterUsedAnotherIdentity,
+  usedAnotherIdentity,
   isIdentityOfOnePod,
   isSharedIdentity,
 } from './identity.ts';
 import { describeLock, isSameAcquireTime, releasedLeaseDurationMs } from './lock.ts';
-import { quoteUntrustedText, formatDurationInSeconds } from './message.ts';
-import { identityContainsPodName } from './pod-names.ts';
+import { quoteUntrustedText, formatSeconds } from './message.ts';
+import { containsPodName } from './pod-names.ts';
 import {
   policyConditionsRule,
   forbiddenCandidateRule,
-  holderMustMatchPodRule,
+  holderMismatchRule,
   durationBoundsRule,
 } from './policy-rules.ts';
-import { onePodPerIdentityRule } from './second-pod.ts';
-import {
-  isHandoverByPodManagingLock,
-  isLeaseManagedForNode,
-  isTakeoverAllowedIfHolderDead,
-} from './succession.ts';
-import {
-  findForgedManagedFieldsTimes,
-  findPlantedManagedFields,
-  restoresManagedFieldsFromBackup,
-} from './tampering.ts';
+import { secondPodRule } from './second-pod.ts';
+import { isKeeperHandover, isKeptForNode, mayReplaceDeadHolder } from './succession.ts';
+import { findForgedStamps, findPlantedStamps, restoresStamps } from './tampering.ts';
 import type { LockWriteKind } from './transition.ts';
 
 const prematureTakeover: Rule = (context) => {
@@ -63,8 +55,8 @@ const prematureTakeover: Rule = (context) => {
 
 function takeoverOfLiveLock(context: RuleContext): RuleFinding {
   const atMost = context.settings.enforcement.PrematureTakeover;
-  if (isHandoverByPodManagingLock(context)) return { clause: 'U20', reason: 'HandedOn', detail: '', atMost };
-  if (context.facts.bindings.holderProcess === 'ended' && isTakeoverAllowedIfHolderDead(context))
+  if (isKeeperHandover(context)) return { clause: 'U20', reason: 'HandedOn', detail: '', atMost };
+  if (context.facts.bindings.holderProcess === 'ended' && mayReplaceDeadHolder(context))
     return { clause: 'U21', reason: 'DeadHolderTakeover', detail: '', atMost };
   const summary = 'another identity takes the lock too early';
   return { clause: 'U15', reason: 'PrematureTakeover', summary, detail: '' };
@@ -84,12 +76,12 @@ const endings = {
 const prematureRecreation: Rule = (context) => {
   const { predecessor, predecessorRelation, facts, write } = context;
   if (!leaseMayBeLive(predecessor)) return null;
-  if (facts.bindings.holderProcess === 'ended' || needsHolderProcessLookup(context)) return null;
+  if (facts.bindings.holderProcess === 'ended' || needsPredecessorLookup(context)) return null;
   const clause = write.operation === 'CREATE' ? 'C3' : 'U3';
   const words = facts.tombstone?.state.uid === write.before?.uid ? endings.released : endings.deleted;
   const early = { clause, reason: 'PrematureRecreation', summary: words.summary } as const;
   const mayBeOver = facts.tombstone?.mayBeOver === true;
-  if (reusesHolderOfDeletedLock(context)) {
+  if (reusesLastHolder(context)) {
     if (predecessor.verdict === 'doubt' || mayBeOver || predecessorRelation !== 'foreign') return null;
     return { ...early, detail: "in its holder's name, by another pod than its holder's" };
   }
@@ -138,7 +130,7 @@ const strippedTiming: Rule = (context) => {
       clause: 'U7',
       reason: 'StrippedTiming',
       detail: '',
-      atMost: isLeaseManagedForNode(context) ? 'Warn' : 'Deny',
+      atMost: isKeptForNode(context) ? 'Warn' : 'Deny',
     };
   if (verdict === 'doubt')
     return { clause: 'U7', reason: 'UncertainExpiry', detail: 'its timing is removed' };
@@ -174,7 +166,7 @@ const foreignRelease: Rule = (context) => {
   // `system:` user is not recorded if that pod is unknown, because a control plane component may be releasing its own lock.
   const { username, pod } = write.requester;
   const isPerson = pod === null && (holderPod !== null || !username.startsWith('system:'));
-  if (requesterMayBreakRules(context) && isPerson && holderProcess !== 'ended')
+  if (mayBreakRules(context) && isPerson && holderProcess !== 'ended')
     return { clause, reason: 'ForeignRelease', detail: '' };
   if (isLateRelease(context))
     return {
@@ -206,8 +198,8 @@ function isLateRelease({ transition, write, before, after, facts: { bindings } }
   if (transition !== 'release' || after?.leaseDurationMs !== releasedLeaseDurationMs) return false;
   if (bindings.holderPod !== null && isIdentityOfOnePod(holder, bindings.holderPod)) return false;
   // The requester's pod has become the holder again, and releases its own lock.
-  if (identityContainsPodName(holder, write.requester.pod?.name ?? '')) return false;
-  return requesterUsedAnotherIdentity(holder, write.requester, bindings);
+  if (containsPodName(holder, write.requester.pod?.name ?? '')) return false;
+  return usedAnotherIdentity(holder, write.requester, bindings);
 }
 
 /**
@@ -219,8 +211,8 @@ function wentByItsNode({ write, before, facts: { bindings } }: RuleContext): boo
   const isAlive = bindings.holderProcess !== 'ended';
   return (
     isAlive &&
-    identityContainsPodName(bindings.requesterAsserted ?? '', node) &&
-    !identityContainsPodName(before?.holder ?? '', node)
+    containsPodName(bindings.requesterAsserted ?? '', node) &&
+    !containsPodName(before?.holder ?? '', node)
   );
 }
 
@@ -230,7 +222,7 @@ const foreignRenewal: Rule = (context) => {
   const { requesterSuperseded, holderPod } = facts.bindings;
   const holder = before?.holder ?? '';
   if (relation === 'foreign') {
-    if (requesterUsedAnotherIdentity(holder, write.requester, facts.bindings))
+    if (usedAnotherIdentity(holder, write.requester, facts.bindings))
       return { clause: 'U8', reason: 'ForeignRenewal', detail: '' };
     if (lengthensLease(context))
       return { clause: 'U8', reason: 'ForeignRenewal', detail: 'it would also lengthen the lease' };
@@ -248,9 +240,7 @@ const foreignRenewal: Rule = (context) => {
 /** Both rules may report the same problem, so only one finding is returned, and a rejection is preferred to a warning. */
 const wrongRenewer: Rule = (context) => {
   const foreign = foreignRenewal(context);
-  return foreign !== null && foreign.atMost === undefined
-    ? foreign
-    : (onePodPerIdentityRule(context) ?? foreign);
+  return foreign !== null && foreign.atMost === undefined ? foreign : (secondPodRule(context) ?? foreign);
 };
 
 const liveLockDeleted: Rule = ({ expiry, relation, write, settings }) => {
@@ -262,9 +252,7 @@ const liveLockDeleted: Rule = ({ expiry, relation, write, settings }) => {
 };
 
 const planted: Rule = (context) =>
-  restoresManagedFieldsFromBackup(context)
-    ? null
-    : findPlantedManagedFields(context.write, mayAddEntry(context));
+  restoresStamps(context) ? null : findPlantedStamps(context.write, mayAddEntry(context));
 
 /**
  * Whether the requester may add one entry to managedFields that are already at the limit. Holders and new holders need their own, or the
@@ -277,22 +265,18 @@ function mayAddEntry({ transition, relation }: RuleContext): boolean {
 
 const falsified: Rule = (context) => {
   const { write, expiry, relation, transition, facts, settings } = context;
-  if (!leaseMayBeLive(expiry) || restoresManagedFieldsFromBackup(context)) return null;
+  if (!leaseMayBeLive(expiry) || restoresStamps(context)) return null;
   // A possible holder may move the stamp back, because its write may reach an API server whose clock is far behind. An impostor gains
   // nothing, because it could release the lock anyway.
   const mayBeHolder = relation === 'own' || (relation === 'unknown' && transition !== 'unchanged');
-  return findForgedManagedFieldsTimes(
-    write,
-    settings.toleranceMs,
-    mayBeHolder ? -Infinity : facts.serverNow?.min,
-  );
+  return findForgedStamps(write, settings.toleranceMs, mayBeHolder ? -Infinity : facts.serverNow?.min);
 };
 
 const backward: Rule = ({ before, after }) => {
   const then = before?.renewTime?.at ?? null;
   const now = after?.renewTime?.at ?? null;
   if (then === null || now === null || now >= then) return null;
-  return { clause: 'W2', reason: 'RenewTimeBackward', detail: `by ${formatDurationInSeconds(then - now)}` };
+  return { clause: 'W2', reason: 'RenewTimeBackward', detail: `by ${formatSeconds(then - now)}` };
 };
 
 const oddTransitions: Rule = ({ write, before, after, transition }) => {
@@ -320,7 +304,7 @@ const anyUpdate: readonly Rule[] = [planted, falsified];
 const taking: readonly Rule[] = [
   durationBoundsRule,
   forbiddenCandidateRule,
-  holderMustMatchPodRule,
+  holderMismatchRule,
   policyConditionsRule,
 ];
 
@@ -361,7 +345,7 @@ const rulesOf: Readonly<Record<LockWriteKind, readonly Rule[]>> = {
     acquireTimeChanged,
     newDurationOutOfBounds,
   ],
-  shorten: [...anyUpdate, foreignRelease, onePodPerIdentityRule, policyConditionsRule],
+  shorten: [...anyUpdate, foreignRelease, secondPodRule, policyConditionsRule],
   'strip-timing': [...anyUpdate, strippedTiming, policyConditionsRule],
   'strip-record': [
     ...anyUpdate,
@@ -370,7 +354,7 @@ const rulesOf: Readonly<Record<LockWriteKind, readonly Rule[]>> = {
     unreadableRecord,
     policyConditionsRule,
   ],
-  release: [...anyUpdate, foreignRelease, releaseOfKeptName, onePodPerIdentityRule, policyConditionsRule],
+  release: [...anyUpdate, foreignRelease, releaseOfKeptName, secondPodRule, policyConditionsRule],
   takeover: [
     ...anyUpdate,
     prematureTakeover,

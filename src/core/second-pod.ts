@@ -6,7 +6,7 @@
  * INVARIANT: the replicas never reject both pods, although they may disagree about which came first. So a replica rejects a pod only after
  * reading their shared ConfigMap during that request, and only in favour of the one pod that it names.
  */
-import { requesterMayBreakRules, type RuleContext } from './context.ts';
+import { mayBreakRules, type RuleContext } from './context.ts';
 import type { Expiry } from './expiry.ts';
 import type { PodRef } from './facts.ts';
 import type { Rule } from './finding.ts';
@@ -16,7 +16,7 @@ import { quoteUntrustedText } from './message.ts';
 import type { SharedLockFacts } from './shared-facts.ts';
 
 /** The rule applies to writes that renew or release an election's lock in the way that its holder would. */
-export function isOnePodPerIdentityEnforced({ settings, transition, before, after }: RuleContext): boolean {
+export function enforcesOnePod({ settings, transition, before, after }: RuleContext): boolean {
   if (settings.onePodPerIdentity !== true || settings.enforcement.DuplicateIdentity !== 'Deny') return false;
   // Pods share some Leases on purpose. Those that only signal liveness have no acquire time or transition count, and writers that take
   // turns change those fields.
@@ -36,9 +36,9 @@ export function isOnePodPerIdentityEnforced({ settings, transition, before, afte
 export function firstPodWithIdentity(context: RuleContext): PodRef | null {
   const { write, expiry, relation, facts } = context;
   const { holderPod, isHolderPodOutdated = false } = facts.bindings;
-  if (!isOnePodPerIdentityEnforced(context) || !seemsLive(expiry) || isHolderPodOutdated) return null;
+  if (!enforcesOnePod(context) || !seemsLive(expiry) || isHolderPodOutdated) return null;
   const isOtherPod =
-    relation !== 'own' && requesterPodOf(write.requester) !== null && !requesterMayBreakRules(context);
+    relation !== 'own' && requesterPodOf(write.requester) !== null && !mayBreakRules(context);
   return isOtherPod && holderPod?.isFound !== true ? holderPod : null;
 }
 
@@ -47,19 +47,19 @@ function seemsLive(expiry: Expiry): boolean {
   return expiry.verdict === 'live' || (expiry.verdict === 'doubt' && expiry.ageMs.max === Infinity);
 }
 
-export function isSecondPodWithSameIdentity(context: RuleContext): boolean {
+export function isSecondPod(context: RuleContext): boolean {
   const { holderProcess } = context.facts.bindings;
   return firstPodWithIdentity(context) !== null && holderProcess !== 'ended' && holderProcess !== 'outlived';
 }
 
 /** The last pod that was seen taking or renewing the lock. It depends on the shared facts alone, so that all replicas agree. */
-export function holderPodInSharedFacts({ asserted }: SharedLockFacts): PodRef | null {
+export function sharedHolderPod({ asserted }: SharedLockFacts): PodRef | null {
   return asserted.findLast(({ pod }) => pod !== null && pod.isFound !== true)?.pod ?? null;
 }
 
-export const onePodPerIdentityRule: Rule = (context) => {
+export const secondPodRule: Rule = (context) => {
   const { holderPod, holderProcess, isUnconfirmed = false } = context.facts.bindings;
-  if (holderPod === null || holderProcess === 'unasked' || !isSecondPodWithSameIdentity(context)) return null;
+  if (holderPod === null || holderProcess === 'unasked' || !isSecondPod(context)) return null;
   const pod = `pod ${quoteUntrustedText(`${holderPod.namespace}/${holderPod.name}`)}`;
   if (holderProcess === 'unknown' || isUnconfirmed || context.expiry.verdict !== 'live') {
     const detail = `it could not confirm that ${pod} still has the lock under the same identity`;

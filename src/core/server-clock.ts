@@ -9,7 +9,7 @@
 import {
   enclosingInterval,
   intersect,
-  serverTimestampResolutionMs,
+  stampResolutionMs,
   type Interval,
   type MonotonicMs,
   type ServerMs,
@@ -23,7 +23,7 @@ const samplesMax = 8;
  */
 const skewMaxMs = 5000;
 
-export interface ApiServerClockEstimate {
+export interface ServerClockEstimate {
   /** The API server's clock minus the monotonic clock, in milliseconds, oldest first. */
   readonly samples: readonly Interval[];
   /** All samples combined. Null before the first. */
@@ -38,21 +38,21 @@ export interface ApiServerClockEstimate {
  * In Unix milliseconds. `isSpread`: the bounds cover several API servers whose clocks differ, so one server's timestamp must not narrow
  * them.
  */
-export type ApiServerTimeBounds = Interval & { readonly isSpread?: true };
+export type ServerTimeBounds = Interval & { readonly isSpread?: true };
 
-export const unknownApiServerClock: ApiServerClockEstimate = { samples: [], offset: null, steppedAt: null };
+export const unknownServerClock: ServerClockEstimate = { samples: [], offset: null, steppedAt: null };
 
 /** The header has whole seconds. */
 export function withDateHeaderSample(
-  clock: ApiServerClockEstimate,
+  clock: ServerClockEstimate,
   sentAt: MonotonicMs,
   receivedAt: MonotonicMs,
   date: ServerMs,
-): ApiServerClockEstimate {
+): ServerClockEstimate {
   // The differences between API servers would look like clock jumps, which discard the observed renewals that can still prove a lease to be
   // live.
   if (clock.spread) return clock;
-  const sample = { min: date - receivedAt, max: date + serverTimestampResolutionMs - sentAt };
+  const sample = { min: date - receivedAt, max: date + stampResolutionMs - sentAt };
   if (clock.offset !== null && apart(clock.offset, sample) > skewMaxMs)
     return { samples: [sample], offset: sample, steppedAt: receivedAt };
   const samples = [...clock.samples.slice(1 - samplesMax), sample];
@@ -60,7 +60,7 @@ export function withDateHeaderSample(
 }
 
 /** Null before the first sample. */
-export function serverTimeAt(clock: ApiServerClockEstimate, at: MonotonicMs): ApiServerTimeBounds | null {
+export function serverTimeAt(clock: ServerClockEstimate, at: MonotonicMs): ServerTimeBounds | null {
   if (clock.spread) return { min: at + clock.spread.min, max: at + clock.spread.max, isSpread: true };
   const { offset } = clock;
   return offset === null ? null : { min: at + offset.min, max: at + offset.max };

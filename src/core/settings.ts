@@ -1,12 +1,12 @@
 /** How strictly the writes to a lock are checked: the effective policy, as far as a decision needs it. `src/policy` computes it. */
 import {
   allViolationReasons,
-  compatibleEnforcementProfile,
+  compatibleProfile,
   milderEnforcement,
   type Enforcement,
   type ViolationReason,
 } from './reasons.ts';
-import type { LockWriteForCel } from './view.ts';
+import type { CelWrite } from './view.ts';
 
 /** A CEL expression that a write must satisfy, compiled to a pure function. `holds` returns null if evaluation fails. */
 export interface CompiledPolicyCondition {
@@ -14,7 +14,7 @@ export interface CompiledPolicyCondition {
   readonly policy?: string;
   /** A lower-case phrase for the violation message. */
   readonly message: string;
-  readonly holds: (view: LockWriteForCel) => boolean | null;
+  readonly holds: (view: CelWrite) => boolean | null;
 }
 
 export interface AllowedCandidates {
@@ -49,7 +49,7 @@ export interface PolicyFloorSettings {
 }
 
 /** The milder values that `policy` has made stricter. If a rejected write would pass with them, the rejection names that policy. */
-export interface SettingsBeforeStricterPolicy {
+export interface TightenedSettings {
   readonly policy: string;
   readonly values: Partial<Pick<Settings, 'toleranceMs' | 'exempt'>>;
 }
@@ -60,7 +60,7 @@ export interface Settings {
   /** The policy that set each rule, if it is not the most specific one. Violation messages name it. */
   readonly origins?: Readonly<Partial<Record<ViolationReason, string>>>;
   readonly floors?: readonly PolicyFloorSettings[];
-  readonly tightened?: readonly SettingsBeforeStricterPolicy[];
+  readonly tightened?: readonly TightenedSettings[];
   /** The rules that only cause a warning when the holder's own renewal violates them. */
   readonly sparesHolder?: readonly ViolationReason[];
   /**
@@ -92,7 +92,7 @@ export function responsiblePolicyFor({ origins, policy }: Settings, reason: Viol
   return origins?.[reason] ?? policy;
 }
 
-export function overrideSettingsAndFloors(
+export function overrideSettings(
   settings: Settings,
   values: Partial<PolicyFloorSettings['values']>,
 ): Settings {
@@ -118,7 +118,7 @@ export function floorAndOwnSettings(settings: Settings): readonly Settings[] {
 export const builtInDefaults: Settings = {
   policy: 'built-in defaults',
   toleranceMs: 1000,
-  enforcement: compatibleEnforcementProfile,
+  enforcement: compatibleProfile,
   deletion: 'Tombstone',
   exempt: { usernames: [], groups: [] },
   leaseDurationMs: { min: null, max: null },

@@ -5,17 +5,17 @@
  * Facts arrive late, twice, in any order, or never. So merging them is commutative, associative and idempotent, and they are ordered by the
  * API server's resource versions, never by a time that a client wrote. Conclusions depend on the whole set, not on the order of arrival.
  */
-import type { LeaseEndedBy, LeaseEndedByOrSuspected } from './decision.ts';
+import type { LeaseEndedBy, Attribution } from './decision.ts';
 import type { PodRef } from './facts.ts';
 import {
-  protectedLeaseDurationMaxMs,
+  protectedLeaseMaxMs,
   isSameAcquireTime,
-  managedFieldsStampsForRenewalAt,
+  renewalStampsAt,
   type LockRecord,
   type LockState,
   type ClientWrittenTime,
 } from './lock.ts';
-import { identityContainsPodName } from './pod-names.ts';
+import { containsPodName } from './pod-names.ts';
 import { compareVersions, type ResourceVersion } from './resource-version.ts';
 import { lockRecordOf, startOfLease } from './stamps.ts';
 import { serverMs, type Interval, type ServerMs } from './time.ts';
@@ -24,7 +24,7 @@ import { serverMs, type Interval, type ServerMs } from './time.ts';
 export const holderPodFactsMax = 16;
 
 /** Clients update both on a change of holder. If either differs between two states of a lock, they belong to different terms. */
-export interface AcquireTimeAndTransitions {
+export interface TermMarks {
   /** Exactly as the client wrote it. */
   readonly acquireTime: string | null;
   readonly transitions: number | null;
@@ -34,7 +34,7 @@ export interface AcquireTimeAndTransitions {
  * Which pod is behind an identity: it took the lock under that identity, or renewed it after another pod had. If no replica saw such a
  * write, the pod was looked up by name, and is marked `isFound`.
  */
-export interface HolderPodFact extends AcquireTimeAndTransitions {
+export interface HolderPodFact extends TermMarks {
   /** The lock's uid, which tells a recreated lock from the earlier one. */
   readonly uid: string;
   /** The version at which the pod's write was seen stored. */
@@ -70,21 +70,21 @@ export interface SharedLockFacts {
 export const noSharedLockFacts: SharedLockFacts = { asserted: [], deleted: null };
 
 /** From the most to the least likely to be a thief. */
-const bySuspicion: readonly LeaseEndedByOrSuspected[] = ['other', 'suspected', 'unknown', 'system', 'holder'];
+const bySuspicion: readonly Attribution[] = ['other', 'suspected', 'unknown', 'system', 'holder'];
 
 /** Any of several attempts to delete an object may be the one that succeeded, so the benefit of the doubt applies. */
-export function leastSuspiciousDeleter<T extends LeaseEndedByOrSuspected>(a: T, b: T): T {
+export function lessSuspicious<T extends Attribution>(a: T, b: T): T {
   return bySuspicion.indexOf(a) > bySuspicion.indexOf(b) ? a : b;
 }
 
 /** Marks a deletion so that it keeps no candidate out. Null if it is harmless already. */
-export function deletionFactThatKeepsNobodyOut(deleted: LockDeletionFact): LockDeletionFact | null {
-  const attribution = leastSuspiciousDeleter<LeaseEndedBy>(deleted.attribution, 'system');
+export function asHarmless(deleted: LockDeletionFact): LockDeletionFact | null {
+  const attribution = lessSuspicious<LeaseEndedBy>(deleted.attribution, 'system');
   return attribution === deleted.attribution ? null : { ...deleted, attribution };
 }
 
 /** Keeps the later deletion, and the latest `max` facts about pods. Returns `a` itself if `b` adds nothing. */
-export function mergeSharedLockFacts(
+export function mergeSharedFacts(
   a: SharedLockFacts,
   b: SharedLockFacts,
   max = holderPodFactsMax,
@@ -108,7 +108,7 @@ export function factsUpToVersion(
 }
 
 /** The versions in which to search for the pods that wrote during a holder's current term. */
-export interface HolderTermVersionRange extends AcquireTimeAndTransitions {
+export interface TermVersionRange extends TermMarks {
   readonly uid: string;
   readonly holder: string;
   /** The holder took the lock after this version. */
@@ -125,9 +125,9 @@ export interface HolderTermVersionRange extends AcquireTimeAndTransitions {
  * Oldest first, and empty if the pods are unknown. A fact with another holder, acquire time or transition count marks the end of an earlier
  * term.
  */
-export function holderPodFactsOfTerm(
+export function podFactsOfTerm(
   asserted: readonly HolderPodFact[],
-  span: HolderTermVersionRange,
+  span: TermVersionRange,
 ): readonly HolderPodFact[] {
   const within = asserted.filter(
     ({ uid, version }) => uid === span.uid && version > span.after && version <= span.upTo,
@@ -141,9 +141,7 @@ export function holderPodFactsOfTerm(
   // only a pod whose name is in the identity counts.
   const hasTwin = (each: HolderPodFact): boolean =>
     term.some((other) => other !== each && other.version === each.version);
-  const likely = term.filter(
-    (each) => !hasTwin(each) || identityContainsPodName(each.holder, each.pod?.name ?? ''),
-  );
+  const likely = term.filter((each) => !hasTwin(each) || containsPodName(each.holder, each.pod?.name ?? ''));
   const isSettled = term.every(
     ({ version }) => likely.filter((each) => each.version === version).length === 1,
   );
@@ -167,7 +165,7 @@ export function deletionFactOf(
   const { holder } = record;
   const { time: renewTime, stamp: stampedAt } = startOfLease(state);
   if (record.leaseDurationMs === null || renewTime === null) return null;
-  const leaseDurationMs = Math.min(record.leaseDurationMs, protectedLeaseDurationMaxMs);
+  const leaseDurationMs = Math.min(record.leaseDurationMs, protectedLeaseMaxMs);
   return {
     uid: state.uid,
     version: state.version,
@@ -182,7 +180,7 @@ export function deletionFactOf(
 }
 
 /** Rebuilds enough of the lock's last state to check whether its lease has expired. */
-export function lockStateFromDeletionFact({
+export function deletedStateOf({
   uid,
   version,
   holder,
@@ -195,17 +193,17 @@ export function lockStateFromDeletionFact({
     uid,
     version,
     reading: { kind: 'record', record },
-    stamps: managedFieldsStampsForRenewalAt(stampedAt),
+    stamps: renewalStampsAt(stampedAt),
     createdAt: null,
     terminating: false,
   };
 }
 
-export function acquireTimeAndTransitionsOf(record: LockRecord | null): AcquireTimeAndTransitions {
+export function termMarksOf(record: LockRecord | null): TermMarks {
   return { acquireTime: record?.acquireTime?.raw ?? null, transitions: record?.transitions ?? null };
 }
 
-function continues(each: HolderPodFact, span: HolderTermVersionRange): boolean {
+function continues(each: HolderPodFact, span: TermVersionRange): boolean {
   if (each.version >= span.seenFrom) return true;
   return (
     agree(each.acquireTime, span.acquireTime, isSameAcquireTime) && agree(each.transitions, span.transitions)
@@ -224,7 +222,7 @@ function agree<T>(
 function laterDeletion(a: LockDeletionFact | null, b: LockDeletionFact | null): LockDeletionFact | null {
   if (a === null || b === null) return a ?? b;
   if (a.version !== b.version) return a.version > b.version ? a : b;
-  const attribution = leastSuspiciousDeleter(a.attribution, b.attribution);
+  const attribution = lessSuspicious(a.attribution, b.attribution);
   const holderPod = laterPod(a.holderPod, b.holderPod);
   const spentBy = serverMs(Math.max(a.spentBy, b.spentBy));
   const isNew = attribution !== a.attribution || holderPod !== a.holderPod || spentBy !== a.spentBy;

@@ -2,22 +2,12 @@
 import type { RenewalObservation, PodRef } from './facts.ts';
 import { isSameAcquireTime, type LockState } from './lock.ts';
 import { laterVersion, versionPlus, type ResourceVersion } from './resource-version.ts';
-import {
-  acquireTimeAndTransitionsOf,
-  holderPodFactsOfTerm,
-  type HolderPodFact,
-  type AcquireTimeAndTransitions,
-} from './shared-facts.ts';
-import {
-  isRenewTimeSetBack,
-  serverTimeOfLastRenewal,
-  lockRecordOf,
-  managedFieldsEntryOfWrite,
-} from './stamps.ts';
-import { serverTimestampResolutionMs, type Interval, type MonotonicMs, type ServerMs } from './time.ts';
+import { termMarksOf, podFactsOfTerm, type HolderPodFact, type TermMarks } from './shared-facts.ts';
+import { isRenewTimeSetBack, lastRenewalStamp, lockRecordOf, stampOfWrite } from './stamps.ts';
+import { stampResolutionMs, type Interval, type MonotonicMs, type ServerMs } from './time.ts';
 
 /** Together they identify one renewal. The age of a lease counts from when this pair was stored. */
-interface HolderAndRenewTime {
+interface RenewalPair {
   readonly holder: string | null;
   readonly renewTime: string | null;
 }
@@ -25,7 +15,7 @@ interface HolderAndRenewTime {
 /**
  * When the current holder's term began. If the lock was seen in a list and not in a watch event, a change of holder may have been missed.
  */
-export interface ObservedLeadershipTerm extends AcquireTimeAndTransitions {
+export interface ObservedTerm extends TermMarks {
   /** The term began after this version. */
   readonly after: ResourceVersion;
   /** The first version at which this replica saw the holder. */
@@ -36,14 +26,14 @@ export interface ObservedLeadershipTerm extends AcquireTimeAndTransitions {
   readonly shownAt: number;
 }
 
-export interface ObservedStoredLock extends HolderAndRenewTime {
+export interface ObservedStoredLock extends RenewalPair {
   readonly state: LockState;
   /** For a state without a resource version, a local counter that preserves the order. */
   readonly version: ResourceVersion;
   /** When the current renewal was stored, on the monotonic clock. `min` is -Infinity if it is unknown. */
   readonly since: Interval;
   readonly stampedAt: ServerMs | null;
-  readonly term: ObservedLeadershipTerm;
+  readonly term: ObservedTerm;
   /** The last renewal or takeover that came after the lease had expired. 0 if the watch has shown none. */
   readonly resumedAt: ResourceVersion;
 }
@@ -59,7 +49,7 @@ export function nextStoredLock(
   since: Interval,
 ): ObservedStoredLock {
   const previous = before?.state.uid === state.uid ? before : null;
-  const { holder, renewTime } = holderAndRenewTimeOf(state);
+  const { holder, renewTime } = renewalPairOf(state);
   const isSame = previous?.holder === holder && previous.renewTime === renewTime;
   const known = previous?.version ?? 0;
   // The local counter advances by two, so that a write which this replica has not seen can be placed between two states.
@@ -73,11 +63,10 @@ export function nextStoredLock(
       renewTime,
       version,
       since: earlier,
-      stampedAt: serverTimeOfLastRenewal(previous.state),
+      stampedAt: lastRenewalStamp(previous.state),
     };
   }
-  const stampedAt =
-    source === 'watch' ? (managedFieldsEntryOfWrite(previous?.state ?? null, state)?.at ?? null) : null;
+  const stampedAt = source === 'watch' ? (stampOfWrite(previous?.state ?? null, state)?.at ?? null) : null;
   const term = termFrom(previous, state, version, source, since.max);
   const resumedAt = hasRunOut(previous, stampedAt) ? version : (previous?.resumedAt ?? 0);
   return { state, holder, renewTime, version, since, stampedAt, term, resumedAt };
@@ -86,10 +75,8 @@ export function nextStoredLock(
 /** Only stamps are compared, so that all replicas agree. They have whole seconds, so a lease with one second left counts as expired too. */
 function hasRunOut(previous: ObservedStoredLock | null, at: ServerMs | null): boolean {
   if (previous === null || at === null) return false;
-  const silentMs = at - (serverTimeOfLastRenewal(previous.state) ?? Infinity);
-  return (
-    silentMs + serverTimestampResolutionMs >= (lockRecordOf(previous.state)?.leaseDurationMs ?? Infinity)
-  );
+  const silentMs = at - (lastRenewalStamp(previous.state) ?? Infinity);
+  return silentMs + stampResolutionMs >= (lockRecordOf(previous.state)?.leaseDurationMs ?? Infinity);
 }
 
 function termFrom(
@@ -98,11 +85,11 @@ function termFrom(
   version: ResourceVersion,
   source: LockStateSource,
   at: number,
-): ObservedLeadershipTerm {
+): ObservedTerm {
   const record = lockRecordOf(state);
   const earlier = previous?.holder === (record?.holder ?? null) ? previous.term : null;
   if (earlier !== null && source !== 'list') return earlier;
-  const { acquireTime, transitions } = acquireTimeAndTransitionsOf(record);
+  const { acquireTime, transitions } = termMarksOf(record);
   // A list may skip changes. With a different acquire time or transition count, the same holder may have lost the lock and taken it again.
   const goesOn = earlier?.transitions === transitions && isSameAcquireTime(earlier.acquireTime, acquireTime);
   const { heldFrom, shownAt } = goesOn ? earlier : { heldFrom: version, shownAt: at };
@@ -110,12 +97,12 @@ function termFrom(
   return { after, heldFrom, seenFrom: version, shownAt, acquireTime, transitions };
 }
 
-export function holderAndRenewTimeOf(state: LockState | null): HolderAndRenewTime {
+export function renewalPairOf(state: LockState | null): RenewalPair {
   const record = lockRecordOf(state);
   return { holder: record?.holder ?? null, renewTime: record?.renewTime?.raw ?? null };
 }
 
-export function isSameRenewal(a: HolderAndRenewTime, b: HolderAndRenewTime): boolean {
+export function isSameRenewal(a: RenewalPair, b: RenewalPair): boolean {
   return a.holder === b.holder && a.renewTime === b.renewTime;
 }
 
@@ -129,7 +116,7 @@ export function holderPodsOf(
   upTo = version,
 ): readonly (PodRef | null)[] {
   if (holder === null) return [];
-  return holderPodFactsOfTerm(asserted, { ...term, uid: state.uid, holder, upTo }).map(({ pod }) => pod);
+  return podFactsOfTerm(asserted, { ...term, uid: state.uid, holder, upTo }).map(({ pod }) => pod);
 }
 
 export function holderPodOf(
@@ -144,15 +131,13 @@ export function holderPodOf(
  * Whether another pod may lead under the same holder identity by now: since the holder's pod was last seen writing, the lease has expired,
  * or the acquire time or transition count has changed.
  */
-export function isHolderPodFactOutdated(
+export function isPodFactOutdated(
   { state, version, resumedAt }: ObservedStoredLock,
   asserted: readonly HolderPodFact[],
 ): boolean {
-  const last = asserted.findLast(
-    (each) => each.version <= version && podIfSeenWritingLock(each.pod) !== null,
-  );
+  const last = asserted.findLast((each) => each.version <= version && podIfSeen(each.pod) !== null);
   if (last === undefined) return false;
-  const { acquireTime, transitions } = acquireTimeAndTransitionsOf(lockRecordOf(state));
+  const { acquireTime, transitions } = termMarksOf(lockRecordOf(state));
   const isSameTurn = last.transitions === transitions && isSameAcquireTime(last.acquireTime, acquireTime);
   return last.version < resumedAt || !isSameTurn;
 }
@@ -166,12 +151,12 @@ export function podThatTookLock(
   asserted: readonly HolderPodFact[],
 ): PodRef | null {
   if (holder === null) return null;
-  const [first] = holderPodFactsOfTerm(asserted, { ...term, uid: state.uid, holder, upTo: version });
-  return first !== undefined && first.version <= term.heldFrom ? podIfSeenWritingLock(first.pod) : null;
+  const [first] = podFactsOfTerm(asserted, { ...term, uid: state.uid, holder, upTo: version });
+  return first !== undefined && first.version <= term.heldFrom ? podIfSeen(first.pod) : null;
 }
 
 /** Null if the pod was only looked up by name. */
-export function podIfSeenWritingLock(pod: PodRef | null): PodRef | null {
+export function podIfSeen(pod: PodRef | null): PodRef | null {
   return pod?.isFound === true ? null : pod;
 }
 

@@ -7,22 +7,22 @@
 import type { RuleContext } from './context.ts';
 import type { PodRef } from './facts.ts';
 import { isIdentityOfOnePod, requesterPodOf } from './identity.ts';
-import { matchesAnyName, knownRuleBreakingPrograms, knownProgramsWithBehavior } from './known-programs.ts';
+import { matchesAnyName, exceptedPrograms, programsWithHabit } from './known-programs.ts';
 import {
-  arePodsOfSameWorkload,
-  identityContainsNodeName,
-  identityContainsPodName,
+  isSameWorkload,
+  containsNodeName,
+  containsPodName,
   hostInIdentity,
   uuidsIn,
   workloadOf,
 } from './pod-names.ts';
 
-export const longhornServiceAccountName = knownRuleBreakingPrograms.Longhorn.account;
+export const longhornAccount = exceptedPrograms.Longhorn.account;
 
-const keepersForNodes = knownProgramsWithBehavior('KeepsForNodes');
+const keepersForNodes = programsWithHabit('KeepsForNodes');
 
 /** The program's ServiceAccount counts only in the Lease's own namespace, because anybody can create one of that name elsewhere. */
-export function isLeaseManagedForNode({ write, before, facts, settings }: RuleContext): boolean {
+export function isKeptForNode({ write, before, facts, settings }: RuleContext): boolean {
   const { lock, requester } = write;
   if (settings.enforcement.HandedOn === 'Deny' || lock.kind !== 'Lease') return false;
   const program = keepersForNodes.find(
@@ -32,18 +32,16 @@ export function isLeaseManagedForNode({ write, before, facts, settings }: RuleCo
   // The program's ordinary elections must stay protected even if the table does not list them. They are recognised by an identity that
   // names a host or a pod, or by candidates of the same workload.
   const [holder, pod, { holderPod }] = [before?.holder ?? '', requesterPodOf(requester), facts.bindings];
-  if (hostInIdentity(holder) !== null || identityContainsPodName(holder, holderPod?.name ?? '')) return false;
-  return (
-    pod === null || holderPod === null || pod.uid === holderPod.uid || !arePodsOfSameWorkload(pod, holderPod)
-  );
+  if (hostInIdentity(holder) !== null || containsPodName(holder, holderPod?.name ?? '')) return false;
+  return pod === null || holderPod === null || pod.uid === holderPod.uid || !isSameWorkload(pod, holderPod);
 }
 
 /** The requester's pod manages the lock for others, and replaces a holder that it, or its predecessor, wrote itself. */
-export function isHandoverByPodManagingLock(context: RuleContext): boolean {
+export function isKeeperHandover(context: RuleContext): boolean {
   const { write, before, after, facts, settings } = context;
   if (settings.enforcement.HandedOn === 'Deny') return false;
-  if (isLeaseManagedForNode(context)) return true;
-  if (facts.bindings.holderProcess === 'outlived' && mayBeSuccessorOfPodManagingLock(context)) return true;
+  if (isKeptForNode(context)) return true;
+  if (facts.bindings.holderProcess === 'outlived' && mayBeNewKeeper(context)) return true;
   const pod = requesterPodOf(write.requester);
   if (pod === null || pod.uid !== facts.bindings.takenBy?.uid) return false;
   return !mayBeItself(before?.holder ?? '', after?.holder ?? '', pod, write.requester.pod?.node ?? '');
@@ -60,22 +58,14 @@ const address = /\d[-.]\d{1,3}[-.]\d{1,3}[-.]\d|:[0-9a-f]{0,4}:/;
  * Ordinary candidates do not match. The pods of a Deployment share one configuration, so a new candidate renews an old pod's identity only
  * if that identity names a machine, and such identities are ruled out.
  */
-export function mayBeSuccessorOfPodManagingLock({
-  write,
-  before,
-  after,
-  facts,
-  settings,
-}: RuleContext): boolean {
+export function mayBeNewKeeper({ write, before, after, facts, settings }: RuleContext): boolean {
   const [pod, { takenBy, holderPod }] = [requesterPodOf(write.requester), facts.bindings];
   if (settings.enforcement.HandedOn === 'Deny' || facts.tombstone !== null) return false;
   if (pod === null || takenBy === null || pod.uid === takenBy.uid) return false;
-  if (workloadOf(pod.name)?.kind !== 'Deployment' || !arePodsOfSameWorkload(pod, takenBy)) return false;
+  if (workloadOf(pod.name)?.kind !== 'Deployment' || !isSameWorkload(pod, takenBy)) return false;
   const [holder, next, node] = [before?.holder ?? '', after?.holder ?? '', write.requester.pod?.node ?? ''];
   if (isIdentityOfOnePod(holder, takenBy) || isIdentityOfOnePod(holder, holderPod ?? takenBy)) return false;
-  return (
-    !identityContainsNodeName(next, node) && !address.test(next) && !mayBeItself(holder, next, pod, node)
-  );
+  return !containsNodeName(next, node) && !address.test(next) && !mayBeItself(holder, next, pod, node);
 }
 
 /**
@@ -83,22 +73,21 @@ export function mayBeSuccessorOfPodManagingLock({
  * identity, and not a pod that manages the lock for others.
  */
 function mayBeItself(holder: string, next: string, pod: PodRef, node: string): boolean {
-  if (identityContainsPodName(holder, pod.name) || identityContainsPodName(next, pod.name)) return true;
+  if (containsPodName(holder, pod.name) || containsPodName(next, pod.name)) return true;
   // With `hostNetwork`, a process uses its node's name, so both identities may be the requester's own.
-  if (uuidsIn(holder).length === 0)
-    return identityContainsPodName(holder, node) && identityContainsPodName(next, node);
+  if (uuidsIn(holder).length === 0) return containsPodName(holder, node) && containsPodName(next, node);
   // A restarted process generates a new UUID for its `HOST_UUID` identity, but keeps its host name.
   const [host, nextHost] = [hostInIdentity(holder), hostInIdentity(next)];
   return host === null || nextHost === null || host === nextHost || host === node;
 }
 
 /** That requires an identity which belongs to the holder's pod alone. */
-export function isTakeoverAllowedIfHolderDead({ before, facts, settings }: RuleContext): boolean {
+export function mayReplaceDeadHolder({ before, facts, settings }: RuleContext): boolean {
   const { holderPod, takenBy } = facts.bindings;
   if (settings.enforcement.DeadHolderTakeover === 'Deny') return false;
   if (holderPod === null || before?.holder == null) return false;
   // A decision can look up only one pod. So a tombstone and the current lease must belong to the same pod.
   if (facts.tombstone !== null && facts.tombstone.holderPod?.uid !== holderPod.uid) return false;
-  if (identityContainsPodName(before.holder, holderPod.name)) return true;
+  if (containsPodName(before.holder, holderPod.name)) return true;
   return isIdentityOfOnePod(before.holder, holderPod) && takenBy?.uid === holderPod.uid;
 }

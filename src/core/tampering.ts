@@ -7,15 +7,9 @@
 import type { RuleContext } from './context.ts';
 import { leaseMayBeLive } from './expiry.ts';
 import type { RuleFinding } from './finding.ts';
-import {
-  hasRecordInAnnotation,
-  managedFieldsEntriesMax,
-  type LockState,
-  type LockWrite,
-  type ManagedFieldsStamp,
-} from './lock.ts';
-import { lockRecordOf, renewTimeManagedFieldsTime, managedFieldsEntryOfWrite } from './stamps.ts';
-import { serverTimestampResolutionMs } from './time.ts';
+import { hasRecordInAnnotation, stampsMax, type LockState, type LockWrite, type Stamp } from './lock.ts';
+import { lockRecordOf, renewTimeStampOf, stampOfWrite } from './stamps.ts';
+import { stampResolutionMs } from './time.ts';
 import { lockWriteKindOf } from './transition.ts';
 
 /**
@@ -30,15 +24,15 @@ const adoptedManager = 'before-first-apply';
  * LIMIT: the API server keeps only ten update entries, and few managers use server-side apply. The rest of the overall limit is left for
  * later writers.
  */
-const restoredManagedFieldsMax = managedFieldsEntriesMax / 2;
+const restoredStampsMax = stampsMax / 2;
 
 /**
  * Backup tools replace managedFields after creating an object. While the lease may be live, that is harmless only if the lock has not been
  * renewed since its creation.
  */
-export function restoresManagedFieldsFromBackup({ write, transition, expiry, facts }: RuleContext): boolean {
+export function restoresStamps({ write, transition, expiry, facts }: RuleContext): boolean {
   const { before, after, requester } = write;
-  if (after === null || after.stamps.count > restoredManagedFieldsMax) return false;
+  if (after === null || after.stamps.count > restoredStampsMax) return false;
   if (transition === 'create-free' || transition === 'create-held') return true;
   if (before === null || (transition !== 'unheld' && transition !== 'unchanged')) return false;
   if (!leaseMayBeLive(expiry)) return true;
@@ -53,13 +47,8 @@ export function restoresManagedFieldsFromBackup({ write, transition, expiry, fac
  * then counts from the creation timestamp, which nobody can forge.
  */
 function bringsBackup({ createdAt, stamps }: LockState, after: LockState): boolean {
-  const stamp = renewTimeManagedFieldsTime(stamps);
-  if (
-    createdAt === null ||
-    stamp === null ||
-    stamp > createdAt ||
-    renewTimeManagedFieldsTime(after.stamps) === null
-  )
+  const stamp = renewTimeStampOf(stamps);
+  if (createdAt === null || stamp === null || stamp > createdAt || renewTimeStampOf(after.stamps) === null)
     return false;
   return after.stamps.entries.every(({ at }) => at === null || at < createdAt);
 }
@@ -76,13 +65,10 @@ function wasStaleWhenCreated(state: LockState): boolean {
  * Reports made-up entries, or too many, whether or not the lock is held (U19). With `mayAddOne`, a list that is too long may still grow by
  * the requester's own entry.
  */
-export function findPlantedManagedFields(
-  { before, after }: LockWrite,
-  mayAddOne = false,
-): RuleFinding | null {
+export function findPlantedStamps({ before, after }: LockWrite, mayAddOne = false): RuleFinding | null {
   if (after === null) return null;
   const { count } = after.stamps;
-  const growth = count > managedFieldsEntriesMax ? count - (before?.stamps.count ?? 0) : 0;
+  const growth = count > stampsMax ? count - (before?.stamps.count ?? 0) : 0;
   if (growth > (mayAddOne ? 1 : 0)) return tampered('U19', `managedFields grows to ${count} entries`);
   if (surplusEntries(before, after).some(({ key }) => entryOf(before, key) === undefined))
     return tampered('U19', 'managedFields gains entries that the API server did not write for this request');
@@ -97,7 +83,7 @@ export function findPlantedManagedFields(
  *
  * @param earliestNowMs the earliest stamp that an API server may have given this write. The old stamp can be later if a clock was ahead.
  */
-export function findForgedManagedFieldsTimes(
+export function findForgedStamps(
   write: LockWrite,
   toleranceMs: number,
   earliestNowMs = Infinity,
@@ -106,15 +92,15 @@ export function findForgedManagedFieldsTimes(
   if (before === null || after === null) return null;
   const then = lockRecordOf(before);
   const now = lockRecordOf(after);
-  const stampBefore = renewTimeManagedFieldsTime(before.stamps);
+  const stampBefore = renewTimeStampOf(before.stamps);
   if (then?.holder == null || now?.renewTime == null || stampBefore === null) return null;
 
-  const stampAfter = renewTimeManagedFieldsTime(after.stamps);
+  const stampAfter = renewTimeStampOf(after.stamps);
   if (stampAfter === null) return tampered('U18', 'the stamp of the renew time is removed');
   if (surplusEntries(before, after).length > 0) return tampered('U18', 'a stamp is forged');
   if (then.renewTime?.raw !== now.renewTime.raw) return null;
   // LIMIT: another API server's clock may lag by the tolerance, and stamps have whole seconds.
-  if (stampAfter < Math.min(stampBefore, earliestNowMs) - toleranceMs - serverTimestampResolutionMs) {
+  if (stampAfter < Math.min(stampBefore, earliestNowMs) - toleranceMs - stampResolutionMs) {
     return tampered('U18', 'the stamp of the renew time is moved back');
   }
   if (!keepsAnOwner(before, after) && !rewritesAnnotation(write))
@@ -130,7 +116,7 @@ function tampered(clause: 'U18' | 'U19', detail: string): RuleFinding {
  * The entries that a write added or stamped, beyond the requester's own. The API server updates only one per request, so the others are
  * forged.
  */
-function surplusEntries(before: LockState | null, after: LockState): readonly ManagedFieldsStamp[] {
+function surplusEntries(before: LockState | null, after: LockState): readonly Stamp[] {
   // If the old list was too long to be read in full, only the owners of the holder and the renew time are compared, because those are
   // always read.
   const isCut = before !== null && before.stamps.count > before.stamps.entries.length;
@@ -139,13 +125,13 @@ function surplusEntries(before: LockState | null, after: LockState): readonly Ma
     ({ manager, key, at }) =>
       manager !== mergedManager && manager !== adoptedManager && entryOf(before, key)?.at !== at,
   );
-  const written = managedFieldsEntryOfWrite(before, after);
+  const written = stampOfWrite(before, after);
   if (written !== null) return touched.filter((entry) => entry.key !== written.key);
   return touched.length > 1 ? touched : [];
 }
 
 /** A linear search suits the usual one to three entries; an index would be built per write. */
-function entryOf(state: LockState | null, key: string): ManagedFieldsStamp | undefined {
+function entryOf(state: LockState | null, key: string): Stamp | undefined {
   // Of several entries with the same key, the API server keeps the last.
   return state?.stamps.entries.findLast((entry) => entry.key === key);
 }

@@ -41,9 +41,9 @@ export function intersect(a: Interval, b: Interval): Interval | null {
 }
 
 /** LIMIT: `managedFields[].time` is a metav1.Time, which the API server rounds down to whole seconds. */
-export const serverTimestampResolutionMs = 1000;
+export const stampResolutionMs = 1000;
 
 /** Holds the true time of a stamp or a `Date` header. Both are rounded down to seconds. */
 export function oneSecondIntervalFrom(stamp: number): Interval {
-  return { min: stamp, max: stamp + serverTimestampResolutionMs };
+  return { min: stamp, max: stamp + stampResolutionMs };
 }

@@ -2,24 +2,24 @@
  * Builds the variables through which a policy's CEL expressions see a write to a lock. No value is null, so that no expression fails on an
  * absent field: an absent string is empty, and an absent number is 0.
  */
-import { isLeaseWithDurationAndTime, type Expiry } from './expiry.ts';
+import { isTimed, type Expiry } from './expiry.ts';
 import { serviceAccountOf } from './identity.ts';
 import type { LockKind, LockRecord, LockWrite } from './lock.ts';
 import type { LockWriteKind } from './transition.ts';
 
-interface LockRecordForCel {
+interface CelRecord {
   readonly held: boolean;
   readonly holder: string;
   readonly leaseDurationSeconds: number;
   readonly transitions: number;
 }
 
-export interface LockWriteForCel {
+export interface CelWrite {
   readonly operation: LockWrite['operation'];
   readonly transition: LockWriteKind;
   readonly lock: { readonly kind: LockKind; readonly namespace: string; readonly name: string };
-  readonly before: LockRecordForCel;
-  readonly after: LockRecordForCel;
+  readonly before: CelRecord;
+  readonly after: CelRecord;
   /** Before the write. `elapsedSeconds` is a lower bound, and `remainingSeconds` an upper bound. */
   readonly lease: {
     readonly state: Expiry['verdict'];
@@ -48,13 +48,7 @@ const groupsMax = 64;
 /** LIMIT: a writer must not make expressions fail with a huge identity. This is four times the longest pod name. */
 const holderLengthMax = 1_024;
 
-export function lockWriteForCelOf({
-  write,
-  transition,
-  before,
-  after,
-  expiry,
-}: CelVariablesSource): LockWriteForCel {
+export function celWriteOf({ write, transition, before, after, expiry }: CelVariablesSource): CelWrite {
   const { requester, lock, operation } = write;
   const account = serviceAccountOf(requester);
   return {
@@ -73,7 +67,7 @@ export function lockWriteForCelOf({
   };
 }
 
-function recordView(record: LockRecord | null): LockRecordForCel {
+function recordView(record: LockRecord | null): CelRecord {
   return {
     held: record?.holder != null,
     holder: record?.holder?.slice(0, holderLengthMax) ?? '',
@@ -82,9 +76,8 @@ function recordView(record: LockRecord | null): LockRecordForCel {
   };
 }
 
-function leaseView(expiry: Expiry): LockWriteForCel['lease'] {
-  if (!isLeaseWithDurationAndTime(expiry))
-    return { state: expiry.verdict, elapsedSeconds: 0, remainingSeconds: 0 };
+function leaseView(expiry: Expiry): CelWrite['lease'] {
+  if (!isTimed(expiry)) return { state: expiry.verdict, elapsedSeconds: 0, remainingSeconds: 0 };
   const elapsedMs = Math.max(0, expiry.ageMs.min);
   return {
     state: expiry.verdict,

@@ -14,25 +14,25 @@ import { systemClock, type Clock } from '../runtime/clock.ts';
 import { messageOf } from '../runtime/errors.ts';
 import type { Logger } from '../runtime/ports.ts';
 import { LeaseConflict, type Patience } from './lease-lock.ts';
-import { isErrorFromLeadershipEnd, createLeadershipTermHandle } from './live-term.ts';
+import { isTermEndError, createLiveTerm } from './live-term.ts';
 import { stepElection } from './machine.ts';
 import {
-  explicitElectionDurations,
+  explicitDurations,
   processWarningLogger,
-  sleepKeepingProcessAlive,
-  findUnknownElectorOptions,
+  keepAliveSleep,
+  findUnknownOptions,
   type ElectionEnd,
   type ElectorOptions,
 } from './options.ts';
 import type { StoredLease } from './record.ts';
 import {
-  guaranteedLeadershipLeftMs,
-  leaseHeldWithoutRenewalMs,
+  certainLeftMs,
+  unrenewedMs,
   initialElectionState,
-  replacedLeaderRenewalAgeMs,
+  replacedTermAgeMs,
   type StateMachineEffect,
   type StateMachineEvent,
-  type MonotonicAndWallTime,
+  type ClockReading,
 } from './state.ts';
 import { NotLeading, type ElectedTerm } from './term.ts';
 import {
@@ -40,7 +40,7 @@ import {
   checkTiming,
   checkLeaseDurationSeconds,
   riskyTimingWarning,
-  deriveStateMachineConfig,
+  machineConfigOf,
   defaultElectionTiming,
   type StateMachineConfig,
 } from './timing.ts';
@@ -98,7 +98,7 @@ export class Elector {
    * missing
    */
   constructor(options: ElectorOptions) {
-    const timing = { ...defaultElectionTiming, ...explicitElectionDurations(options) };
+    const timing = { ...defaultElectionTiming, ...explicitDurations(options) };
     checkTiming(timing);
     // JavaScript callers have no type checker.
     requireValidArgument(
@@ -115,13 +115,13 @@ export class Elector {
     requireValidArgument(identity !== '', 'the identity of the lock must not be empty');
     checkLeaseDurationSeconds(timing);
     this.#options = options;
-    this.#rules = deriveStateMachineConfig(timing, { identity, releases: options.releaseOnStop ?? true });
+    this.#rules = machineConfigOf(timing, { identity, releases: options.releaseOnStop ?? true });
     this.#log = options.log ?? processWarningLogger;
     this.#clock = options.clock ?? systemClock();
     this.name = options.name ?? options.lock.name;
     const risk = riskyTimingWarning(timing);
     if (risk !== null) this.#log.warn({ ...this.#lock, risk }, 'election timing is risky');
-    for (const fields of findUnknownElectorOptions(options))
+    for (const fields of findUnknownOptions(options))
       this.#log.warn({ ...this.#lock, ...fields }, 'unknown election option is ignored');
     this.#port(() => this.#options.metrics?.leaderOff(this.name));
   }
@@ -152,11 +152,11 @@ export class Elector {
   check(toleranceMs: number): Error | null {
     const now = this.#now();
     const leaseMs = this.#rules.leaseDurationSeconds * 1000;
-    if ((replacedLeaderRenewalAgeMs(this.#state, now) ?? 0) >= leaseMs)
+    if ((replacedTermAgeMs(this.#state, now) ?? 0) >= leaseMs)
       return new Error(
         `the leader of the election \`${this.name}\` was replaced, but its work has not stopped`,
       );
-    const heldMs = leaseHeldWithoutRenewalMs(this.#rules, this.#state, now);
+    const heldMs = unrenewedMs(this.#rules, this.#state, now);
     const limitMs = leaseMs + toleranceMs;
     if (heldMs === null || heldMs <= limitMs) return null;
     return new Error(
@@ -193,14 +193,14 @@ export class Elector {
     return { lock: `${namespace}/${name}`, identity };
   }
 
-  #now(): MonotonicAndWallTime {
+  #now(): ClockReading {
     // The monotonic clock comes first. A pause between the two reads then makes the remaining leadership look shorter, never longer.
     const monotonicMs = this.#clock.monotonicMs();
     return { monotonicMs, wallMs: this.#clock.wallMs() };
   }
 
   #certainMs(): number {
-    return guaranteedLeadershipLeftMs(this.#rules, this.#state, this.#now());
+    return certainLeftMs(this.#rules, this.#state, this.#now());
   }
 
   #stop(why: ElectionEnd): void {
@@ -316,7 +316,7 @@ export class Elector {
     if (afterMs === null) return;
     const wake = new AbortController();
     this.#wake = wake;
-    const { sleep = sleepKeepingProcessAlive } = this.#options;
+    const { sleep = keepAliveSleep } = this.#options;
     void sleep(afterMs, wake.signal).then(
       () => {
         if (!wake.signal.aborted) this.#happen({ type: 'woke' });
@@ -332,7 +332,7 @@ export class Elector {
     const controller = new AbortController();
     const { signal } = controller;
     signal.addEventListener('abort', () => this.#wakeWaiters());
-    const term = createLeadershipTermHandle(
+    const term = createLiveTerm(
       { signal, fence, token },
       {
         name: this.name,
@@ -373,7 +373,7 @@ export class Elector {
       .then(
         () => undefined,
         (error: unknown) => {
-          if (signal !== undefined && isErrorFromLeadershipEnd(error, signal)) return;
+          if (signal !== undefined && isTermEndError(error, signal)) return;
           this.#tell(error);
           this.#stop('failed');
         },

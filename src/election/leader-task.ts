@@ -10,7 +10,7 @@ export interface LeaderTask {
 }
 
 /** A write is sent only while leadership is guaranteed, and times out when that guarantee expires. */
-export function leaderOnlyWriteOptions(term: Term): {
+export function leaderWriteOptions(term: Term): {
   readonly signal: AbortSignal;
   readonly writeTimeoutMs: () => number;
 } {

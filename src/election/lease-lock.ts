@@ -10,7 +10,7 @@ import { collectionPath, objectPath } from '../kube-client/paths.ts';
 import { leases } from '../kube-client/resources.ts';
 import { messageOf } from '../runtime/errors.ts';
 import { asText, jsonValueAt, isObject, type JsonObject } from '../core/locks/json.ts';
-import { readPodNamespaceAndIdentity } from './pod.ts';
+import { readPodDefaults } from './pod.ts';
 import {
   leaseRecordFromSpec,
   leaseSpecFromRecord,
@@ -86,7 +86,7 @@ export type LeaseLockInPod = Omit<LeaseLockOptions, 'namespace' | 'identity'> & 
  * @throws LockwardenError `UsageInvalid` if the namespace, name or identity is missing
  */
 export function leaseLock(options: LeaseLockInPod): ElectionLock {
-  const pod = readPodNamespaceAndIdentity();
+  const pod = readPodDefaults();
   const { api, name, labels = {}, userAgent = 'leader-election' } = options;
   const { namespace = pod.namespace ?? '', identity = pod.identity ?? '' } = options;
   requireValidArgument(

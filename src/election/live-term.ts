@@ -13,7 +13,7 @@ interface Election {
   readonly nextStep: () => Promise<unknown>;
 }
 
-export function createLeadershipTermHandle(
+export function createLiveTerm(
   fields: Pick<ElectedTerm, 'signal' | 'fence' | 'token'>,
   { name, rules, certainMs, doubt, nextStep }: Election,
 ): LiveTerm {
@@ -45,7 +45,7 @@ export function createLeadershipTermHandle(
 }
 
 /** Any AbortError counts, because Node's timers and streams wrap the signal's reason, and other libraries drop it. */
-export function isErrorFromLeadershipEnd(error: unknown, signal: AbortSignal): boolean {
+export function isTermEndError(error: unknown, signal: AbortSignal): boolean {
   if (!signal.aborted || !(error instanceof Error)) return false;
   return error instanceof NotLeading || error.name === 'AbortError' || error.cause === signal.reason;
 }

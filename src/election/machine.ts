@@ -8,21 +8,21 @@ import type { MonotonicMs } from '../core/time.ts';
 import { formatMicroTime } from '../core/locks/recorded-time.ts';
 import { isSameLeaseRecord, type LeaseRecord, type StoredLease } from './record.ts';
 import {
-  guaranteedLeadershipLeftMs,
-  isObservedLeaseUnexpired,
+  certainLeftMs,
+  isObservedLive,
   hasLeadershipExpired,
   elapsedUpperBoundMs,
   type StateMachineEffect,
   type StateMachineEvent,
-  type MonotonicAndWallTime,
+  type ClockReading,
   type ElectionPhase,
-  type InFlightLeaseRequest,
+  type PendingRequest,
   type ElectionState,
-  type LeadershipTermState,
+  type TermState,
 } from './state.ts';
 import { jitterFactor, type StateMachineConfig } from './timing.ts';
 
-interface NextStateAndEffects {
+interface Step {
   readonly state: ElectionState;
   readonly effects: readonly StateMachineEffect[];
 }
@@ -32,20 +32,16 @@ export function stepElection(
   rules: StateMachineConfig,
   before: ElectionState,
   event: StateMachineEvent,
-): NextStateAndEffects {
+): Step {
   const lost = hasLeadershipExpired(rules, before, event.at);
-  const first: NextStateAndEffects = lost ? lose(before) : { state: before, effects: [] };
+  const first: Step = lost ? lose(before) : { state: before, effects: [] };
   const then = handleEvent(rules, first.state, event);
   const { state, effects: reports } = report(then.state);
   const wake: StateMachineEffect = { type: 'wake', afterMs: wakeAfterMs(rules, state, event.at) };
   return { state, effects: [...first.effects, ...reports, ...then.effects, wake] };
 }
 
-function handleEvent(
-  rules: StateMachineConfig,
-  state: ElectionState,
-  event: StateMachineEvent,
-): NextStateAndEffects {
+function handleEvent(rules: StateMachineConfig, state: ElectionState, event: StateMachineEvent): Step {
   switch (event.type) {
     case 'started':
       return attempt(rules, state, event.at);
@@ -67,11 +63,7 @@ function handleEvent(
   }
 }
 
-function woken(
-  rules: StateMachineConfig,
-  state: ElectionState,
-  event: StateMachineEvent,
-): NextStateAndEffects {
+function woken(rules: StateMachineConfig, state: ElectionState, event: StateMachineEvent): Step {
   const { request, phase } = state;
   const now = event.at.monotonicMs;
   if (phase.name === 'releasing' && now >= phase.until) return finish(state);
@@ -84,7 +76,7 @@ function woken(
   return tries && now >= state.tryAt ? attempt(rules, state, event.at) : { state, effects: [] };
 }
 
-function stop(state: ElectionState): NextStateAndEffects {
+function stop(state: ElectionState): Step {
   const { phase } = state;
   if (phase.name === 'acquiring') return end(state, 'stopped');
   if (phase.name !== 'leading' || phase.closing) return { state, effects: [] };
@@ -95,26 +87,18 @@ function stop(state: ElectionState): NextStateAndEffects {
   };
 }
 
-function renewEarly(
-  rules: StateMachineConfig,
-  state: ElectionState,
-  at: MonotonicAndWallTime,
-): NextStateAndEffects {
+function renewEarly(rules: StateMachineConfig, state: ElectionState, at: ClockReading): Step {
   const { phase, request } = state;
   const mayAct = phase.name === 'leading' && !phase.closing;
   // After one early renewal, allow no other until leadership is guaranteed again. Otherwise a wall clock that keeps jumping would cause a
   // flood of requests.
-  if (!mayAct || phase.hurried || request !== null || guaranteedLeadershipLeftMs(rules, state, at) > 0) {
+  if (!mayAct || phase.hurried || request !== null || certainLeftMs(rules, state, at) > 0) {
     return { state, effects: [] };
   }
   return attempt(rules, { ...state, phase: { ...phase, hurried: true } }, at);
 }
 
-function conclude(
-  rules: StateMachineConfig,
-  state: ElectionState,
-  at: MonotonicAndWallTime,
-): NextStateAndEffects {
+function conclude(rules: StateMachineConfig, state: ElectionState, at: ClockReading): Step {
   const { phase } = state;
   if (phase.name !== 'ended' && !(phase.name === 'leading' && phase.closing)) return { state, effects: [] };
   if (!rules.releases || !state.mayHold) return finish(state);
@@ -125,13 +109,9 @@ function conclude(
 }
 
 /** One attempt to acquire or renew. It reads the Lease first, unless this candidate held it when it last saw it, and it has not expired. */
-function attempt(
-  rules: StateMachineConfig,
-  state: ElectionState,
-  at: MonotonicAndWallTime,
-): NextStateAndEffects {
+function attempt(rules: StateMachineConfig, state: ElectionState, at: ClockReading): Step {
   const { observed } = state;
-  if (observed?.stored.record.holder !== rules.identity || !isObservedLeaseUnexpired(state, at))
+  if (observed?.stored.record.holder !== rules.identity || !isObservedLive(state, at))
     return sendRead(rules, state, at, at);
   return replace(rules, state, { stored: observed.stored, at, triedAt: at, fast: true });
 }
@@ -139,9 +119,9 @@ function attempt(
 function sendRead(
   rules: StateMachineConfig,
   state: ElectionState,
-  at: MonotonicAndWallTime,
-  triedAt: MonotonicAndWallTime,
-): NextStateAndEffects {
+  at: ClockReading,
+  triedAt: ClockReading,
+): Step {
   const request = { kind: 'read', sent: at, triedAt, fast: false } as const;
   const { next, id, timeoutMs } = send(rules, state, request);
   return { state: next, effects: [{ type: 'read', id, timeoutMs }] };
@@ -149,8 +129,8 @@ function sendRead(
 
 interface Replacement {
   readonly stored: StoredLease;
-  readonly at: MonotonicAndWallTime;
-  readonly triedAt: MonotonicAndWallTime;
+  readonly at: ClockReading;
+  readonly triedAt: ClockReading;
   readonly fast: boolean;
 }
 
@@ -159,7 +139,7 @@ function replace(
   rules: StateMachineConfig,
   state: ElectionState,
   { stored, at, triedAt, fast }: Replacement,
-): NextStateAndEffects {
+): Step {
   const { acquireTime, transitions } = stored.record;
   const isOurs = stored.record.holder === rules.identity;
   const kept = isOurs ? { acquireTime, transitions } : { transitions: transitions + 1 };
@@ -174,9 +154,9 @@ function replace(
 function create(
   rules: StateMachineConfig,
   state: ElectionState,
-  at: MonotonicAndWallTime,
-  triedAt: MonotonicAndWallTime,
-): NextStateAndEffects {
+  at: ClockReading,
+  triedAt: ClockReading,
+): Step {
   const last = state.observed?.stored.record;
   const isOurs = last?.holder === rules.identity;
   const kept =
@@ -191,7 +171,7 @@ function create(
   return { state: next, effects: [{ type: 'create', id, timeoutMs, record }] };
 }
 
-function claim(rules: StateMachineConfig, { wallMs }: MonotonicAndWallTime): LeaseRecord {
+function claim(rules: StateMachineConfig, { wallMs }: ClockReading): LeaseRecord {
   const now = formatMicroTime(wallMs);
   const { identity: holder, leaseDurationSeconds: durationSeconds } = rules;
   return { holder, durationSeconds, acquireTime: now, renewTime: now, transitions: 0 };
@@ -200,7 +180,7 @@ function claim(rules: StateMachineConfig, { wallMs }: MonotonicAndWallTime): Lea
 function send(
   rules: StateMachineConfig,
   state: ElectionState,
-  request: Omit<InFlightLeaseRequest, 'id' | 'until'>,
+  request: Omit<PendingRequest, 'id' | 'until'>,
 ): { readonly next: ElectionState; readonly id: number; readonly timeoutMs: number } {
   const now = request.sent.monotonicMs;
   const { phase } = state;
@@ -221,9 +201,9 @@ type Answer = Extract<StateMachineEvent, { readonly id: number }>;
 function answer(
   rules: StateMachineConfig,
   before: ElectionState,
-  request: InFlightLeaseRequest,
+  request: PendingRequest,
   event: Answer,
-): NextStateAndEffects {
+): Step {
   const state = { ...before, request: null };
   if (event.type === 'failed') return failed(rules, before, request, event);
   if (event.type === 'written') return written(rules, state, request, event);
@@ -263,19 +243,19 @@ function versionOf({ object }: StoredLease): string {
 function missing(
   rules: StateMachineConfig,
   state: ElectionState,
-  request: InFlightLeaseRequest,
-  at: MonotonicAndWallTime,
-): NextStateAndEffects {
+  request: PendingRequest,
+  at: ClockReading,
+): Step {
   return state.phase.name === 'releasing' ? finish(state) : create(rules, state, at, request.triedAt);
 }
 
 function found(
   rules: StateMachineConfig,
   state: ElectionState,
-  request: InFlightLeaseRequest,
+  request: PendingRequest,
   event: StateMachineEvent,
   stored: StoredLease,
-): NextStateAndEffects {
+): Step {
   const { holder, transitions } = stored.record;
   const isOurs = holder === rules.identity;
   const { phase } = state;
@@ -284,7 +264,7 @@ function found(
     // candidate again.
     if (!isOurs || transitions !== phase.term.fence)
       return loseToAnother({ ...state, mayHold: isOurs }, phase.term);
-  } else if (!isOurs && holder !== '' && isObservedLeaseUnexpired(state, request.triedAt)) {
+  } else if (!isOurs && holder !== '' && isObservedLive(state, request.triedAt)) {
     return scheduleRetry(rules, { ...state, mayHold: false }, event);
   }
   return replace(rules, state, { stored, at: event.at, triedAt: request.triedAt, fast: false });
@@ -293,9 +273,9 @@ function found(
 function written(
   rules: StateMachineConfig,
   state: ElectionState,
-  request: InFlightLeaseRequest,
+  request: PendingRequest,
   event: Answer & { type: 'written' },
-): NextStateAndEffects {
+): Step {
   const { stored } = event;
   const { sent } = request;
   const seen = { ...state, observed: { stored, sinceMs: sent.monotonicMs, seenMs: sent.monotonicMs } };
@@ -313,7 +293,7 @@ function written(
   // A late response guarantees no leadership. If this candidate is the holder, its next attempt renews, and it leads once a response
   // arrives in time.
   if (isLate || holder !== rules.identity) return scheduleRetry(rules, seen, event);
-  const term: LeadershipTermState = { renewed: sent, fence: transitions };
+  const term: TermState = { renewed: sent, fence: transitions };
   const phase: ElectionPhase = { name: 'leading', term, closing: false, hurried: false };
   const { state: next, effects } = scheduleRetry(rules, { ...seen, phase }, event);
   return {
@@ -325,9 +305,9 @@ function written(
 function failed(
   rules: StateMachineConfig,
   before: ElectionState,
-  request: InFlightLeaseRequest,
-  event: { readonly at: MonotonicAndWallTime; readonly random: number; readonly conflict: boolean },
-): NextStateAndEffects {
+  request: PendingRequest,
+  event: { readonly at: ClockReading; readonly random: number; readonly conflict: boolean },
+): Step {
   const state = { ...before, request: null };
   const { name } = state.phase;
   if (name === 'releasing') {
@@ -349,8 +329,8 @@ function sendRelease(
   rules: StateMachineConfig,
   state: ElectionState,
   stored: StoredLease,
-  at: MonotonicAndWallTime,
-): NextStateAndEffects {
+  at: ClockReading,
+): Step {
   if (stored.record.holder !== rules.identity) return finish(state);
   const { transitions } = stored.record;
   const record = { ...claim(rules, at), holder: '', durationSeconds: 1, transitions };
@@ -362,8 +342,8 @@ function sendRelease(
 function scheduleRetry(
   rules: StateMachineConfig,
   state: ElectionState,
-  event: { readonly at: MonotonicAndWallTime; readonly random: number },
-): NextStateAndEffects {
+  event: { readonly at: ClockReading; readonly random: number },
+): Step {
   const { retryPeriodMs } = rules;
   const spreadMs = state.phase.name === 'acquiring' ? retryPeriodMs * jitterFactor * event.random : 0;
   return {
@@ -372,18 +352,18 @@ function scheduleRetry(
   };
 }
 
-function lose(state: ElectionState): NextStateAndEffects {
+function lose(state: ElectionState): Step {
   const isClosing = state.phase.name === 'leading' && state.phase.closing;
   const { state: next, effects } = end(state, 'lost');
   return { state: next, effects: isClosing ? effects.filter(({ type }) => type !== 'end') : effects };
 }
 
-function loseToAnother(before: ElectionState, replaced: LeadershipTermState): NextStateAndEffects {
+function loseToAnother(before: ElectionState, replaced: TermState): Step {
   const { state, effects } = lose(before);
   return { state: { ...state, phase: { name: 'ended', replaced } }, effects };
 }
 
-function end(state: ElectionState, why: 'stopped' | 'lost'): NextStateAndEffects {
+function end(state: ElectionState, why: 'stopped' | 'lost'): Step {
   const cancel: readonly StateMachineEffect[] = state.request === null ? [] : [{ type: 'cancel' }];
   return {
     state: { ...state, phase: { name: 'ended' }, request: null },
@@ -391,7 +371,7 @@ function end(state: ElectionState, why: 'stopped' | 'lost'): NextStateAndEffects
   };
 }
 
-function finish(state: ElectionState): NextStateAndEffects {
+function finish(state: ElectionState): Step {
   const cancel: readonly StateMachineEffect[] = state.request === null ? [] : [{ type: 'cancel' }];
   return {
     state: { ...state, phase: { name: 'done' }, request: null },
@@ -400,7 +380,7 @@ function finish(state: ElectionState): NextStateAndEffects {
 }
 
 /** As in client-go, `onNewLeader` is called only between attempts, so a holder that is seen in the middle of one is not reported. */
-function report(state: ElectionState): NextStateAndEffects {
+function report(state: ElectionState): Step {
   const leader = state.observed?.stored.record.holder ?? '';
   if (state.request !== null || leader === state.reported) return { state, effects: [] };
   return { state: { ...state, reported: leader }, effects: [{ type: 'leader', identity: leader }] };
@@ -409,7 +389,7 @@ function report(state: ElectionState): NextStateAndEffects {
 function wakeAfterMs(
   rules: StateMachineConfig,
   { phase, request, tryAt }: ElectionState,
-  { monotonicMs: now }: MonotonicAndWallTime,
+  { monotonicMs: now }: ClockReading,
 ): number | null {
   const next = request?.until ?? tryAt;
   switch (phase.name) {

@@ -103,7 +103,7 @@ export const electorOptionNames = Object.keys({
 } satisfies Record<keyof ElectorOptions, true>);
 
 /** JavaScript callers have no compiler to catch a misspelt option, whose default would apply silently. */
-export function findUnknownElectorOptions(
+export function findUnknownOptions(
   options: ElectorOptions,
 ): readonly { readonly option: string; readonly didYouMean: string | undefined }[] {
   return Object.keys(options)
@@ -123,7 +123,7 @@ function emitWarning({ stack, ...fields }: { readonly stack?: unknown }, message
 const sleepMaxMs = 2 ** 31 - 1;
 
 /** Its timer keeps the process alive, so that a program does not exit while it waits for the election. */
-export const sleepKeepingProcessAlive: Sleep = async (ms, signal) => {
+export const keepAliveSleep: Sleep = async (ms, signal) => {
   try {
     await delay(Math.min(ms, sleepMaxMs), undefined, { signal });
   } catch (error) {
@@ -132,7 +132,7 @@ export const sleepKeepingProcessAlive: Sleep = async (ms, signal) => {
 };
 
 /** An explicit `undefined` is left out, or it would override a default. */
-export function explicitElectionDurations({
+export function explicitDurations({
   leaseDurationMs,
   renewDeadlineMs,
   retryPeriodMs,

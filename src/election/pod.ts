@@ -8,7 +8,7 @@ import { join } from 'node:path';
 const accountFolder = '/var/run/secrets/kubernetes.io/serviceaccount';
 
 /** Returns neither outside a pod. */
-export function readPodNamespaceAndIdentity(folder = accountFolder): {
+export function readPodDefaults(folder = accountFolder): {
   readonly namespace?: string;
   readonly identity?: string;
 } {

@@ -11,13 +11,13 @@ import type { LeaseRecord, StoredLease } from './record.ts';
 import type { StateMachineConfig } from './timing.ts';
 
 /** The monotonic clock must be read first. */
-export interface MonotonicAndWallTime {
+export interface ClockReading {
   readonly monotonicMs: MonotonicMs;
   readonly wallMs: number;
 }
 
 /** `random` is in [0, 1), for the retry jitter. */
-export type StateMachineEvent = { readonly at: MonotonicAndWallTime; readonly random: number } & (
+export type StateMachineEvent = { readonly at: ClockReading; readonly random: number } & (
   | { readonly type: 'started' }
   /** The timer has fired, possibly earlier than requested. */
   | { readonly type: 'woke' }
@@ -66,12 +66,12 @@ export type StateMachineEffect =
   | { readonly type: 'finish' };
 
 /** One uninterrupted period of leadership. `fence` is the Lease's `leaseTransitions` during that period. */
-export interface LeadershipTermState {
+export interface TermState {
   /**
    * When the latest successful renewal was sent. INVARIANT: never the time of the response, because other candidates may start counting the
    * lease before that arrives.
    */
-  readonly renewed: MonotonicAndWallTime;
+  readonly renewed: ClockReading;
   readonly fence: number;
 }
 
@@ -83,7 +83,7 @@ export type ElectionPhase =
    */
   | {
       readonly name: 'leading';
-      readonly term: LeadershipTermState;
+      readonly term: TermState;
       readonly closing: boolean;
       readonly hurried: boolean;
     }
@@ -91,16 +91,16 @@ export type ElectionPhase =
    * This process has stopped competing or has lost, and its work may still be shutting down. `replaced` is its term, if another candidate
    * took the Lease.
    */
-  | { readonly name: 'ended'; readonly replaced?: LeadershipTermState }
+  | { readonly name: 'ended'; readonly replaced?: TermState }
   | { readonly name: 'releasing'; readonly until: MonotonicMs }
   | { readonly name: 'done' };
 
-export interface InFlightLeaseRequest {
+export interface PendingRequest {
   readonly id: number;
   readonly kind: 'read' | 'create' | 'replace';
-  readonly sent: MonotonicAndWallTime;
+  readonly sent: ClockReading;
   /** The start of the attempt, which may consist of several requests. */
-  readonly triedAt: MonotonicAndWallTime;
+  readonly triedAt: ClockReading;
   readonly until: MonotonicMs;
   /** A renewal without reading the Lease first, which client-go calls the fast path. */
   readonly fast: boolean;
@@ -118,7 +118,7 @@ export interface ElectionState {
   } | null;
   /** What `onNewLeader` was last told; empty for no holder. */
   readonly reported: string;
-  readonly request: InFlightLeaseRequest | null;
+  readonly request: PendingRequest | null;
   /** When the next attempt is due. Ignored while a request is in flight. */
   readonly tryAt: MonotonicMs;
   /** A write that makes this candidate the holder may have been stored, so there may be a Lease to release. */
@@ -146,11 +146,7 @@ const setBackMinMs = 50;
  * For how much longer leadership is guaranteed. 0 if this process is not leading, is stopping, or cannot be sure because its wall clock was
  * set back.
  */
-export function guaranteedLeadershipLeftMs(
-  rules: StateMachineConfig,
-  { phase }: ElectionState,
-  at: MonotonicAndWallTime,
-): number {
+export function certainLeftMs(rules: StateMachineConfig, { phase }: ElectionState, at: ClockReading): number {
   if (phase.name !== 'leading' || phase.closing) return 0;
   return Math.max(0, rules.certainMs - elapsedUpperBoundMs(phase.term.renewed, at));
 }
@@ -159,10 +155,10 @@ export function guaranteedLeadershipLeftMs(
  * For the health check. Null if this process is not the holder, or if no leader work can be running: before leadership starts, and during
  * the release, which takes long in an outage.
  */
-export function leaseHeldWithoutRenewalMs(
+export function unrenewedMs(
   rules: StateMachineConfig,
   { observed, phase }: ElectionState,
-  at: MonotonicAndWallTime,
+  at: ClockReading,
 ): number | null {
   const mayWork = phase.name === 'leading' || phase.name === 'ended';
   if (!mayWork || observed?.stored.record.holder !== rules.identity) return null;
@@ -170,16 +166,13 @@ export function leaseHeldWithoutRenewalMs(
 }
 
 /** Null unless another candidate has taken the Lease and this process's leader work still runs. */
-export function replacedLeaderRenewalAgeMs(
-  { phase }: ElectionState,
-  at: MonotonicAndWallTime,
-): number | null {
+export function replacedTermAgeMs({ phase }: ElectionState, at: ClockReading): number | null {
   if (phase.name !== 'ended' || phase.replaced === undefined) return null;
   return at.monotonicMs - phase.replaced.renewed.monotonicMs;
 }
 
 /** Infinity if the wall clock was set back in between. */
-export function elapsedUpperBoundMs(then: MonotonicAndWallTime, now: MonotonicAndWallTime): number {
+export function elapsedUpperBoundMs(then: ClockReading, now: ClockReading): number {
   const ranMs = now.monotonicMs - then.monotonicMs;
   const shownMs = now.wallMs - then.wallMs;
   return shownMs < ranMs - setBackMinMs ? Infinity : Math.max(ranMs, shownMs);
@@ -188,13 +181,13 @@ export function elapsedUpperBoundMs(then: MonotonicAndWallTime, now: MonotonicAn
 export function hasLeadershipExpired(
   rules: StateMachineConfig,
   { phase }: ElectionState,
-  at: MonotonicAndWallTime,
+  at: ClockReading,
 ): boolean {
   return phase.name === 'leading' && at.monotonicMs - phase.term.renewed.monotonicMs >= rules.certainMs;
 }
 
 /** Counted from when this candidate first saw the latest renewal. */
-export function isObservedLeaseUnexpired({ observed }: ElectionState, at: MonotonicAndWallTime): boolean {
+export function isObservedLive({ observed }: ElectionState, at: ClockReading): boolean {
   if (observed === null) return false;
   return at.monotonicMs - observed.sinceMs < observed.stored.record.durationSeconds * 1000;
 }

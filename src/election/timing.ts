@@ -63,10 +63,7 @@ interface CandidateSettings {
 }
 
 /** `timing` must have passed `checkTiming` and `checkLeaseDurationSeconds`. */
-export function deriveStateMachineConfig(
-  timing: ElectionTiming,
-  candidacy: CandidateSettings,
-): StateMachineConfig {
+export function machineConfigOf(timing: ElectionTiming, candidacy: CandidateSettings): StateMachineConfig {
   const { leaseDurationMs, renewDeadlineMs, retryPeriodMs } = timing;
   const leaseDurationSeconds = Math.floor(leaseDurationMs / 1000);
   const lastsMs = leaseDurationSeconds * 1000 - marginOf(timing);

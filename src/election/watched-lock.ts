@@ -1,5 +1,5 @@
 /** Lets a standby learn of renewals from a watch of the Lease, so that it sends no requests while the leader keeps renewing. */
-import { isOlderResourceVersion } from '../kube-client/resource.ts';
+import { isOlderVersion } from '../kube-client/resource.ts';
 import type { ElectionLock } from './lease-lock.ts';
 import { leaseRecordFromSpec, type LeaseObject } from './record.ts';
 
@@ -8,10 +8,7 @@ import { leaseRecordFromSpec, type LeaseObject } from './record.ts';
  * wait longer, so every takeover still follows a read from etcd. If the watch hangs or lags, it shows no newer renewal, and the read goes
  * to the API server.
  */
-export function lockWithWatchCachedReads(
-  lock: ElectionLock,
-  watched: () => LeaseObject | null,
-): ElectionLock {
+export function withWatchedReads(lock: ElectionLock, watched: () => LeaseObject | null): ElectionLock {
   const versionOf = (object: LeaseObject): string => object.metadata?.resourceVersion ?? '';
   let last: Awaited<ReturnType<ElectionLock['read']>> = null;
   return {
@@ -23,7 +20,7 @@ export function lockWithWatchCachedReads(
         last?.record.holder === record.holder &&
         ![lock.identity, ''].includes(record.holder) &&
         last.record.renewTime !== record.renewTime &&
-        isOlderResourceVersion(versionOf(last.object), versionOf(object));
+        isOlderVersion(versionOf(last.object), versionOf(object));
       last = isRenewal ? { record, object } : await lock.read(patience);
       return last;
     },

@@ -8,12 +8,12 @@ import { addLint } from './lint/plug-in.ts';
 import { addLockouts } from './lockouts/plug-in.ts';
 import { addPolicyConditions } from './policy-conditions/plug-in.ts';
 import { addProtection } from './protection/plug-in.ts';
-import type { LockProtectionReporter } from './protection/protection-report.ts';
+import type { ProtectionReporter } from './protection/protection-report.ts';
 import { addReadApi } from './read-api/plug-in.ts';
 import { addStandIn } from './stand-in/plug-in.ts';
 import { addSummary } from './summary/plug-in.ts';
 
-export function addFeatures(replica: Replica): { readonly protection: LockProtectionReporter } {
+export function addFeatures(replica: Replica): { readonly protection: ProtectionReporter } {
   const standInKeeper = addStandIn(replica);
   const lint = addLint(replica);
   addFences(replica, lint);

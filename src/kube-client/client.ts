@@ -11,10 +11,10 @@ import { monotonicMs } from '../core/time.ts';
 import { messageOf, systemErrorCodeOf } from '../runtime/errors.ts';
 import { ConnectionPool } from './connections.ts';
 import { RequestDeadline } from './deadline.ts';
-import { kubeErrorFromStatus, kubeErrorFromNetworkError, KubeError } from './errors.ts';
+import { kubeErrorFromStatus, kubeErrorFromNetwork, KubeError } from './errors.ts';
 import type { MonotonicClock, Sleep } from '../runtime/ports.ts';
 import { parseJson } from '../core/locks/json.ts';
-import { hostAndPortOfUrl } from './proxy.ts';
+import { hostAndPortOf } from './proxy.ts';
 import { retryThrottled } from './throttling.ts';
 
 /** `path` starts with a slash and is percent-encoded; `body` is sent as JSON. */
@@ -106,7 +106,7 @@ interface KubeClientOptions {
 }
 
 export function createKubeClient(config: KubeConnectionConfig, options: KubeClientOptions = {}): KubeClient {
-  return withRetryOnThrottling(createTransport(config, options), {
+  return withThrottleRetry(createTransport(config, options), {
     clock: { monotonicMs: () => monotonicMs(performance.now()) },
     // Unlike `timerSleep`, this keeps the event loop alive, so that a command does not exit while it waits to retry.
     sleep: (ms, signal) => delay(ms, undefined, { signal }).catch(() => undefined),
@@ -114,7 +114,7 @@ export function createKubeClient(config: KubeConnectionConfig, options: KubeClie
 }
 
 /** Retries after a 429, as `Retry-After` says and as far as the request's timeout allows. */
-export function withRetryOnThrottling(
+export function withThrottleRetry(
   client: KubeClient,
   time: { readonly clock: MonotonicClock; readonly sleep: Sleep },
 ): KubeClient {
@@ -129,7 +129,7 @@ export function withRetryOnThrottling(
     request: (request) => retried(request, (attempt) => client.request(attempt)),
     stream: (request) => retried(request, (attempt) => client.stream(attempt)),
     close: () => client.close(),
-    ...(another && { another: (address) => withRetryOnThrottling(another(address), time) }),
+    ...(another && { another: (address) => withThrottleRetry(another(address), time) }),
     opened: () => client.opened?.() ?? 0,
     ...(reconnect && { reconnect }),
   };
@@ -143,7 +143,7 @@ function createTransport(
   const { server = '', proxyUrl } = config.getCurrentCluster() ?? {};
   const base = new URL(server);
   const connections = new ConnectionPool(base, address);
-  const asKubeError = (error: unknown) => kubeErrorFromNetworkError(error, server, proxyUrl);
+  const asKubeError = (error: unknown) => kubeErrorFromNetwork(error, server, proxyUrl);
 
   /** Resolves once the headers of a 2xx response have arrived. Any other status throws a KubeError. */
   async function open(
@@ -159,7 +159,7 @@ function createTransport(
       ...credentials,
       // A proxy in the kubeconfig needs the HTTP agent of client-node, which keeps no connection alive.
       agent: proxyUrl === undefined ? connections.agent : credentials.agent,
-      port: hostAndPortOfUrl(base).port,
+      port: hostAndPortOf(base).port,
       method: request.method,
       path: pathOf(base, request),
       headers: { ...trimHeaderValues(credentials.headers), ...headersOf(request, body, options) },

@@ -7,7 +7,7 @@ import * as https from 'node:https';
 import { connect } from 'node:net';
 import type { RequestDeadline } from './deadline.ts';
 import type { KubeError } from './errors.ts';
-import { hostAndPortOfUrl } from './proxy.ts';
+import { hostAndPortOf } from './proxy.ts';
 
 /** LIMIT: below the API server's idle timeout of 90 s, which could cut off a new request. */
 const idleConnectionMs = 60_000;
@@ -65,7 +65,7 @@ export class ConnectionPool {
     agent.createConnection = (given, callback) => {
       this.opened += 1;
       if (address === undefined) return create(given, callback);
-      const { host, port } = hostAndPortOfUrl(new URL(`https://${address}`));
+      const { host, port } = hostAndPortOf(new URL(`https://${address}`));
       const socket = connect({ host, port: Number(port), noDelay: true });
       return isPlain ? socket : create({ ...given, socket } as typeof given);
     };

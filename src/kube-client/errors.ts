@@ -59,14 +59,14 @@ export class KubeError extends Error {
   }
 }
 
-export function isKubeErrorOfKind(error: unknown, kind: KubeErrorKind): error is KubeError {
+export function isKubeError(error: unknown, kind: KubeErrorKind): error is KubeError {
   return error instanceof KubeError && error.kind === kind;
 }
 
 /** A `catch` handler that rethrows any other error. */
 export function nullOnErrorKind(kind: KubeErrorKind): (error: unknown) => null {
   return (error) => {
-    if (isKubeErrorOfKind(error, kind)) return null;
+    if (isKubeError(error, kind)) return null;
     throw error;
   };
 }
@@ -84,15 +84,13 @@ const unservedMessages = [
 /**
  * Such a 404 has a Status that names no object, or is plain text: from a proxy, or for an unknown group or version before Kubernetes 1.38.
  */
-export function isPathNotServedError(error: unknown): boolean {
-  return (
-    isKubeErrorOfKind(error, 'not-found') && (error.reason === '' || unservedMessages.includes(error.message))
-  );
+export function isNotServed(error: unknown): boolean {
+  return isKubeError(error, 'not-found') && (error.reason === '' || unservedMessages.includes(error.message));
 }
 
 /** Also true if the object's namespace does not exist. */
-export function isObjectNotFoundError(error: unknown): boolean {
-  return isKubeErrorOfKind(error, 'not-found') && error.reason === 'NotFound' && !isPathNotServedError(error);
+export function isObjectNotFound(error: unknown): boolean {
+  return isKubeError(error, 'not-found') && error.reason === 'NotFound' && !isNotServed(error);
 }
 
 /** `body` is usually a Status, but may be anything. */
@@ -113,7 +111,7 @@ export function kubeErrorFromStatus(
 }
 
 /** Also takes TLS errors, and returns a KubeError unchanged. */
-export function kubeErrorFromNetworkError(error: unknown, server: string, proxy?: string): KubeError {
+export function kubeErrorFromNetwork(error: unknown, server: string, proxy?: string): KubeError {
   if (error instanceof KubeError) return error;
   const route = proxy === undefined ? '' : ` through the proxy \`${redactUrlCredentials(proxy)}\``;
   const why = transportSentences[systemErrorCodeOf(error) ?? ''] ?? messageOf(error);
@@ -126,7 +124,7 @@ export function redactUrlCredentials(url: string): string {
   return url.replace(/^(\w+:\/\/)?.*@/s, '$1…@');
 }
 
-export function kubeErrorFromWatchEvent(status: unknown): KubeError {
+export function kubeErrorFromWatch(status: unknown): KubeError {
   const { code, details } = asUnchecked<{ code: number; details: { retryAfterSeconds: number } }>(status);
   const retryAfterSeconds = details?.retryAfterSeconds;
   const retryAfterMs = typeof retryAfterSeconds === 'number' ? retryAfterSeconds * 1000 : 0;
@@ -223,7 +221,7 @@ const transportSentences: Readonly<Partial<Record<string, string>>> = {
 };
 
 /** After such an error, a write may still have been stored. */
-export function isOutcomeUnknownError(error: unknown): error is KubeError {
+export function isOutcomeUnknown(error: unknown): error is KubeError {
   return error instanceof KubeError && ['unreachable', 'timeout', 'server-error'].includes(error.kind);
 }
 
@@ -235,5 +233,5 @@ export function isPermanentRejection(error: unknown): boolean {
 }
 
 export function isTransientError(error: unknown): error is KubeError {
-  return isOutcomeUnknownError(error) || isKubeErrorOfKind(error, 'throttled');
+  return isOutcomeUnknown(error) || isKubeError(error, 'throttled');
 }

@@ -11,7 +11,7 @@ import {
   buildEventObject,
   eventCollectionFor,
   eventSeriesKey,
-  buildEventSeriesPatch,
+  eventSeriesPatch,
   type EventContent,
   type EventSeries,
 } from './event.ts';
@@ -184,7 +184,7 @@ export class EventRecorder {
       const repeated = patch(
         this.#client,
         { ...events, name: series.name },
-        buildEventSeriesPatch(series),
+        eventSeriesPatch(series),
         common,
       );
       // The Event may have expired after an hour, or been deleted. It is then created again.

@@ -88,11 +88,11 @@ export function buildEventObject(series: EventSeries, instance: string): EventsA
     action: action.slice(0, wordLengthMax),
     regarding,
     note: truncateEventNote(note),
-    ...(count > 1 && buildEventSeriesPatch(series)),
+    ...(count > 1 && eventSeriesPatch(series)),
   };
 }
 
-export function buildEventSeriesPatch({ count, lastMs }: EventSeries): EventsApiEvent {
+export function eventSeriesPatch({ count, lastMs }: EventSeries): EventsApiEvent {
   return { series: { count, lastObservedTime: formatMicroTime(lastMs) } };
 }
 

@@ -6,7 +6,7 @@ import type { ApiVersions } from './objects.ts';
 import type { MonotonicClock } from '../runtime/ports.ts';
 import type { ServerTimeSample } from './server-time.ts';
 
-interface ApiServerAddressAndTime extends ServerTimeSample {
+interface Greeting extends ServerTimeSample {
   /** The address that the API server advertises. It may be unreachable, and some providers give all their servers the same. */
   readonly name: string;
 }
@@ -22,11 +22,11 @@ const nameMax = 260;
  *
  * @throws KubeError
  */
-export async function readApiServerAddressAndTime(
+export async function readGreeting(
   client: KubeClient,
   clock: MonotonicClock,
   signal?: AbortSignal,
-): Promise<ApiServerAddressAndTime> {
+): Promise<Greeting> {
   const sentAt = clock.monotonicMs();
   const request = { method: 'GET', path: '/api', timeoutMs, isRepeated: false, signal } as const;
   const { body, dateMs } = await client.request(request);

@@ -3,23 +3,23 @@
  * deadline, "unknown" at worst. A later answer is still useful: if a thief has released or deleted the lock, its next write can still be
  * rejected.
  */
-import type { HolderProcessLookup } from '../core/facts.ts';
+import type { ProcessLookup } from '../core/facts.ts';
 import {
-  podCompletedLeavingLockHeld,
+  isHeldOnPurpose,
   isHolderPod,
   holderProcessStateOf,
   type PodProcessStatus,
   type HolderProcessState,
 } from '../core/process.ts';
 import type { KubeClient } from './client.ts';
-import { isObjectNotFoundError } from './errors.ts';
-import { summarizePodProcesses, watchHolderPodStates } from './pod-reports.ts';
+import { isObjectNotFound } from './errors.ts';
+import { podProcessesOf, watchHolderPod } from './pod-reports.ts';
 import { getOrThrow } from './requests.ts';
 import { pods } from './resources.ts';
 import { abortAfter, timerSleep, type Sleep } from '../runtime/ports.ts';
 
 /** `soon` resolves by the deadline, and `late` when the check has finished. Neither rejects. */
-export interface HolderProcessLookupResult {
+export interface HolderProcessAnswer {
   readonly soon: Promise<HolderProcessState>;
   readonly late: Promise<HolderProcessState>;
 }
@@ -28,7 +28,7 @@ export interface HolderProcessLookupResult {
  * LIMIT: how long an admission request waits for a read. The API server gives the webhook two seconds, of which a decision may take one
  * (`requestLimits`). Ordinary renewals need no read.
  */
-export const admissionLookupDeadlineMs = 800;
+export const lookupDeadlineMs = 800;
 /** LIMIT: a later answer would be too late to reject the takeover after a thief's release or deletion. */
 const lateMs = 5_000;
 /** LIMIT: the API server replays a pod's past deletion at once, so watching longer gains nothing. */
@@ -45,13 +45,13 @@ export class HolderProcessChecker {
   /** The uids of pods that are gone, and whose DELETED event a watch is still looking for. */
   readonly #replaying = new Set<string>();
 
-  constructor(client: KubeClient, deadlineMs = admissionLookupDeadlineMs, sleep = timerSleep) {
+  constructor(client: KubeClient, deadlineMs = lookupDeadlineMs, sleep = timerSleep) {
     this.#sleep = sleep;
     this.#client = client;
     this.#deadlineMs = deadlineMs;
   }
 
-  lookUp(question: HolderProcessLookup, deadlineMs = this.#deadlineMs): HolderProcessLookupResult {
+  lookUp(question: ProcessLookup, deadlineMs = this.#deadlineMs): HolderProcessAnswer {
     const late = this.report(question).then((report) => answerTo(question, report));
     const answered = new AbortController();
     const overdue = this.#sleep(deadlineMs, answered.signal).then(() => this.#stateWhenOverdue(question));
@@ -60,7 +60,7 @@ export class HolderProcessChecker {
   }
 
   /** The pod's state, or its last one if it was deleted. Null if it is unknown. Never rejects. */
-  report(question: HolderProcessLookup): Promise<PodProcessStatus | null> {
+  report(question: ProcessLookup): Promise<PodProcessStatus | null> {
     const { namespace, name, uid } = question.pod;
     // With an empty pod name, the GET would list all pods of the namespace.
     if (namespace === '' || name === '' || uid === '') return Promise.resolve(null);
@@ -78,19 +78,19 @@ export class HolderProcessChecker {
    * A watch that starts at the last renewal would show a later deletion at once. So if the pod is gone and that watch has no event, it was
    * gone before the renewal. If several pods may share the identity, another one has then renewed the lock: "outlived".
    */
-  #stateWhenOverdue({ pod, mayBeCarriedOn }: HolderProcessLookup): HolderProcessState {
+  #stateWhenOverdue({ pod, mayBeCarriedOn }: ProcessLookup): HolderProcessState {
     return mayBeCarriedOn === true && this.#replaying.has(pod.uid) ? 'outlived' : 'unknown';
   }
 
-  async #find(question: HolderProcessLookup): Promise<PodProcessStatus | null> {
+  async #find(question: ProcessLookup): Promise<PodProcessStatus | null> {
     const { namespace, name } = question.pod;
     try {
       const pod = await getOrThrow(this.#client, { ...pods, namespace, name }, { timeoutMs: lateMs });
-      const found = summarizePodProcesses(pod, false);
+      const found = podProcessesOf(pod, false);
       if (found === null || isHolderPod(found, question.pod, question.tenancy)) return found;
     } catch (error) {
       // A 404 from a proxy, or for a path that is not served, does not mean that the pod is gone.
-      if (!isObjectNotFoundError(error)) throw error;
+      if (!isObjectNotFound(error)) throw error;
     }
     const { uid } = question.pod;
     this.#replaying.add(uid);
@@ -101,23 +101,19 @@ export class HolderProcessChecker {
    * Watches from the version of the last renewal. That finds any deletion since, while the API server keeps its watch history: for a minute
    * or more.
    */
-  async #findDeleted(question: HolderProcessLookup): Promise<PodProcessStatus | null> {
+  async #findDeleted(question: ProcessLookup): Promise<PodProcessStatus | null> {
     if (question.version === null) return null;
-    for await (const report of watchHolderPodStates(
-      this.#client,
-      question,
-      abortAfter(replayMs, this.#sleep),
-    ))
+    for await (const report of watchHolderPod(this.#client, question, abortAfter(replayMs, this.#sleep)))
       if (report.isDeleted) return report;
     return null;
   }
 }
 
 function answerTo(
-  { tenancy, asksForDeath }: HolderProcessLookup,
+  { tenancy, asksForDeath }: ProcessLookup,
   report: PodProcessStatus | null,
 ): HolderProcessState {
-  const isLeftHeld = asksForDeath === true && report !== null && podCompletedLeavingLockHeld(report, tenancy);
+  const isLeftHeld = asksForDeath === true && report !== null && isHeldOnPurpose(report, tenancy);
   const state = holderProcessStateOf(report, tenancy);
   return isLeftHeld && state === 'ended' ? 'unknown' : state;
 }

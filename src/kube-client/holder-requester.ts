@@ -6,16 +6,16 @@ import type { Pod } from './objects.ts';
 import { readPodByName } from './pod-reports.ts';
 
 /** Null if the pod does not exist. @throws KubeError */
-export async function fetchServiceAccountUserOfPod(
+export async function readPodUser(
   client: KubeClient,
   pod: PodRef,
   signal?: AbortSignal,
 ): Promise<Requester | null> {
-  return serviceAccountUserOfPod(await readPodByName(client, pod, signal), pod);
+  return podUserOf(await readPodByName(client, pod, signal), pod);
 }
 
 /** Null if there is no pod, or it names no ServiceAccount. */
-export function serviceAccountUserOfPod(found: Pod | null, { namespace, name }: PodRef): Requester | null {
+export function podUserOf(found: Pod | null, { namespace, name }: PodRef): Requester | null {
   const account = found?.spec?.serviceAccountName ?? '';
   if (account === '') return null;
   return {

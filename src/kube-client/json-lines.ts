@@ -8,7 +8,7 @@ const lineFeed = 0x0a;
  *
  * @throws KubeError `too-large` for a line of more than `lineBytesMax` bytes, `malformed` for one that is not JSON
  */
-export async function* parseJsonLineStream(
+export async function* parseJsonLines(
   chunks: AsyncIterable<Buffer>,
   lineBytesMax: number,
 ): AsyncGenerator<unknown, void, void> {

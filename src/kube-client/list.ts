@@ -25,7 +25,7 @@ const pagesMax = 10_000;
 const listTimeoutMs = 60_000;
 
 /** It comes from etcd, not from a watch cache that may lag. */
-export async function readCurrentResourceVersion<T>(
+export async function readCurrentVersion<T>(
   client: KubeClient,
   resource: WatchedResource<T>,
   signal: AbortSignal,

@@ -3,21 +3,21 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import type { KubeConfig } from '@kubernetes/client-node';
 import { usageError } from '../runtime/errors.ts';
-import { kubeErrorFromNetworkError, KubeError, redactUrlCredentials } from './errors.ts';
-import { hostAndPortOfUrl } from './proxy.ts';
+import { kubeErrorFromNetwork, KubeError, redactUrlCredentials } from './errors.ts';
+import { hostAndPortOf } from './proxy.ts';
 
 /** LIMIT: connecting takes milliseconds within a data centre, but a firewall that drops packets never answers. */
 const timeoutMs = 5_000;
 
 /** @throws LockwardenError `UsageInvalid` if the cluster is behind a proxy; KubeError if it is unreachable */
-export async function localAddressTowardApiServer(config: KubeConfig): Promise<string> {
+export async function findLocalAddress(config: KubeConfig): Promise<string> {
   const { server = '', proxyUrl } = config.getCurrentCluster() ?? {};
   if (proxyUrl !== undefined) {
     throw usageError(
       `the cluster is reached through the proxy \`${redactUrlCredentials(proxyUrl)}\`, so its route to this machine is unknown; give --webhook-url`,
     );
   }
-  const { host, port } = hostAndPortOfUrl(new URL(server));
+  const { host, port } = hostAndPortOf(new URL(server));
   const socket = connect({ host, port: Number(port), timeout: timeoutMs });
   const silence = `the API server at \`${server}\` did not answer within ${timeoutMs} ms`;
   socket.once('timeout', () => socket.destroy(new KubeError('timeout', silence)));
@@ -25,7 +25,7 @@ export async function localAddressTowardApiServer(config: KubeConfig): Promise<s
     await once(socket, 'connect');
     return socket.localAddress ?? '';
   } catch (error) {
-    throw kubeErrorFromNetworkError(error, server);
+    throw kubeErrorFromNetwork(error, server);
   } finally {
     socket.destroy();
   }

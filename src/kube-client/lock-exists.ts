@@ -1,17 +1,17 @@
 /** Asks the API server whether a lock's object exists, for admission requests that cannot rely on the watch cache. */
 import type { LockRef } from '../core/lock.ts';
 import type { KubeClient } from './client.ts';
-import { admissionLookupDeadlineMs } from './holder-processes.ts';
-import { lockApiLocation, lockResources, type LockObject } from './lock-resources.ts';
+import { lookupDeadlineMs } from './holder-processes.ts';
+import { lockLocation, lockResources, type LockObject } from './lock-resources.ts';
 import { listWithoutPaging } from './list.ts';
 import { getOrThrow } from './requests.ts';
 
 /** Also false if the request fails or times out. */
 export async function lockExists(client: KubeClient, lock: LockRef): Promise<boolean> {
-  const read = { timeoutMs: admissionLookupDeadlineMs, isRepeated: false };
+  const read = { timeoutMs: lookupDeadlineMs, isRepeated: false };
   try {
     if (lock.kind === 'Lease') {
-      await getOrThrow(client, lockApiLocation(lock), read);
+      await getOrThrow(client, lockLocation(lock), read);
       return true;
     }
     // lockwarden may `list` but not `get` ConfigMaps and Endpoints.

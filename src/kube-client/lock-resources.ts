@@ -2,7 +2,7 @@
 import type { LockKind, LockRef } from '../core/lock.ts';
 import { hasLeaderAnnotation } from '../core/locks/annotation.ts';
 import type { ConfigMap, Endpoints, Lease } from './objects.ts';
-import type { ObjectApiLocation, Resource } from './paths.ts';
+import type { ObjectLocation, Resource } from './paths.ts';
 import type { ListWatchFilter } from './resource.ts';
 import { configMaps, endpoints, leases } from './resources.ts';
 
@@ -21,9 +21,9 @@ export const lockResources: { readonly [Kind in LockKind]: LockResource<LockObje
 };
 
 /** For the whole object, rather than only its metadata. */
-export function lockApiLocation<Kind extends LockKind>(
+export function lockLocation<Kind extends LockKind>(
   lock: LockRef & { readonly kind: Kind },
-): ObjectApiLocation<LockObject<Kind>> {
+): ObjectLocation<LockObject<Kind>> {
   const { apiVersion, plural } = lockResources[lock.kind];
   return { apiVersion, plural, namespace: lock.namespace, name: lock.name };
 }

@@ -4,20 +4,20 @@
  * The caller runs `keep` in its control loop, and calls `invalidate` when the object may have changed. If neither the object nor the
  * desired state has changed, no request is sent.
  */
-import type { ObjectApiLocation } from './paths.ts';
+import type { ObjectLocation } from './paths.ts';
 import { create, getOrThrow, remove, update, type RequestOptions } from './requests.ts';
 import type { KubeObject } from './objects.ts';
 import { writersOf } from './owner.ts';
 import { Backoff, type BackoffOptions } from '../runtime/backoff.ts';
 import { defaultRequestTimeoutMs, type KubeClient } from './client.ts';
-import { isKubeErrorOfKind, isObjectNotFoundError, KubeError } from './errors.ts';
+import { isKubeError, isObjectNotFound, KubeError } from './errors.ts';
 import { retryOnConflict } from './retry-on-conflict.ts';
 import type { MonotonicClock } from '../runtime/ports.ts';
 
 interface ObjectReconcilerOptions<T> {
   readonly client: KubeClient;
   readonly clock: MonotonicClock;
-  readonly place: ObjectApiLocation<T>;
+  readonly place: ObjectLocation<T>;
   /** The field paths that differ; empty if no update is needed. */
   readonly drift: (stored: T, desired: T) => readonly string[];
   /** Between repairs of an object that somebody else keeps changing. */
@@ -32,7 +32,7 @@ export interface ReconcileWriteOptions {
   readonly mayCreate: boolean;
 }
 
-export type ObjectReconcileResult =
+export type ReconcileResult =
   /** `changed` lists the field paths that had to be written; `wasEdited` says that somebody else had changed or deleted the object. */
   | { readonly kind: 'kept'; readonly changed: readonly string[]; readonly wasEdited: boolean }
   /** Somebody else keeps changing the object, so the next repair waits. */
@@ -78,7 +78,7 @@ export class ObjectReconciler<T extends KubeObject> {
   }
 
   /** @throws KubeError, or what `writeTimeoutMs` throws */
-  async keep(desired: T, conditions: ReconcileWriteOptions): Promise<ObjectReconcileResult> {
+  async keep(desired: T, conditions: ReconcileWriteOptions): Promise<ReconcileResult> {
     const isApplied = desired === this.#applied || JSON.stringify(desired) === JSON.stringify(this.#applied);
     // Remember the caller's instance, so that the next call can compare by reference instead of by JSON.
     if (isApplied) this.#applied = desired;
@@ -108,7 +108,7 @@ export class ObjectReconciler<T extends KubeObject> {
     desired: T,
     isApplied: boolean,
     conditions: ReconcileWriteOptions,
-  ): Promise<ObjectReconcileResult> {
+  ): Promise<ReconcileResult> {
     const { drift } = this.#options;
     // INVARIANT: cleared before the read, so that a change during the read causes another.
     this.#mayHaveChanged = false;
@@ -138,7 +138,7 @@ export class ObjectReconciler<T extends KubeObject> {
     try {
       return await getOrThrow(this.#options.client, this.#options.place, { signal });
     } catch (error) {
-      if (isObjectNotFoundError(error)) return null;
+      if (isObjectNotFound(error)) return null;
       throw error;
     }
   }
@@ -156,7 +156,7 @@ export class ObjectReconciler<T extends KubeObject> {
   }
 
   /** Null on success, or a `missing` result. */
-  async #create(desired: T, conditions: ReconcileWriteOptions): Promise<ObjectReconcileResult | null> {
+  async #create(desired: T, conditions: ReconcileWriteOptions): Promise<ReconcileResult | null> {
     const { client, clock, place } = this.#options;
     if (!conditions.mayCreate) return { kind: 'missing', rejection: null };
     const at = clock.monotonicMs();
@@ -213,9 +213,5 @@ function installerLabel({ metadata }: KubeObject): Readonly<Record<string, strin
 }
 
 function isConflict(error: unknown): boolean {
-  return (
-    isKubeErrorOfKind(error, 'conflict') ||
-    isKubeErrorOfKind(error, 'already-exists') ||
-    isObjectNotFoundError(error)
-  );
+  return isKubeError(error, 'conflict') || isKubeError(error, 'already-exists') || isObjectNotFound(error);
 }

@@ -3,9 +3,9 @@ import type { KubeClient, KubeRequest } from './client.ts';
 import { KubeError } from './errors.ts';
 
 /** `error` is null after a success. A stream counts as a success once it is open. */
-type RequestOutcomeListener = (request: KubeRequest, error: KubeError | null) => void;
+type OutcomeListener = (request: KubeRequest, error: KubeError | null) => void;
 
-export function withRequestOutcomeListener(client: KubeClient, listener: RequestOutcomeListener): KubeClient {
+export function observeRequests(client: KubeClient, listener: OutcomeListener): KubeClient {
   const observe = <T>(request: KubeRequest, answer: Promise<T>): Promise<T> => {
     answer.then(
       () => listener(request, null),
@@ -21,7 +21,7 @@ export function withRequestOutcomeListener(client: KubeClient, listener: Request
     request: (request) => observe(request, client.request(request)),
     stream: (request) => observe(request, client.stream(request)),
     close: () => client.close(),
-    ...(another && { another: (address) => withRequestOutcomeListener(another(address), listener) }),
+    ...(another && { another: (address) => observeRequests(another(address), listener) }),
     opened: () => client.opened?.() ?? 0,
     ...(reconnect && { reconnect }),
   };

@@ -115,6 +115,6 @@ function otherTool({ tags, writers }: Marks): Owner | null {
 }
 
 /** Whether server-side apply manages the object, so that applying the unchanged manifests would conflict with a patch. */
-export function isManagedByServerSideApply(object: KubeObject | undefined): boolean {
+export function isServerSideApplied(object: KubeObject | undefined): boolean {
   return object?.metadata?.managedFields?.some(({ operation }) => operation === 'Apply') ?? false;
 }

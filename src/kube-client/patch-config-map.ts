@@ -1,6 +1,6 @@
 /** Patches single keys of a ConfigMap, so that several replicas can write to it without overwriting each other's keys. */
 import type { KubeClient } from './client.ts';
-import { isKubeErrorOfKind } from './errors.ts';
+import { isKubeError } from './errors.ts';
 import type { ConfigMap } from './objects.ts';
 import { create, patch } from './requests.ts';
 import { configMaps } from './resources.ts';
@@ -28,12 +28,12 @@ export async function patchConfigMap(
   const place = { ...configMaps, namespace, name };
   const attempt = () =>
     patch(client, place, { data }, { signal }).catch((error: unknown) => {
-      if (!isKubeErrorOfKind(error, 'not-found')) throw error;
+      if (!isKubeError(error, 'not-found')) throw error;
       return removesNothing(data)
         ? create(client, place, { metadata: { name, labels }, data }, { signal })
         : {};
     });
-  return retryOnConflict(attempt, (error) => isKubeErrorOfKind(error, 'already-exists'));
+  return retryOnConflict(attempt, (error) => isKubeError(error, 'already-exists'));
 }
 
 function removesNothing(data: Readonly<Record<string, string | null>>): data is Record<string, string> {

@@ -17,7 +17,7 @@ export interface ResourceCollection<T> extends Resource<T> {
   readonly namespace?: string | null | undefined;
 }
 
-export interface ObjectApiLocation<T> extends ResourceCollection<T> {
+export interface ObjectLocation<T> extends ResourceCollection<T> {
   readonly name: string;
   readonly subresource?: string;
 }
@@ -34,7 +34,7 @@ export function collectionPath({ apiVersion, plural, namespace }: ResourceCollec
   return `${groupVersionPath(apiVersion)}${scope}/${plural}`;
 }
 
-export function objectPath(place: ObjectApiLocation<unknown>): string {
+export function objectPath(place: ObjectLocation<unknown>): string {
   const path = `${collectionPath(place)}/${encodeURIComponent(place.name)}`;
   return place.subresource === undefined ? path : `${path}/${place.subresource}`;
 }

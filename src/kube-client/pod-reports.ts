@@ -1,10 +1,10 @@
 /** Reads and watches pods, to find out whether a holder's processes still run. */
-import type { PodRef, HolderProcessLookup } from '../core/facts.ts';
+import type { PodRef, ProcessLookup } from '../core/facts.ts';
 import { uuidsIn } from '../core/pod-names.ts';
 import { isHolderPod, type ContainerRunStatus, type PodProcessStatus } from '../core/process.ts';
 import { responseBytesMax, type KubeClient } from './client.ts';
-import { kubeErrorFromWatchEvent } from './errors.ts';
-import { parseJsonLineStream } from './json-lines.ts';
+import { kubeErrorFromWatch } from './errors.ts';
+import { parseJsonLines } from './json-lines.ts';
 import type { Container, ContainerState, ContainerStatus, ObjectMeta, Pod } from './objects.ts';
 import { collectionPath } from './paths.ts';
 import { get, type RequestOptions } from './requests.ts';
@@ -52,9 +52,9 @@ export async function watchRunningPods(
 }
 
 async function* changesIn(chunks: AsyncIterable<Buffer>): PodWatch['changes'] {
-  for await (const event of parseJsonLineStream(chunks, responseBytesMax)) {
+  for await (const event of parseJsonLines(chunks, responseBytesMax)) {
     const { type, object } = fieldsOf(event);
-    if (type === 'ERROR') throw kubeErrorFromWatchEvent(object);
+    if (type === 'ERROR') throw kubeErrorFromWatch(object);
     yield { object: fieldsOf(object), isDeleted: type === 'DELETED' };
   }
 }
@@ -65,15 +65,15 @@ async function* changesIn(chunks: AsyncIterable<Buffer>): PodWatch['changes'] {
  *
  * @throws KubeError, also if `signal` aborts
  */
-export async function* watchHolderPodStates(
+export async function* watchHolderPod(
   client: KubeClient,
-  { pod, tenancy, version }: HolderProcessLookup,
+  { pod, tenancy, version }: ProcessLookup,
   signal: AbortSignal,
 ): AsyncGenerator<PodProcessStatus, void, void> {
   const watch = await watchPod(client, pod, version === null ? null : String(version), { signal });
   try {
     for await (const { object, isDeleted } of watch.changes) {
-      const report = summarizePodProcesses(object, isDeleted);
+      const report = podProcessesOf(object, isDeleted);
       if (report === null || !isHolderPod(report, pod, tenancy)) continue;
       yield report;
       if (report.isDeleted) return;
@@ -84,7 +84,7 @@ export async function* watchHolderPodStates(
 }
 
 /** Null if the pod is gone, or another has taken its name. @throws KubeError */
-export async function readPodWithSameUid(
+export async function readSamePod(
   client: KubeClient,
   pod: PodRef,
   signal?: AbortSignal,
@@ -106,10 +106,7 @@ export function readPodByName(
 const finalPhases: readonly string[] = ['Succeeded', 'Failed'];
 
 /** Null if there is no pod. With `isDeleted`, `pod` is its last state. */
-export function summarizePodProcesses(
-  pod: Pod | null | undefined,
-  isDeleted: boolean,
-): PodProcessStatus | null {
+export function podProcessesOf(pod: Pod | null | undefined, isDeleted: boolean): PodProcessStatus | null {
   if (!pod?.metadata?.uid) return null;
   const { metadata, spec = {}, status = {} } = pod;
   const isEnding = isDeleted || metadata.deletionTimestamp != null;

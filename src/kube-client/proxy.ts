@@ -7,12 +7,12 @@ import { BlockList, isIP, isIPv6 } from 'node:net';
 export type EnvironmentVariables = Readonly<Partial<Record<string, string>>>;
 
 /** Null if the server is reached directly. */
-export function proxyUrlForServer(server: URL, environment: EnvironmentVariables): string | null {
+export function proxyUrlFor(server: URL, environment: EnvironmentVariables): string | null {
   const proxy = proxyUrlFromVariable(
     environment,
     server.protocol === 'https:' ? 'HTTPS_PROXY' : 'HTTP_PROXY',
   );
-  const { host, port } = hostAndPortOfUrl(server);
+  const { host, port } = hostAndPortOf(server);
   const exceptions = [
     'localhost',
     '127.0.0.0/8',
@@ -33,7 +33,7 @@ export function proxyUrlFromVariable(
 }
 
 /** As a socket needs them: with the default port, and without brackets around an IPv6 address. */
-export function hostAndPortOfUrl({ protocol, hostname, port }: URL): { host: string; port: string } {
+export function hostAndPortOf({ protocol, hostname, port }: URL): { host: string; port: string } {
   return { host: hostname.replace(/^\[(.*)\]$/, '$1'), port: port || (protocol === 'http:' ? '80' : '443') };
 }
 

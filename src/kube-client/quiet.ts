@@ -6,7 +6,7 @@
 import type { KubeClient } from './client.ts';
 import { KubeError } from './errors.ts';
 import { listPages } from './list.ts';
-import { isOlderResourceVersion, type WatchedObject, type WatchedResource } from './resource.ts';
+import { isOlderVersion, type WatchedObject, type WatchedResource } from './resource.ts';
 
 /** `tracked` counts the objects that pass the client-side filter. */
 interface WatchProgress {
@@ -25,9 +25,8 @@ export async function isWatchUpToDate<T>(
   const missed = new AbortController();
   let listed = 0;
   const compare = (objects: readonly WatchedObject<T>[], listVersion: string): void => {
-    const isRestored = isOlderResourceVersion(listVersion, version);
-    if (isRestored || objects.some((each) => isOlderResourceVersion(version, each.resourceVersion)))
-      missed.abort();
+    const isRestored = isOlderVersion(listVersion, version);
+    if (isRestored || objects.some((each) => isOlderVersion(version, each.resourceVersion))) missed.abort();
     listed += objects.filter(({ object }) => resource.passes?.(object) ?? true).length;
   };
   try {

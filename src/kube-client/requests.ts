@@ -12,7 +12,7 @@ import {
   objectPath,
   groupVersionPath,
   type ResourceCollection,
-  type ObjectApiLocation,
+  type ObjectLocation,
 } from './paths.ts';
 
 type Client = Pick<KubeClient, 'request'>;
@@ -22,7 +22,7 @@ export type RequestOptions = Omit<KubeRequest, 'method' | 'path' | 'body'>;
 /** Null if the object does not exist, or its resource is not served. */
 export function get<T>(
   client: Client,
-  place: ObjectApiLocation<T>,
+  place: ObjectLocation<T>,
   options?: RequestOptions,
 ): Promise<T | null> {
   return getOrThrow(client, place, options).catch(nullOnErrorKind('not-found'));
@@ -31,7 +31,7 @@ export function get<T>(
 /** @throws KubeError `not-found` if the object does not exist */
 export function getOrThrow<T>(
   client: Client,
-  place: ObjectApiLocation<T>,
+  place: ObjectLocation<T>,
   options?: RequestOptions,
 ): Promise<T> {
   return send(client, { ...options, method: 'GET', path: objectPath(place) });
@@ -52,7 +52,7 @@ export function getApiResources(
 /** Also POSTs to a subresource, such as a ServiceAccount's `token`. */
 export function create<T>(
   client: Client,
-  target: ResourceCollection<T> | (ObjectApiLocation<T> & { readonly subresource: string }),
+  target: ResourceCollection<T> | (ObjectLocation<T> & { readonly subresource: string }),
   body: NoInfer<T>,
   options?: RequestOptions,
 ): Promise<T> {
@@ -63,7 +63,7 @@ export function create<T>(
 /** If `body` has a resource version, the write fails with a conflict unless that is the stored one. */
 export function update<T>(
   client: Client,
-  place: ObjectApiLocation<T>,
+  place: ObjectLocation<T>,
   body: NoInfer<T>,
   options?: RequestOptions,
 ): Promise<T> {
@@ -72,7 +72,7 @@ export function update<T>(
 
 export function patch<T>(
   client: Client,
-  place: ObjectApiLocation<T>,
+  place: ObjectLocation<T>,
   body: MergePatch<NoInfer<T>>,
   options?: RequestOptions,
 ): Promise<T> {
@@ -82,7 +82,7 @@ export function patch<T>(
 
 export async function remove(
   client: Client,
-  place: ObjectApiLocation<unknown>,
+  place: ObjectLocation<unknown>,
   options?: RequestOptions & { readonly body?: DeleteOptions },
 ): Promise<void> {
   await client.request({ ...options, method: 'DELETE', path: objectPath(place) });
@@ -100,7 +100,7 @@ export interface ObjectResponse<T> extends Pick<KubeResponse, 'dateMs' | 'warnin
 /** For callers that need the `Date` and `Warning` headers, or choose between create and update at run time. */
 export async function sendObjectRequest<T>(
   client: Client,
-  place: ObjectApiLocation<T>,
+  place: ObjectLocation<T>,
   request: ObjectRequest<NoInfer<T>>,
 ): Promise<ObjectResponse<T>> {
   const path = request.method === 'POST' ? collectionPath(place) : objectPath(place);

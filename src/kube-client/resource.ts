@@ -49,7 +49,7 @@ export interface WatchedObject<T> {
 }
 
 /** Both versions must be of the same collection. */
-export function isOlderResourceVersion(version: string, than: string): boolean {
+export function isOlderVersion(version: string, than: string): boolean {
   return (parseVersion(version) ?? 0) < (parseVersion(than) ?? 0);
 }
 

@@ -1,5 +1,5 @@
 /** Samples the API server's clock from `Date` headers. */
-import { serverTimestampResolutionMs, type Interval, type MonotonicMs } from '../core/time.ts';
+import { stampResolutionMs, type Interval, type MonotonicMs } from '../core/time.ts';
 import type { KubeClient, KubeRequest } from './client.ts';
 import { Loop } from '../runtime/loop.ts';
 import type { MonotonicClock, Sleep } from '../runtime/ports.ts';
@@ -12,8 +12,8 @@ export interface ServerTimeSample {
 }
 
 /** Bounds the API server's clock minus the local monotonic clock. */
-export function serverClockOffsetBounds({ sentAt, receivedAt, dateMs }: ServerTimeSample): Interval {
-  return { min: dateMs - receivedAt, max: dateMs + serverTimestampResolutionMs - sentAt };
+export function clockOffsetBounds({ sentAt, receivedAt, dateMs }: ServerTimeSample): Interval {
+  return { min: dateMs - receivedAt, max: dateMs + stampResolutionMs - sentAt };
 }
 
 interface ServerTimeSamplerOptions {

@@ -3,10 +3,10 @@ import type { KubeClient, KubeRequest } from './client.ts';
 import type { KubeError } from './errors.ts';
 import { listAt, textAt } from '../core/locks/json.ts';
 import type { Logger, MonotonicClock, Sleep } from '../runtime/ports.ts';
-import { collectionPath, type ObjectApiLocation } from './paths.ts';
+import { collectionPath, type ObjectLocation } from './paths.ts';
 import { sendObjectRequest, get, type ObjectRequest } from './requests.ts';
 import {
-  isOlderResourceVersion,
+  isOlderVersion,
   selectorQueryParams,
   parseWatchedObject,
   type WatchedObject,
@@ -29,7 +29,7 @@ export interface SingleObjectWatchOptions {
 
 export class SingleObjectWatch<T> {
   readonly #client: KubeClient;
-  readonly #place: ObjectApiLocation<T>;
+  readonly #place: ObjectLocation<T>;
   readonly #resource: WatchedResource<T>;
   readonly #watch: Watch<T>;
   readonly #onChange: () => void;
@@ -40,14 +40,14 @@ export class SingleObjectWatch<T> {
   /** The version of the last `poll`. Older events from a lagging watch are ignored. */
   #polledVersion = '';
 
-  constructor(place: ObjectApiLocation<T>, options: SingleObjectWatchOptions) {
+  constructor(place: ObjectLocation<T>, options: SingleObjectWatchOptions) {
     this.#client = options.client;
     this.#place = place;
     this.#onChange = options.onChange;
     const { client, clock, logger, what, onLost, sleep } = options;
     this.#resource = { ...place, fieldSelector: `metadata.name=${place.name}` };
     const update = (event: WatchedObject<T>, object: WatchedObject<T> | null = event): void => {
-      if (!isOlderResourceVersion(event.resourceVersion, this.#polledVersion)) this.#update(object);
+      if (!isOlderVersion(event.resourceVersion, this.#polledVersion)) this.#update(object);
     };
     const sink: WatchEventHandler<T> = {
       listed: (objects) => {

@@ -3,7 +3,7 @@
  * writes are safe to retry too.
  * SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/rest/with_retry.go
  */
-import { isKubeErrorOfKind, KubeError } from './errors.ts';
+import { isKubeError, KubeError } from './errors.ts';
 import type { MonotonicClock, Sleep } from '../runtime/ports.ts';
 
 interface Limits {
@@ -26,7 +26,7 @@ export async function retryThrottled<T>(
     try {
       return await send(attemptMs);
     } catch (error) {
-      if (!isKubeErrorOfKind(error, 'throttled') || retries === retriesMax) throw error;
+      if (!isKubeError(error, 'throttled') || retries === retriesMax) throw error;
       if (error.retryAfterMs === 0 || error.retryAfterMs >= leftMs()) throw error;
       await sleep(error.retryAfterMs, signal);
       if (signal.aborted) throw new KubeError('aborted', 'the request was given up');

@@ -4,7 +4,7 @@
  */
 import type { ObjectDeletedUnseen, WatchedObject } from './resource.ts';
 
-export class WatchedObjectUidTracker<T> {
+export class UidTracker<T> {
   readonly #passes: (object: T) => boolean;
   /** Uids by `namespace/name`. */
   readonly #known = new Map<string, string>();

@@ -10,24 +10,24 @@
 import type { MonotonicMs } from '../core/time.ts';
 import { Backoff, type BackoffOptions } from '../runtime/backoff.ts';
 import { responseBytesMax, type KubeClient, type KubeStream } from './client.ts';
-import { kubeErrorFromWatchEvent, KubeError } from './errors.ts';
+import { kubeErrorFromWatch, KubeError } from './errors.ts';
 import { asText, fieldsOf, objectAt, textAt } from '../core/locks/json.ts';
 import { JsonLinesParser } from './json-lines.ts';
-import { listPages, readCurrentResourceVersion } from './list.ts';
-import { WorkTimeSlicer, urgentWorkTimeSlices } from '../runtime/pacer.ts';
+import { listPages, readCurrentVersion } from './list.ts';
+import { TimeSlicer, urgentPace } from '../runtime/pacer.ts';
 import type { Logger, MonotonicClock, Sleep } from '../runtime/ports.ts';
 import { isWatchUpToDate } from './quiet.ts';
 import { collectionPath } from './paths.ts';
 import {
   acceptHeaderFor,
-  isOlderResourceVersion,
+  isOlderVersion,
   selectorQueryParams,
   parseWatchedObject,
   type ObjectDeletedUnseen,
   type WatchedObject,
   type WatchedResource,
 } from './resource.ts';
-import { WatchedObjectUidTracker } from './tracked.ts';
+import { UidTracker } from './tracked.ts';
 
 /**
  * Gets one call at a time, in resource version order. An object that stops passing the filter is delivered one last time, in its new state.
@@ -126,7 +126,7 @@ const eventDelayMs = 2_000;
  * The `reason` of the KubeError with which lockwarden aborts its own watches to reconnect them. Their back-off does not grow then, because
  * the code that reconnects limits its own rate.
  */
-export const deliberateReconnectErrorReason = 'Moved';
+export const reconnectReason = 'Moved';
 
 export class Watch<T> {
   readonly #client: KubeClient;
@@ -138,7 +138,7 @@ export class Watch<T> {
   readonly #random: () => number;
   readonly #compareEveryMs: WatchOptions['compareEveryMs'];
   readonly #backoff: Backoff;
-  readonly #tracked: WatchedObjectUidTracker<T>;
+  readonly #tracked: UidTracker<T>;
   readonly #stopping = new AbortController();
   #running: Promise<void> | null = null;
   /** Where the watch resumes; empty before the first list. */
@@ -179,7 +179,7 @@ export class Watch<T> {
     this.#random = options.random ?? Math.random;
     this.#compareEveryMs = options.compareEveryMs;
     this.#backoff = new Backoff({ ...options.backoff, random: this.#random });
-    this.#tracked = new WatchedObjectUidTracker(resource.passes ?? (() => true));
+    this.#tracked = new UidTracker(resource.passes ?? (() => true));
   }
 
   /** The API server need not be reachable yet. */
@@ -210,7 +210,7 @@ export class Watch<T> {
       if (error === null) continue;
       // A restarted API server has lost its watch history and answers 410 Gone. So the first 410 shows that the outage is over, and the new
       // list need not wait long.
-      if ((error.kind === 'gone' && !this.#hasExpired) || error.reason === deliberateReconnectErrorReason)
+      if ((error.kind === 'gone' && !this.#hasExpired) || error.reason === reconnectReason)
         this.#backoff.reset();
       this.#hasExpired ||= error.kind === 'gone';
       const retryInMs = this.#backoff.nextMs(error.retryAfterMs);
@@ -243,10 +243,7 @@ export class Watch<T> {
    * server causes no false alarm, because the current version is read from etcd.
    */
   async #isRestored(signal: AbortSignal): Promise<boolean> {
-    return isOlderResourceVersion(
-      await readCurrentResourceVersion(this.#client, this.#resource, signal),
-      this.#version,
-    );
+    return isOlderVersion(await readCurrentVersion(this.#client, this.#resource, signal), this.#version);
   }
 
   #report(error: KubeError, retryInMs: number): void {
@@ -271,7 +268,7 @@ export class Watch<T> {
     this.#mustList = true;
     this.#tracked.listBegins();
     const take = (objects: readonly WatchedObject<T>[], version: string): void => {
-      if (isOlderResourceVersion(version, this.#version)) {
+      if (isOlderVersion(version, this.#version)) {
         this.#logger.warn(
           {
             path: collectionPath(this.#resource),
@@ -333,7 +330,7 @@ export class Watch<T> {
   /** A process that has fallen behind gets thousands of events at once. Short pauses let it answer admission requests in between. */
   async #takeAll({ chunks }: KubeStream, over: AbortSignal): Promise<void> {
     const lines = new JsonLinesParser(responseBytesMax);
-    const pacer = new WorkTimeSlicer({ clock: this.#clock, sleep: this.#sleep }, over, urgentWorkTimeSlices);
+    const pacer = new TimeSlicer({ clock: this.#clock, sleep: this.#sleep }, over, urgentPace);
     for await (const chunk of chunks)
       await pacer.forEachOfBatch(lines.endedBy(chunk), (value) => this.#take(value));
   }
@@ -424,7 +421,7 @@ export class Watch<T> {
   #take(value: unknown): void {
     const { type, object: payload } = fieldsOf(value);
     // An ERROR event does not show that the watch is healthy, so it must neither reset the back-off nor restart the idle timer.
-    if (type === 'ERROR') throw kubeErrorFromWatchEvent(payload);
+    if (type === 'ERROR') throw kubeErrorFromWatch(payload);
     this.#status.lastEventAt = this.#clock.monotonicMs();
     if (this.#isSilent) this.#sink.connected();
     this.#isSilent = false;

@@ -8,7 +8,7 @@ import { unenforcedLockNames } from './built-in.ts';
 
 export const addOnNamespace = 'kube-system';
 /** Prints a policy that protects the add-ons' locks. */
-export const listAddOnLocksCommand = `lockwarden locks -n ${addOnNamespace}`;
+export const addOnLocksCommand = `lockwarden locks -n ${addOnNamespace}`;
 
 /** Kubernetes' own locks, and those named after a distribution or cloud provider. */
 const controlPlaneNames: readonly string[] = [

@@ -9,7 +9,7 @@
  */
 import { z } from 'zod';
 import { lockKinds } from '../core/lock.ts';
-import { enforcementActions, violationReasonDescriptions, type ViolationReason } from '../core/reasons.ts';
+import { enforcementActions, reasonDescriptions, type ViolationReason } from '../core/reasons.ts';
 import { durationRegexSource } from './duration.ts';
 
 export const apiGroup = 'lockwarden.dev';
@@ -25,7 +25,7 @@ const expressionMaxLength = 1024;
 /** From the mildest to the most aggressive. */
 export const deadHolderActions = ['Wait', 'Record', 'Release', 'ReleaseSilent'] as const;
 
-const reasonNames = Object.keys(violationReasonDescriptions) as [ViolationReason, ...ViolationReason[]];
+const reasonNames = Object.keys(reasonDescriptions) as [ViolationReason, ...ViolationReason[]];
 
 const enforcement = z.enum(enforcementActions);
 
@@ -367,7 +367,7 @@ export interface CustomKindDefinition {
   readonly status: z.ZodType;
 }
 
-export const lockPolicyKindDefinition = {
+export const lockPolicyDefinition = {
   kind: 'LockPolicy',
   plural: 'lockpolicies',
   shortName: 'lockpol',
@@ -377,7 +377,7 @@ export const lockPolicyKindDefinition = {
   status,
 } as const satisfies CustomKindDefinition;
 
-export const clusterLockPolicyKindDefinition = {
+export const clusterPolicyDefinition = {
   kind: 'ClusterLockPolicy',
   plural: 'clusterlockpolicies',
   shortName: 'clockpol',
@@ -422,6 +422,6 @@ export type LockPolicyObject = CustomResourceObject<PolicyStatus>;
 export const policyResources: Readonly<
   Record<'LockPolicy' | 'ClusterLockPolicy', CustomResourceEndpoint<PolicyStatus>>
 > = {
-  LockPolicy: { apiVersion, plural: lockPolicyKindDefinition.plural },
-  ClusterLockPolicy: { apiVersion, plural: clusterLockPolicyKindDefinition.plural },
+  LockPolicy: { apiVersion, plural: lockPolicyDefinition.plural },
+  ClusterLockPolicy: { apiVersion, plural: clusterPolicyDefinition.plural },
 };

@@ -3,13 +3,9 @@
  * warnings because their clients take them over early by design. The defaults depend only on names, never on content that a writer can put
  * into an object.
  */
-import {
-  matchesAnyName,
-  knownRuleBreakingPrograms,
-  knownProgramsWithBehavior,
-} from '../core/known-programs.ts';
+import { matchesAnyName, exceptedPrograms, programsWithHabit } from '../core/known-programs.ts';
 import type { LockRef } from '../core/lock.ts';
-import { isForeignLockInOwnNamespace } from '../core/neighbours.ts';
+import { isNeighbourLock } from '../core/neighbours.ts';
 import { enforcementSeverity, type Enforcement } from '../core/reasons.ts';
 import { builtInDefaults, type Settings } from '../core/settings.ts';
 import type { Labels } from './selector.ts';
@@ -27,7 +23,7 @@ export const nodeLeaseNamespace = 'kube-node-lease';
 export const enforcementLabel = 'lockwarden.dev/enforcement';
 
 /** An unknown value counts as `Audit`, so that a typo causes no rejections. */
-export function defaultEnforcementFromLabels(labels: Labels, unlabelled: Enforcement = 'Deny'): Enforcement {
+export function defaultEnforcementOf(labels: Labels, unlabelled: Enforcement = 'Deny'): Enforcement {
   const value = labels[enforcementLabel] ?? unlabelled;
   return Object.hasOwn(enforcementSeverity, value) ? (value as Enforcement) : 'Audit';
 }
@@ -41,7 +37,7 @@ export const excludedNamespaces: readonly string[] = [
   'kube-system',
   'kube-public',
   nodeLeaseNamespace,
-  ...knownProgramsWithBehavior('KeepsForNodes').map(({ namespace }) => namespace),
+  ...programsWithHabit('KeepsForNodes').map(({ namespace }) => namespace),
 ];
 
 /**
@@ -57,18 +53,18 @@ export function isExcludedNamespace(namespace: string): boolean {
 
 /** By default, these names are ignored in every namespace. `namespace` is where the program is usually installed. */
 export const nonElectionLeases: readonly { readonly namespace: string; readonly name: string }[] =
-  knownProgramsWithBehavior('ElectsNobody').flatMap(({ namespace, locks }) =>
+  programsWithHabit('ElectsNobody').flatMap(({ namespace, locks }) =>
     locks.map((name) => ({ namespace, name })),
   );
 
 /** Istio's candidates take these over by priority. They are recognised only in its usual namespace. */
 export const istioPreemptibleLocks = {
-  namespace: knownRuleBreakingPrograms.Istio.namespace,
-  pattern: knownRuleBreakingPrograms.Istio.locksAtHome,
+  namespace: exceptedPrograms.Istio.namespace,
+  pattern: exceptedPrograms.Istio.locksAtHome,
 };
 
 /** Patterns of the locks that candidates take from a live holder of lower priority, in any namespace. */
-const priorityLocks = knownProgramsWithBehavior('TakesByPriority').flatMap(({ locks }) => locks);
+const priorityLocks = programsWithHabit('TakesByPriority').flatMap(({ locks }) => locks);
 
 /** Patterns of the locks whose takeovers are not rejected in any namespace, unless a policy selects them by name. */
 export const unenforcedLockNames: readonly string[] = [
@@ -95,19 +91,19 @@ const warnOnly: Settings = {
 
 /** The settings of a lock that no policy covers. Null if it is excluded by default. */
 export function builtInSettings(lock: LockRef, ownNamespace: string): Settings | null {
-  if (isExcludedOrOwnNamespace(lock.namespace, ownNamespace)) return null;
+  if (isExcludedOrOwn(lock.namespace, ownNamespace)) return null;
   if (nonElectionLeases.some(({ name }) => name === lock.name)) return null;
   return isIstioLock(lock) ? warnOnly : builtInDefaults;
 }
 
 /** The webhook never fails closed in such a namespace. */
-export function isExcludedOrOwnNamespace(namespace: string, ownNamespace: string): boolean {
+export function isExcludedOrOwn(namespace: string, ownNamespace: string): boolean {
   return namespace === ownNamespace || isExcludedNamespace(namespace);
 }
 
-export function describeWhyLockIsExcluded(lock: LockRef, ownNamespace: string): string {
+export function whyExcluded(lock: LockRef, ownNamespace: string): string {
   const { namespace } = lock;
-  if (isForeignLockInOwnNamespace(lock, ownNamespace)) return 'it is in lockwarden’s own namespace';
+  if (isNeighbourLock(lock, ownNamespace)) return 'it is in lockwarden’s own namespace';
   if (namespace === ownNamespace) return 'it is lockwarden’s own';
   return isExcludedNamespace(namespace)
     ? `locks in ${namespace} are excluded unless a ClusterLockPolicy gives that name`

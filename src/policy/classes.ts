@@ -4,38 +4,32 @@
  * setting applies to the lock's whole namespace.
  */
 import { lockKinds, type LockKind } from '../core/lock.ts';
-import {
-  isExcludedOrOwnNamespace,
-  isExcludedNamespace,
-  nonElectionLeases,
-  excludedNamespaces,
-} from './built-in.ts';
+import { isExcludedOrOwn, isExcludedNamespace, nonElectionLeases, excludedNamespaces } from './built-in.ts';
 import type { EffectivePolicy } from './effective.ts';
-import { patternsWithTheirOverlaps } from './overlaps.ts';
-import { placeholderNameForPattern } from './pattern.ts';
+import { withOverlaps } from './overlaps.ts';
+import { placeholderNameFor } from './pattern.ts';
 import type { Policy } from './policy.ts';
 import type { PolicyStore } from './store.ts';
 
-export interface NamespacesWithWebhookSettings extends Pick<EffectivePolicy, 'renewals' | 'failurePolicy'> {
+export interface NamespaceClass extends Pick<EffectivePolicy, 'renewals' | 'failurePolicy'> {
   readonly namespaces: readonly string[];
 }
 
 /** The namespaces that deviate from the default, under which renewals are not sent and the webhook fails open. */
-export interface NamespacesByWebhookSettings {
+export interface NamespaceClasses {
   /** The API server does not call the webhook for these at all. They include lockwarden's own. */
   readonly unguarded: readonly string[];
-  readonly special: readonly NamespacesWithWebhookSettings[];
+  readonly special: readonly NamespaceClass[];
 }
 
 /** The result is sorted, so that the same policies always give the same webhook configuration. */
-export function groupNamespacesByWebhookSettings(
+export function classifyNamespaces(
   store: PolicyStore,
   kinds: readonly LockKind[],
   ownNamespace: string,
-): NamespacesByWebhookSettings {
+): NamespaceClasses {
   const known = byStore.get(store);
-  const classes =
-    known?.version === store.version ? known.classes : new Map<string, NamespacesByWebhookSettings>();
+  const classes = known?.version === store.version ? known.classes : new Map<string, NamespaceClasses>();
   byStore.set(store, { version: store.version, classes });
   return remembered(classes, `${ownNamespace} ${kinds.join()}`, () => classesOf(store, kinds, ownNamespace));
 }
@@ -43,7 +37,7 @@ export function groupNamespacesByWebhookSettings(
 /** A cache, because the leading replica asks every second. A change of policies recomputes only the affected namespace. */
 const byStore = new WeakMap<
   PolicyStore,
-  { readonly version: number; readonly classes: Map<string, NamespacesByWebhookSettings> }
+  { readonly version: number; readonly classes: Map<string, NamespaceClasses> }
 >();
 const byPolicies = new WeakMap<readonly Policy[], Map<string, string>>();
 
@@ -53,14 +47,8 @@ function remembered<Value>(cache: Map<string, Value>, key: string, compute: () =
   return value;
 }
 
-function classesOf(
-  store: PolicyStore,
-  kinds: readonly LockKind[],
-  ownNamespace: string,
-): NamespacesByWebhookSettings {
-  const guarded = [...store.namespaces]
-    .filter((name) => !isExcludedOrOwnNamespace(name, ownNamespace))
-    .sort();
+function classesOf(store: PolicyStore, kinds: readonly LockKind[], ownNamespace: string): NamespaceClasses {
+  const guarded = [...store.namespaces].filter((name) => !isExcludedOrOwn(name, ownNamespace)).sort();
   const byClass = Object.groupBy(guarded, (namespace) => {
     const policies = store.policiesFor(namespace);
     if (!policies.some(({ spec }) => spec.inspectRenewals === true || spec.failurePolicy === 'Fail'))
@@ -69,7 +57,7 @@ function classesOf(
     byPolicies.set(policies, classes);
     return remembered(classes, kinds.join(), () => classOf(store, namespace, kinds));
   });
-  const special: NamespacesWithWebhookSettings[] = [
+  const special: NamespaceClass[] = [
     { renewals: 'inspect', failurePolicy: 'Fail', namespaces: byClass['inspect Fail'] ?? [] },
     { renewals: 'skip', failurePolicy: 'Fail', namespaces: byClass['skip Fail'] ?? [] },
     { renewals: 'inspect', failurePolicy: 'Ignore', namespaces: byClass['inspect Ignore'] ?? [] },
@@ -89,8 +77,7 @@ function classOf(store: PolicyStore, namespace: string, kinds: readonly LockKind
     .filter(({ scope }) => scope.kinds.some((kind) => kinds.includes(kind)));
   const has = (pattern: string, field: 'renewals' | 'failurePolicy', value: string): boolean =>
     kinds.some(
-      (kind) =>
-        store.resolve({ kind, namespace, name: placeholderNameForPattern(pattern) })?.[field] === value,
+      (kind) => store.resolve({ kind, namespace, name: placeholderNameFor(pattern) })?.[field] === value,
     );
   const inspects = isOn(policies, 'inspectRenewals', (pattern) => has(pattern, 'renewals', 'inspect'));
   const fails = isOn(policies, 'failurePolicy', (pattern) => has(pattern, 'failurePolicy', 'Fail'));
@@ -119,12 +106,12 @@ function isOn(
   // LIMIT: each overlap is resolved against all policies. This adds a sixteenth to the work that the quotas in limits.ts allow a namespace
   // to cause.
   const limits = { overlaps: Math.min(256, 2_048 / policies.length), steps: 50_000 };
-  const { patterns, leftOut } = patternsWithTheirOverlaps(lists, limits);
+  const { patterns, leftOut } = withOverlaps(lists, limits);
   return leftOut.length > 0 || patterns.some((pattern) => !named.has(pattern) && isOnFor(pattern));
 }
 
 /** Only a ClusterLockPolicy with the exact name turns on protection in a namespace that is excluded by default, like `kube-system`. */
-export function isNamespaceNamedByLeasePolicy(store: PolicyStore, namespace: string): boolean {
+export function isNamedForLeases(store: PolicyStore, namespace: string): boolean {
   return isNamed(store, namespace, ['Lease']);
 }
 
@@ -139,9 +126,7 @@ function isNamed(store: PolicyStore, namespace: string, kinds: readonly LockKind
  * The Leases that elect nobody, and that no policy selects by name. An item has only a `name` if no policy selects it in any namespace. If
  * policies select it, but not where its program is usually installed, the item has that `namespace` too.
  */
-export function nonElectionLeasesWithoutPolicy(
-  store: PolicyStore,
-): readonly { namespace?: string; name: string }[] {
+export function ignoredLeases(store: PolicyStore): readonly { namespace?: string; name: string }[] {
   const all = [...store.policies].flatMap(({ inForce }) => inForce ?? []);
   return nonElectionLeases.flatMap(({ namespace, name }) => {
     const namesIt = ({ scope }: Policy): boolean =>

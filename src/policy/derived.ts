@@ -12,7 +12,7 @@ const burstMs = 3_000 * timeFactor;
 /** LIMIT: the value may be stale for at most this time after a policy has changed. */
 const restMsMax = 10_000;
 
-export class RateLimitedPolicyComputation<Value> {
+export class DerivedFromPolicies<Value> {
   readonly #store: Pick<PolicyStore, 'version'>;
   readonly #clock: { monotonicMs(): number };
   readonly #compute: () => Value;

@@ -6,7 +6,7 @@ const unitsMs = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 } as const;
 export const durationRegexSource = String.raw`(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+`;
 
 /** Null if the text is not a duration. */
-export function parseDurationToMs(text: string): number | null {
+export function parseDurationMs(text: string): number | null {
   if (!/^(?:\d+(?:\.\d+)?(?:ms|s|m|h))+$/.test(text)) return null;
   let ms = 0;
   for (const [, number, unit] of text.matchAll(/([\d.]+)(ms|s|m|h)/gy))
@@ -16,7 +16,5 @@ export function parseDurationToMs(text: string): number | null {
 
 /** A flag may also count days: `7d`, `1d12h`. */
 export function parseDurationFlagMs(text: string): number | null {
-  return parseDurationToMs(
-    text.replaceAll(/(?<![\d.])\d+(?:\.\d+)?d/g, (days) => `${24 * parseFloat(days)}h`),
-  );
+  return parseDurationMs(text.replaceAll(/(?<![\d.])\d+(?:\.\d+)?d/g, (days) => `${24 * parseFloat(days)}h`));
 }

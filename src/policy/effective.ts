@@ -1,35 +1,35 @@
 /** Merges the policies that cover a lock into its effective settings, and records the source of each value. */
 import {
   allViolationReasons,
-  compatibleEnforcementProfile,
+  compatibleProfile,
   milderEnforcement,
   enforcementSeverity,
-  strictEnforcementProfile,
+  strictProfile,
   type Enforcement,
   type ViolationReason,
 } from '../core/reasons.ts';
-import type { PolicyFloorSettings, Settings, SettingsBeforeStricterPolicy } from '../core/settings.ts';
+import type { PolicyFloorSettings, Settings, TightenedSettings } from '../core/settings.ts';
 import { isObject } from '../core/locks/json.ts';
 import { deadHolderActions } from './api.ts';
 import { enforcementLabel } from './built-in.ts';
 import { configuringFieldByRule, policyFieldsWithTrait, type PolicyFieldWithTrait } from './field-traits.ts';
 import {
-  clusterValuesToCheckUnderFloor,
-  clusterEnforcementKeptByFloor,
-  floorEnforcementForRule,
-  floorLimiterByField,
+  floorSettingsOf,
+  keptEnforcement,
+  floorEnforcementOf,
+  floorLimiters,
   mildestAllowedEnforcement,
-  rulesWaivedForHolderRenewals,
+  rulesSparingHolder,
   type FieldLimitedByFloor,
   type MergedPolicyValues,
-  type FloorWithClusterAndTeamValues,
+  type UnderFloor,
 } from './floor.ts';
 import {
-  defaultDeadHolderSettings,
+  defaultDeadHolder,
   type DeadHolderSettings,
-  type ValuesSetByOnePolicy,
+  type PolicyLayer,
   type Policy,
-  type SingleValuedPolicyField,
+  type SingleValuedField,
   type PolicyValues,
 } from './policy.ts';
 import { describePolicy, isPolicyRefString, type PolicyRef } from './policy-ref.ts';
@@ -45,14 +45,14 @@ export interface PolicyFieldConflict {
 
 const compoundFields = policyFieldsWithTrait('hasParts');
 
-interface ReplacedInheritedField {
+interface ReplacedField {
   readonly field: PolicyFieldWithTrait<'hasParts'>;
   readonly from: Policy;
   readonly by: Policy;
 }
 
-export interface ValueOverruledByFloor {
-  readonly field: FieldLimitedByFloor | RuleEnforcementFieldName;
+export interface OverruledValue {
+  readonly field: FieldLimitedByFloor | RuleFieldName;
   readonly policy: Policy;
   /** As messages name it: `floor of clusterlockpolicy/NAME`. */
   readonly floor: string;
@@ -74,8 +74,8 @@ export interface EffectivePolicy {
    */
   readonly changedBy?: ReadonlyMap<ViolationReason, string>;
   readonly conflicts: readonly PolicyFieldConflict[];
-  readonly replaced?: readonly ReplacedInheritedField[];
-  readonly overruled?: readonly ValueOverruledByFloor[];
+  readonly replaced?: readonly ReplacedField[];
+  readonly overruled?: readonly OverruledValue[];
 }
 
 const rules = allViolationReasons.map((reason) => [reason, `rules[${reason}]`] as const);
@@ -84,16 +84,16 @@ const strictness = (enforcement: Enforcement): number => enforcementSeverity[enf
 
 const unordered = (): number => 0;
 
-export type RuleEnforcementFieldName = `rules[${ViolationReason}]`;
+export type RuleFieldName = `rules[${ViolationReason}]`;
 
 /** Ranks the values of each field, for conflicts between equally specific policies. The highest wins, then the first policy. */
 const priorities: {
-  readonly [F in SingleValuedPolicyField | RuleEnforcementFieldName]: (value: PolicyValues[F]) => number;
+  readonly [F in SingleValuedField | RuleFieldName]: (value: PolicyValues[F]) => number;
 } = {
   profile: (profile) => Number(profile === 'Strict'),
   enforcement: strictness,
   ...(Object.fromEntries(rules.map(([, field]) => [field, strictness])) as Record<
-    RuleEnforcementFieldName,
+    RuleFieldName,
     typeof strictness
   >),
   tolerance: (ms) => -ms,
@@ -114,7 +114,7 @@ const otherFields = (Object.keys(priorities) as (keyof PolicyValues)[]).filter(
   (field) => !generalFields.some((each) => each === field),
 );
 
-const limitedFields = Object.keys(floorLimiterByField) as FieldLimitedByFloor[];
+const limitedFields = Object.keys(floorLimiters) as FieldLimitedByFloor[];
 
 const aboutTolerance: readonly ViolationReason[] = ['PrematureTakeover', 'PrematureRecreation'];
 
@@ -128,19 +128,19 @@ interface Snapshot {
 /** Call `applyGroup` for each group of equally specific policies, from the least to the most specific, then call `build` once. */
 export class EffectivePolicyBuilder {
   readonly #base: Settings;
-  readonly #values: ValuesSetByOnePolicy = {};
+  readonly #values: PolicyLayer = {};
   /** For each field, the inherited value that its most specific setter has replaced. */
-  readonly #inherited: ValuesSetByOnePolicy = {};
+  readonly #inherited: PolicyLayer = {};
   /** The values of the ClusterLockPolicies alone. Undefined if no LockPolicy covers the lock. */
-  #ofCluster: ValuesSetByOnePolicy | undefined;
+  #ofCluster: PolicyLayer | undefined;
   readonly #policies: Policy[] = [];
   readonly #sources = new Map<PolicyFieldName, string>();
   readonly #changedBy = new Map<ViolationReason, string>();
   /** For each field, the most specific policy that has set it, even if a floor later overrules the value. */
   readonly #setters = new Map<PolicyFieldName, Policy>();
   readonly #conflicts: PolicyFieldConflict[] = [];
-  readonly #replaced: ReplacedInheritedField[] = [];
-  readonly #overruled: ValueOverruledByFloor[] = [];
+  readonly #replaced: ReplacedField[] = [];
+  readonly #overruled: OverruledValue[] = [];
   /** The values of the ClusterLockPolicies alone, with their origins. Set only if both a floor and a LockPolicy cover the lock. */
   #cluster: Snapshot | undefined;
 
@@ -156,7 +156,7 @@ export class EffectivePolicyBuilder {
     }
     // Keep the rules that the built-in defaults relax for this lock, as they do for Istio's.
     for (const [reason, field] of rules)
-      if (base.enforcement[reason] !== compatibleEnforcementProfile[reason])
+      if (base.enforcement[reason] !== compatibleProfile[reason])
         this.#values[field] = milderEnforcement(base.enforcement[reason], ceiling);
   }
 
@@ -176,7 +176,7 @@ export class EffectivePolicyBuilder {
     const { origins, floors } = this.#applyFloors(wanted);
     const values = this.#merged();
     const floorSpecs = this.#policies.flatMap(({ spec }) => spec.floor ?? []);
-    const sparesHolder = rulesWaivedForHolderRenewals(floorSpecs, wanted.values, values, isKeptInspected);
+    const sparesHolder = rulesSparingHolder(floorSpecs, wanted.values, values, isKeptInspected);
     const tightened = this.#tightened(values);
     const withConditions = this.#policies.filter(({ conditions }) => conditions.length > 0);
     if (withConditions.length > 0)
@@ -206,7 +206,7 @@ export class EffectivePolicyBuilder {
   deniesDuplicates(): boolean {
     const field = 'rules[DuplicateIdentity]';
     const isKept = this.#policies.some(
-      ({ spec: { floor } }) => floor && floorEnforcementForRule(floor, 'DuplicateIdentity') === 'Deny',
+      ({ spec: { floor } }) => floor && floorEnforcementOf(floor, 'DuplicateIdentity') === 'Deny',
     );
     return (
       this.#setters.get(field)?.layer[field] === 'Deny' || (isKept && this.#ofCluster?.[field] === 'Deny')
@@ -217,14 +217,14 @@ export class EffectivePolicyBuilder {
    * The policies that have shortened the inherited tolerance or replaced the inherited exemptions, each with the value that it replaced.
    * Values that a floor has restored do not count.
    */
-  #tightened({ tolerance, exempt }: MergedPolicyValues): readonly SettingsBeforeStricterPolicy[] {
+  #tightened({ tolerance, exempt }: MergedPolicyValues): readonly TightenedSettings[] {
     const earlier = [this.#inherited, this.#ofCluster];
     const toleranceMs = Math.max(...earlier.map((layer) => layer?.tolerance ?? 0));
     const lists = new Set(earlier.flatMap((layer) => layer?.exempt ?? []));
     const by = (
       field: PolicyFieldName,
-      values: SettingsBeforeStricterPolicy['values'],
-    ): readonly SettingsBeforeStricterPolicy[] => {
+      values: TightenedSettings['values'],
+    ): readonly TightenedSettings[] => {
       const policy = this.#sources.get(field) ?? '';
       return isPolicyRefString(policy) ? [{ policy, values }] : [];
     };
@@ -297,10 +297,10 @@ export class EffectivePolicyBuilder {
           this.#localSetterOf(reason) !== undefined &&
           mildestAllowedEnforcement(floor, reason) === team.rules[reason];
         ofFloor[reason] = isImposed ? name : (inherited[reason] ?? name);
-        const isHeld = isImposed || clusterEnforcementKeptByFloor(under, reason) === team.rules[reason];
+        const isHeld = isImposed || keptEnforcement(under, reason) === team.rules[reason];
         if (isHeld && !isConfigured && team.rules[reason] !== 'Audit') origins[reason] = ofFloor[reason];
       }
-      return clusterValuesToCheckUnderFloor(under, tolerance, ofFloor) ?? [];
+      return floorSettingsOf(under, tolerance, ofFloor) ?? [];
     });
     // Rejections of early takeovers name the LockPolicy that has shortened the tolerance. If a takeover is too early for the
     // ClusterLockPolicy too, the floor's own check names that one.
@@ -310,14 +310,11 @@ export class EffectivePolicyBuilder {
     return { origins, floors: checks };
   }
 
-  #raiseRules(under: FloorWithClusterAndTeamValues, name: string): void {
+  #raiseRules(under: UnderFloor, name: string): void {
     const floor = `floor of ${name}`;
     for (const [reason, field] of rules) {
       const policy = this.#localSetterOf(reason);
-      const [own, kept] = [
-        mildestAllowedEnforcement(under.floor, reason),
-        clusterEnforcementKeptByFloor(under, reason),
-      ];
+      const [own, kept] = [mildestAllowedEnforcement(under.floor, reason), keptEnforcement(under, reason)];
       const least = enforcementSeverity[own] > enforcementSeverity[kept] ? own : kept;
       if (policy === undefined || enforcementSeverity[least] <= enforcementSeverity[under.team.rules[reason]])
         continue;
@@ -326,12 +323,12 @@ export class EffectivePolicyBuilder {
     }
   }
 
-  #limitValues(under: FloorWithClusterAndTeamValues, name: string): void {
+  #limitValues(under: UnderFloor, name: string): void {
     const floor = `floor of ${name}`;
     for (const field of limitedFields) {
       const policy = this.#setters.get(field);
       if (policy?.ref.kind !== 'LockPolicy') continue;
-      const value = floorLimiterByField[field](under);
+      const value = floorLimiters[field](under);
       if (value === undefined) continue;
       if (value !== under.team[field]) this.#set(field, value, floor);
       this.#overruled.push({ field, policy, floor, cluster: under.cluster });
@@ -347,7 +344,7 @@ export class EffectivePolicyBuilder {
     return setters.find((policy) => policy?.ref.kind === 'LockPolicy');
   }
 
-  #set<F extends keyof PolicyValues>(field: F, value: ValuesSetByOnePolicy[F], source: string): void {
+  #set<F extends keyof PolicyValues>(field: F, value: PolicyLayer[F], source: string): void {
     this.#values[field] = value;
     this.#sources.set(field, source);
   }
@@ -362,7 +359,7 @@ export class EffectivePolicyBuilder {
         this.#sources.get(field),
         this.#values.profile === 'Strict' &&
         (this.#values.enforcement ?? 'Deny') === 'Deny' &&
-        strictEnforcementProfile[reason] !== compatibleEnforcementProfile[reason]
+        strictProfile[reason] !== compatibleProfile[reason]
           ? this.#sources.get('profile')
           : undefined,
         this.#sources.get('enforcement'),
@@ -376,7 +373,7 @@ export class EffectivePolicyBuilder {
 
   #enforcement(): Settings['enforcement'] {
     const { profile, enforcement: ceiling = 'Deny' } = this.#values;
-    const result = { ...(profile === 'Strict' ? strictEnforcementProfile : compatibleEnforcementProfile) };
+    const result = { ...(profile === 'Strict' ? strictProfile : compatibleProfile) };
     for (const [reason, field] of rules)
       result[reason] = this.#values[field] ?? milderEnforcement(result[reason], ceiling);
     return result;
@@ -394,7 +391,7 @@ export class EffectivePolicyBuilder {
       conditions: this.#policies.flatMap(({ conditions }) => conditions),
       inspectRenewals: values.inspectRenewals ?? false,
       failurePolicy: values.failurePolicy ?? 'Ignore',
-      deadHolder: values.deadHolder ?? defaultDeadHolderSettings,
+      deadHolder: values.deadHolder ?? defaultDeadHolder,
     };
   }
 

@@ -11,7 +11,7 @@ export interface CelStepBudget {
 }
 
 /** LIMIT: all expressions for one write share these steps. Two nested loops over a user's 64 groups take about half. */
-export const celEvaluationStepsMax = 100_000;
+export const celStepsMax = 100_000;
 /**
  * LIMIT: strings and lists must be short, because the run time of `join` and `lastIndexOf` grows with the product of two lengths, and they
  * cannot be interrupted.

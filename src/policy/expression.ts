@@ -3,13 +3,13 @@
  * and loop nesting, so an accepted expression cannot fail on an absent field. expression-cost.ts limits their run time.
  */
 import { Environment, type ASTNode } from '@marcbachmann/cel-js';
-import type { LockWriteForCel } from '../core/view.ts';
-import { CelCostMeter, celEvaluationStepsMax, type CelStepBudget } from './expression-cost.ts';
+import type { CelWrite } from '../core/view.ts';
+import { CelCostMeter, celStepsMax, type CelStepBudget } from './expression-cost.ts';
 import { matchesPattern } from './pattern.ts';
 
 /** `why` is in lower case. */
 type CompiledExpression =
-  | { readonly ok: true; readonly holds: (view: LockWriteForCel) => boolean | null }
+  | { readonly ok: true; readonly holds: (view: CelWrite) => boolean | null }
   | { readonly ok: false; readonly why: string };
 
 /** LIMIT: three times as many as the longest expression that lockwarden ships. */
@@ -48,7 +48,7 @@ const environment = new Environment({
 
 const meter = new CelCostMeter(environment);
 /** All expressions for one write share a budget, so that a tenant gains no CPU time by adding policies. */
-const budgets = new WeakMap<LockWriteForCel, CelStepBudget>();
+const budgets = new WeakMap<CelWrite, CelStepBudget>();
 
 export function compileExpression(expression: string): CompiledExpression {
   try {
@@ -66,11 +66,8 @@ export function compileExpression(expression: string): CompiledExpression {
   }
 }
 
-function evaluate(
-  parsed: (context: Record<string, unknown>) => unknown,
-  view: LockWriteForCel,
-): boolean | null {
-  const budget = budgets.get(view) ?? { steps: celEvaluationStepsMax };
+function evaluate(parsed: (context: Record<string, unknown>) => unknown, view: CelWrite): boolean | null {
+  const budget = budgets.get(view) ?? { steps: celStepsMax };
   budgets.set(view, budget);
   try {
     const value = meter.within(budget, () =>
@@ -83,7 +80,7 @@ function evaluate(
 }
 
 /** The CEL library treats a JavaScript number as a double. */
-function typed(view: LockWriteForCel['before']): object {
+function typed(view: CelWrite['before']): object {
   return { ...view, transitions: BigInt(Math.trunc(view.transitions)) };
 }
 

@@ -1,6 +1,6 @@
 /** The properties of each policy field that floors, lint and the stand-in depend on. A new field does not compile without a row. */
 import type { ViolationReason } from '../core/reasons.ts';
-import type { SingleValuedPolicyField } from './policy.ts';
+import type { SingleValuedField } from './policy.ts';
 
 interface FieldTraits {
   /** The rules that exist only to enforce the field. Their rejections are attributed to the policy that sets it. */
@@ -46,26 +46,26 @@ const fieldTraits = {
   inspectRenewals: { configures: [], isChecked: false, hasParts: false, locksOut: false, relaxes: false },
   failurePolicy: { configures: [], isChecked: false, hasParts: false, locksOut: false, relaxes: false },
   deadHolder: { configures: [], isChecked: false, hasParts: false, locksOut: false, relaxes: false },
-} as const satisfies Record<SingleValuedPolicyField, FieldTraits>;
+} as const satisfies Record<SingleValuedField, FieldTraits>;
 
 type Trait = Exclude<keyof FieldTraits, 'configures'>;
 
 /** A record keyed by this type does not compile unless it handles all such fields. */
 export type PolicyFieldWithTrait<T extends Trait> = {
-  [F in SingleValuedPolicyField]: (typeof fieldTraits)[F][T] extends true ? F : never;
-}[SingleValuedPolicyField];
+  [F in SingleValuedField]: (typeof fieldTraits)[F][T] extends true ? F : never;
+}[SingleValuedField];
 
-const singleFields = Object.keys(fieldTraits) as readonly SingleValuedPolicyField[];
+const singleFields = Object.keys(fieldTraits) as readonly SingleValuedField[];
 
 export function policyFieldsWithTrait<T extends Trait>(trait: T): readonly PolicyFieldWithTrait<T>[] {
   return singleFields.filter((field): field is PolicyFieldWithTrait<T> => fieldTraits[field][trait]);
 }
 
-export function rulesConfiguredByField(field: SingleValuedPolicyField): readonly ViolationReason[] {
+export function rulesConfiguredByField(field: SingleValuedField): readonly ViolationReason[] {
   return fieldTraits[field].configures;
 }
 
 /** Maps each rule that rejects nothing by default to the policy field that activates it. */
-export const configuringFieldByRule: ReadonlyMap<ViolationReason, SingleValuedPolicyField> = new Map(
+export const configuringFieldByRule: ReadonlyMap<ViolationReason, SingleValuedField> = new Map(
   singleFields.flatMap((field) => rulesConfiguredByField(field).map((reason) => [reason, field] as const)),
 );

@@ -9,7 +9,7 @@
  */
 import {
   allViolationReasons,
-  compatibleEnforcementProfile,
+  compatibleProfile,
   milderEnforcement,
   enforcementSeverity,
   type Enforcement,
@@ -17,22 +17,22 @@ import {
 } from '../core/reasons.ts';
 import type { PolicyFloorSettings, Settings } from '../core/settings.ts';
 import { deadHolderActions, type ClusterLockPolicySpec } from './api.ts';
-import { parseDurationToMs } from './duration.ts';
+import { parseDurationMs } from './duration.ts';
 import { policyFieldsWithTrait } from './field-traits.ts';
-import type { DeadHolderSettings, Policy, SingleValuedPolicyField, PolicyValues } from './policy.ts';
+import type { DeadHolderSettings, Policy, SingleValuedField, PolicyValues } from './policy.ts';
 import {
-  intersectLeaseDurationBounds,
-  intersectCandidateLimits,
-  hasLeaseDurationBounds,
+  intersectBounds,
+  intersectCandidates,
+  hasDurationBounds,
   hasCandidateLimits,
-  durationBoundsRelaxedByOverride,
-  candidateLimitsRelaxedByOverride,
+  relaxedBounds,
+  relaxedCandidates,
 } from './requirements.ts';
 
 export type FloorSpec = NonNullable<ClusterLockPolicySpec['floor']>;
 
 /** A floor restricts `profile` and `enforcement` only through the rules that they set. */
-export type FieldLimitedByFloor = Exclude<SingleValuedPolicyField, 'profile' | 'enforcement' | 'message'>;
+export type FieldLimitedByFloor = Exclude<SingleValuedField, 'profile' | 'enforcement' | 'message'>;
 
 /** Fields that no policy sets have the built-in defaults. */
 export interface MergedPolicyValues extends Pick<PolicyValues, FieldLimitedByFloor> {
@@ -41,7 +41,7 @@ export interface MergedPolicyValues extends Pick<PolicyValues, FieldLimitedByFlo
 }
 
 /** `cluster` has the values of the ClusterLockPolicies alone, and `team` those with the LockPolicies. */
-export interface FloorWithClusterAndTeamValues {
+export interface UnderFloor {
   readonly floor: FloorSpec;
   readonly cluster: MergedPolicyValues;
   readonly team: MergedPolicyValues;
@@ -51,24 +51,20 @@ function ruleOf({ rules }: FloorSpec, reason: ViolationReason): Enforcement | un
   return rules?.findLast((rule) => rule.reason === reason)?.enforcement;
 }
 
-export function floorEnforcementForRule(floor: FloorSpec, reason: ViolationReason): Enforcement {
+export function floorEnforcementOf(floor: FloorSpec, reason: ViolationReason): Enforcement {
   return ruleOf(floor, reason) ?? floor.enforcement ?? 'Audit';
 }
 
 /** The mildest that a LockPolicy may set, however the ClusterLockPolicies enforce the rule. */
 export function mildestAllowedEnforcement(floor: FloorSpec, reason: ViolationReason): Enforcement {
   return (
-    ruleOf(floor, reason) ??
-    milderEnforcement(compatibleEnforcementProfile[reason], floorEnforcementForRule(floor, reason))
+    ruleOf(floor, reason) ?? milderEnforcement(compatibleProfile[reason], floorEnforcementOf(floor, reason))
   );
 }
 
 /** LockPolicies cannot relax this. */
-export function clusterEnforcementKeptByFloor(
-  { floor, cluster }: FloorWithClusterAndTeamValues,
-  reason: ViolationReason,
-): Enforcement {
-  return milderEnforcement(cluster.rules[reason], floorEnforcementForRule(floor, reason));
+export function keptEnforcement({ floor, cluster }: UnderFloor, reason: ViolationReason): Enforcement {
+  return milderEnforcement(cluster.rules[reason], floorEnforcementOf(floor, reason));
 }
 
 /**
@@ -76,15 +72,13 @@ export function clusterEnforcementKeptByFloor(
  * cluster warns of long leases and a LockPolicy rejects short ones, the LockPolicy's `Deny` applies only to its own bounds, so a long lease
  * still only gets a warning.
  */
-function capOf(under: FloorWithClusterAndTeamValues, reason: ViolationReason): Enforcement {
+function capOf(under: UnderFloor, reason: ViolationReason): Enforcement {
   const isStricter =
     enforcementSeverity[under.team.rules[reason]] > enforcementSeverity[under.cluster.rules[reason]];
-  return isStricter
-    ? clusterEnforcementKeptByFloor(under, reason)
-    : floorEnforcementForRule(under.floor, reason);
+  return isStricter ? keptEnforcement(under, reason) : floorEnforcementOf(under.floor, reason);
 }
 
-function holdsFully(under: FloorWithClusterAndTeamValues, ...reasons: readonly ViolationReason[]): boolean {
+function holdsFully(under: UnderFloor, ...reasons: readonly ViolationReason[]): boolean {
   return reasons.every((reason) => capOf(under, reason) === 'Deny');
 }
 
@@ -93,25 +87,25 @@ function holdsFully(under: FloorWithClusterAndTeamValues, ...reasons: readonly V
  * LockPolicy's own value, writes are checked against the ClusterLockPolicies' too (`PolicyFloorSettings`). A new field does not compile
  * until it is listed here.
  */
-export const floorLimiterByField: {
-  readonly [F in FieldLimitedByFloor]: (under: FloorWithClusterAndTeamValues) => PolicyValues[F] | undefined;
+export const floorLimiters: {
+  readonly [F in FieldLimitedByFloor]: (under: UnderFloor) => PolicyValues[F] | undefined;
 } = {
   tolerance(under) {
     const { floor, cluster, team } = under;
-    const max = parseDurationToMs(floor.toleranceMax ?? '');
+    const max = parseDurationMs(floor.toleranceMax ?? '');
     if (team.tolerance <= (max ?? cluster.tolerance)) return undefined;
     return max ?? (holdsFully(under, 'PrematureTakeover') ? cluster : team).tolerance;
   },
   leaseDuration(under) {
     const [inherited, own] = [under.cluster.leaseDuration, under.team.leaseDuration];
-    if (!hasLeaseDurationBounds(durationBoundsRelaxedByOverride(inherited, own))) return undefined;
-    return holdsFully(under, 'LeaseDurationOutOfBounds') ? intersectLeaseDurationBounds(inherited, own) : own;
+    if (!hasDurationBounds(relaxedBounds(inherited, own))) return undefined;
+    return holdsFully(under, 'LeaseDurationOutOfBounds') ? intersectBounds(inherited, own) : own;
   },
   candidates(under) {
     const [inherited, own] = [under.cluster.candidates, under.team.candidates];
-    if (!hasCandidateLimits(candidateLimitsRelaxedByOverride(inherited, own))) return undefined;
+    if (!hasCandidateLimits(relaxedCandidates(inherited, own))) return undefined;
     return holdsFully(under, 'CandidateNotAllowed', 'HolderMismatch')
-      ? intersectCandidateLimits(inherited, own)
+      ? intersectCandidates(inherited, own)
       : own;
   },
   deletion(under) {
@@ -131,8 +125,7 @@ export const floorLimiterByField: {
   // Only if the floor demands `Deny` for some rule, because failing closed cannot merely warn.
   failurePolicy({ floor, cluster, team }) {
     const isRelaxed = cluster.failurePolicy === 'Fail' && team.failurePolicy !== 'Fail';
-    return isRelaxed &&
-      allViolationReasons.some((reason) => floorEnforcementForRule(floor, reason) === 'Deny')
+    return isRelaxed && allViolationReasons.some((reason) => floorEnforcementOf(floor, reason) === 'Deny')
       ? 'Fail'
       : undefined;
   },
@@ -145,14 +138,11 @@ const rankOf = (action: DeadHolderSettings['action']): number => deadHolderActio
  * An early release lets the next candidate in before the lease has expired. `container` is restricted too, because naming one that exits
  * early would trigger such a release.
  */
-function limitDeadHolder(under: FloorWithClusterAndTeamValues): DeadHolderSettings | undefined {
+function limitDeadHolder(under: UnderFloor): DeadHolderSettings | undefined {
   const [inherited, own] = [under.cluster.deadHolder, under.team.deadHolder];
-  if (
-    rankOf(own.action) < rankOf('Release') ||
-    clusterEnforcementKeptByFloor(under, 'PrematureTakeover') !== 'Deny'
-  )
+  if (rankOf(own.action) < rankOf('Release') || keptEnforcement(under, 'PrematureTakeover') !== 'Deny')
     return undefined;
-  const mayRelease = floorEnforcementForRule(under.floor, 'DeadHolderTakeover') !== 'Deny';
+  const mayRelease = floorEnforcementOf(under.floor, 'DeadHolderTakeover') !== 'Deny';
   const most = mayRelease && inherited.action !== 'ReleaseSilent' ? 'Release' : inherited.action;
   const action = rankOf(own.action) > rankOf(most) ? most : own.action;
   const container = mayRelease || own.container === null ? own.container : inherited.container;
@@ -170,7 +160,7 @@ const aboutRenewals: readonly ViolationReason[] = [
  * Whether a floor may overrule a LockPolicy's `inspectRenewals: false` in a namespace. The renewals of all locks in that namespace then
  * reach the webhook, even for locks that the floor does not cover.
  */
-export function floorForcesRenewalInspection(ofNamespace: readonly Policy[]): boolean {
+export function floorForcesInspection(ofNamespace: readonly Policy[]): boolean {
   const sets = (kind: Policy['ref']['kind'], value: boolean): boolean =>
     ofNamespace.some(({ ref, layer }) => ref.kind === kind && layer.inspectRenewals === value);
   const hasFloor = ofNamespace.some(({ spec }) => spec.floor !== undefined);
@@ -182,7 +172,7 @@ export function floorForcesRenewalInspection(ofNamespace: readonly Policy[]): bo
  * every renewal, and would lose its lock. A floor can still demand the rejection by listing the rule. `wanted` and `actual` are the values
  * before and after the floors.
  */
-export function rulesWaivedForHolderRenewals(
+export function rulesSparingHolder(
   floors: readonly FloorSpec[],
   wanted: MergedPolicyValues,
   actual: MergedPolicyValues,
@@ -203,8 +193,8 @@ const checkedFields = policyFieldsWithTrait('isChecked');
  * The ClusterLockPolicies' values that each write must satisfy too. Null if the LockPolicies override none that writes are checked against.
  * `toleranceMs` is the lock's tolerance after all floors.
  */
-export function clusterValuesToCheckUnderFloor(
-  under: FloorWithClusterAndTeamValues,
+export function floorSettingsOf(
+  under: UnderFloor,
   toleranceMs: number,
   origins: NonNullable<Settings['origins']>,
 ): PolicyFloorSettings | null {
@@ -218,9 +208,9 @@ export function clusterValuesToCheckUnderFloor(
     ) as PolicyFloorSettings['atMost'],
     values: {
       toleranceMs: Math.max(cluster.tolerance, floor.toleranceMax === undefined ? 0 : toleranceMs),
-      leaseDurationMs: durationBoundsRelaxedByOverride(cluster.leaseDuration, team.leaseDuration),
+      leaseDurationMs: relaxedBounds(cluster.leaseDuration, team.leaseDuration),
       candidates: {
-        ...candidateLimitsRelaxedByOverride(candidates, team.candidates),
+        ...relaxedCandidates(candidates, team.candidates),
         holderCondition: candidates.holderCondition,
       },
       deletion,

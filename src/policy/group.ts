@@ -6,13 +6,7 @@
  *
  * INVARIANT: the quota admits the oldest policies, whatever the order in which they arrive, so all replicas and CLI commands agree.
  */
-import {
-  combineQuotaUsage,
-  describeExceededPolicyQuota,
-  zeroPolicyQuotaUsage,
-  quotaUsageOfPolicy,
-  type PolicyQuotaUsage,
-} from './limits.ts';
+import { combineQuotaUsage, exceededQuota, noQuotaUsage, quotaUsageOf, type QuotaUsage } from './limits.ts';
 import { parsePolicy, type PolicyValidationError, type Policy, type UnvalidatedPolicy } from './policy.ts';
 import type { PolicyRef } from './policy-ref.ts';
 
@@ -31,10 +25,10 @@ export interface StoredPolicy {
 type GroupMember = { -readonly [Field in keyof StoredPolicy]: StoredPolicy[Field] } & {
   /** Sorts by age, then by name. */
   readonly order: string;
-  weight: PolicyQuotaUsage;
+  weight: QuotaUsage;
 };
 
-export class PoliciesOfNamespaceOrCluster {
+export class PolicyGroup {
   readonly #isLimited: boolean;
   readonly #byName = new Map<string, GroupMember>();
   /** Oldest first. */
@@ -59,14 +53,14 @@ export class PoliciesOfNamespaceOrCluster {
   put(object: UnvalidatedPolicy): StoredPolicy {
     const entry = this.#byName.get(object.ref.name) ?? this.#insert(object);
     entry.generation = object.generation;
-    entry.weight = quotaUsageOfPolicy(object.spec);
+    entry.weight = quotaUsageOf(object.spec);
     this.#applyLimits(entry);
     if (entry.overLimit !== undefined) return entry;
     const parsed = parsePolicy(object);
     entry.faults = parsed.ok ? [] : parsed.faults;
     entry.inForce = parsed.ok ? parsed.policy : lastValidOf(object, entry.inForce);
     if (!parsed.ok && entry.inForce !== null) {
-      entry.weight = combineQuotaUsage(entry.weight, quotaUsageOfPolicy(entry.inForce.spec), Math.max);
+      entry.weight = combineQuotaUsage(entry.weight, quotaUsageOf(entry.inForce.spec), Math.max);
       this.#applyLimits(entry);
     }
     return entry;
@@ -91,8 +85,8 @@ export class PoliciesOfNamespaceOrCluster {
     const others = this.#entries.filter((each) => each.ref.name !== ref.name);
     const isKnown = this.#byName.has(ref.name);
     const counted = others.filter(({ overLimit }) => !isKnown || overLimit === undefined);
-    return describeExceededPolicyQuota(
-      counted.reduce((sum, { weight }) => combineQuotaUsage(sum, weight), quotaUsageOfPolicy(spec)),
+    return exceededQuota(
+      counted.reduce((sum, { weight }) => combineQuotaUsage(sum, weight), quotaUsageOf(spec)),
     );
   }
 
@@ -104,7 +98,7 @@ export class PoliciesOfNamespaceOrCluster {
       inForce: null,
       faults: [],
       order,
-      weight: zeroPolicyQuotaUsage,
+      weight: noQuotaUsage,
     };
     this.#byName.set(ref.name, entry);
     this.#entries.splice(this.#entries.findLastIndex((other) => other.order < order) + 1, 0, entry);
@@ -117,7 +111,7 @@ export class PoliciesOfNamespaceOrCluster {
    */
   #applyLimits(changed?: GroupMember): void {
     if (!this.#isLimited) return;
-    let total = zeroPolicyQuotaUsage;
+    let total = noQuotaUsage;
     let limit: string | undefined;
     for (const entry of this.#entries) {
       if (limit !== undefined && entry.overLimit !== undefined) {
@@ -125,7 +119,7 @@ export class PoliciesOfNamespaceOrCluster {
         return;
       }
       total = combineQuotaUsage(total, entry.weight);
-      limit ??= describeExceededPolicyQuota(total) ?? undefined;
+      limit ??= exceededQuota(total) ?? undefined;
       if (limit === undefined) entry.overLimit = undefined;
       else leaveOut(entry, limit);
     }
@@ -139,7 +133,7 @@ function leaveOut(entry: GroupMember, limit: string): void {
 }
 
 /** A policy that was over the quota fits again. Its content was not kept, so it has no effect until it is read again. */
-export function mustReloadPolicyBackWithinQuota({ inForce, faults, overLimit }: StoredPolicy): boolean {
+export function needsReload({ inForce, faults, overLimit }: StoredPolicy): boolean {
   return inForce === null && faults.length === 0 && overLimit === undefined;
 }
 

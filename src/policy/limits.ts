@@ -1,7 +1,7 @@
 /** Quotas on the LockPolicies of one namespace, because all tenants share the memory and the single thread of each replica. */
 import { jsonValueAt, listAt, textAt } from '../core/locks/json.ts';
 
-export interface PolicyQuotaUsage {
+export interface QuotaUsage {
   readonly policies: number;
   /** The policies that select locks by a wildcard, or select all. */
   readonly wide: number;
@@ -14,7 +14,7 @@ export interface PolicyQuotaUsage {
  * LIMIT: after each change, the leading replica compares every name pattern of the namespace with every policy, and a compiled CEL
  * expression takes a hundred times the memory of its text. `bench/tenants.ts` measures the worst cases.
  */
-const limits: readonly (readonly [max: number, what: string, of: (total: PolicyQuotaUsage) => number])[] = [
+const limits: readonly (readonly [max: number, what: string, of: (total: QuotaUsage) => number])[] = [
   [256, 'LockPolicies', ({ policies }) => policies],
   [512, 'name patterns in its LockPolicies', ({ patterns }) => patterns],
   [
@@ -26,7 +26,7 @@ const limits: readonly (readonly [max: number, what: string, of: (total: PolicyQ
   [262_144, 'characters in its LockPolicies', ({ characters }) => characters],
 ];
 
-export const zeroPolicyQuotaUsage: PolicyQuotaUsage = {
+export const noQuotaUsage: QuotaUsage = {
   policies: 0,
   wide: 0,
   patterns: 0,
@@ -35,7 +35,7 @@ export const zeroPolicyQuotaUsage: PolicyQuotaUsage = {
 };
 
 /** The spec need not be valid. */
-export function quotaUsageOfPolicy(spec: unknown): PolicyQuotaUsage {
+export function quotaUsageOf(spec: unknown): QuotaUsage {
   const names = listAt(spec, 'match', 'names');
   const patterns = [...names, ...listAt(spec, 'match', 'excludeNames')];
   const expressions = listAt(spec, 'conditions').map((condition) => textAt(condition, 'expression'));
@@ -54,10 +54,10 @@ export function quotaUsageOfPolicy(spec: unknown): PolicyQuotaUsage {
 }
 
 export function combineQuotaUsage(
-  a: PolicyQuotaUsage,
-  b: PolicyQuotaUsage,
+  a: QuotaUsage,
+  b: QuotaUsage,
   by = (x: number, y: number): number => x + y,
-): PolicyQuotaUsage {
+): QuotaUsage {
   return {
     policies: by(a.policies, b.policies),
     wide: by(a.wide, b.wide),
@@ -68,7 +68,7 @@ export function combineQuotaUsage(
 }
 
 /** A phrase for the first quota that is exceeded, or null. */
-export function describeExceededPolicyQuota(total: PolicyQuotaUsage): string | null {
+export function exceededQuota(total: QuotaUsage): string | null {
   const exceeded = limits.find(([max, , of]) => of(total) > max);
   if (exceeded === undefined) return null;
   const [max, what] = exceeded;

@@ -1,25 +1,23 @@
 /** Validates Kubernetes names, and makes up a valid name that matches a wildcard pattern. */
 
-export type LockOrNamespaceNameKind = 'lock' | 'namespace';
+export type NameKind = 'lock' | 'namespace';
 
 /**
  * A lock's name is a DNS subdomain, and a namespace's a DNS label.
  * SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/
  */
-const forms: Readonly<
-  Record<LockOrNamespaceNameKind, { readonly form: RegExp; readonly lengthMax: number }>
-> = {
+const forms: Readonly<Record<NameKind, { readonly form: RegExp; readonly lengthMax: number }>> = {
   lock: { form: /^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/, lengthMax: 253 },
   namespace: { form: /^[a-z0-9]([-a-z0-9]*[a-z0-9])?$/, lengthMax: 63 },
 };
 
-export function isValidName(name: string, kind: LockOrNamespaceNameKind): boolean {
+export function isValidName(name: string, kind: NameKind): boolean {
   const { form, lengthMax } = forms[kind];
   return name.length <= lengthMax && form.test(name);
 }
 
 /** Null if no valid name matches the pattern. */
-export function exampleNameForPattern(pattern: string, kind: LockOrNamespaceNameKind): string | null {
+export function exampleNameFor(pattern: string, kind: NameKind): string | null {
   const shortest = pattern.replaceAll(/\*+/g, (_, at: number) => {
     const before = pattern[at - 1] ?? '';
     const after = /[^*]/.exec(pattern.slice(at))?.[0] ?? '';

@@ -23,7 +23,7 @@ interface Budget {
   steps: number;
 }
 
-export function patternsWithTheirOverlaps(
+export function withOverlaps(
   lists: readonly (readonly string[])[],
   limits: Readonly<Budget>,
 ): PatternOverlaps {

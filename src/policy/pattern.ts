@@ -40,7 +40,7 @@ function containsInOrder(pieces: readonly string[], text: string): boolean {
 }
 
 /** Stands for all names of a pattern. No real name contains a NUL character, so narrower patterns do not match it. */
-export function placeholderNameForPattern(pattern: string): string {
+export function placeholderNameFor(pattern: string): string {
   return pattern.replaceAll('*', '\u0000');
 }
 

@@ -3,12 +3,12 @@ import type { z } from 'zod';
 import type { Enforcement, ViolationReason } from '../core/reasons.ts';
 import type { AllowedCandidates, CompiledPolicyCondition, Settings } from '../core/settings.ts';
 import {
-  clusterLockPolicyKindDefinition,
-  lockPolicyKindDefinition,
+  clusterPolicyDefinition,
+  lockPolicyDefinition,
   type ClusterLockPolicySpec,
   type deadHolderActions,
 } from './api.ts';
-import { parseDurationToMs } from './duration.ts';
+import { parseDurationMs } from './duration.ts';
 import { compileExpression } from './expression.ts';
 import { describePolicy, type PolicyRef } from './policy-ref.ts';
 import { PolicyLockMatcher } from './scope.ts';
@@ -19,7 +19,7 @@ export interface DeadHolderSettings {
   readonly container: string | null;
 }
 
-export const defaultDeadHolderSettings: DeadHolderSettings = { action: 'Wait', container: null };
+export const defaultDeadHolder: DeadHolderSettings = { action: 'Wait', container: null };
 
 /** The fields that a more specific policy can override, by the names that messages show. Durations are in milliseconds. */
 export interface PolicyValues extends Record<`rules[${ViolationReason}]`, Enforcement> {
@@ -37,13 +37,13 @@ export interface PolicyValues extends Record<`rules[${ViolationReason}]`, Enforc
 }
 
 /** A table keyed by this type does not compile if it omits a field. */
-export type SingleValuedPolicyField = Exclude<
+export type SingleValuedField = Exclude<
   keyof ClusterLockPolicySpec,
   'match' | 'floor' | 'rules' | 'conditions'
 >;
 
 /** Unset fields are inherited from less specific policies. */
-export type ValuesSetByOnePolicy = { [Field in keyof PolicyValues]?: PolicyValues[Field] | undefined };
+export type PolicyLayer = { [Field in keyof PolicyValues]?: PolicyValues[Field] | undefined };
 
 export interface UnvalidatedPolicy {
   readonly ref: PolicyRef;
@@ -58,7 +58,7 @@ export interface UnvalidatedPolicy {
 export interface Policy extends UnvalidatedPolicy {
   readonly spec: ClusterLockPolicySpec;
   readonly scope: PolicyLockMatcher;
-  readonly layer: Readonly<ValuesSetByOnePolicy>;
+  readonly layer: Readonly<PolicyLayer>;
   readonly conditions: readonly CompiledPolicyCondition[];
 }
 
@@ -66,7 +66,7 @@ interface PolicyCondition extends CompiledPolicyCondition {
   readonly readsRequester: boolean;
 }
 
-export function conditionDependsOnRequester(condition: CompiledPolicyCondition): boolean {
+export function dependsOnRequester(condition: CompiledPolicyCondition): boolean {
   return (condition as Partial<PolicyCondition>).readsRequester ?? true;
 }
 
@@ -96,7 +96,7 @@ const faultsMax = 10;
 /** Never throws: any input gives a policy or at least one error. */
 export function parsePolicy({ ref, generation, spec: input }: UnvalidatedPolicy): ParsedPolicy {
   const schema: z.ZodType<ClusterLockPolicySpec> =
-    ref.kind === 'LockPolicy' ? lockPolicyKindDefinition.spec : clusterLockPolicyKindDefinition.spec;
+    ref.kind === 'LockPolicy' ? lockPolicyDefinition.spec : clusterPolicyDefinition.spec;
   const { data: spec = {}, error } = schema.safeParse(input ?? {});
   const faults = (error?.issues ?? []).map(({ path, message, code }): PolicyValidationError => ({
     ...faultAt(path, message),
@@ -128,14 +128,14 @@ function layerOf(
   spec: ClusterLockPolicySpec,
   ref: PolicyRef,
   faults: PolicyValidationError[],
-): { [Field in SingleValuedPolicyField]: PolicyValues[Field] | undefined } {
+): { [Field in SingleValuedField]: PolicyValues[Field] | undefined } {
   const { rules = [], leaseDuration, candidates, exempt, deadHolder } = spec;
-  const tolerance = parseDurationToMs(spec.tolerance ?? '');
+  const tolerance = parseDurationMs(spec.tolerance ?? '');
   if (tolerance !== null && tolerance > toleranceMsMax)
     faults.push(faultAt(['tolerance'], `at most ${toleranceMsMax / 1_000}s`));
 
-  const min = parseDurationToMs(leaseDuration?.min ?? '');
-  const max = parseDurationToMs(leaseDuration?.max ?? '');
+  const min = parseDurationMs(leaseDuration?.min ?? '');
+  const max = parseDurationMs(leaseDuration?.max ?? '');
   if (min !== null && max !== null && min > max)
     faults.push(faultAt(['leaseDuration'], 'min must not be longer than max'));
 

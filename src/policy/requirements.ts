@@ -4,19 +4,19 @@ import type { AllowedCandidates, Settings } from '../core/settings.ts';
 type Bounds = Settings['leaseDurationMs'];
 
 /** The inherited bounds that `own` widens or omits. The others are null. */
-export function durationBoundsRelaxedByOverride({ min, max }: Bounds, own: Bounds): Bounds {
+export function relaxedBounds({ min, max }: Bounds, own: Bounds): Bounds {
   return {
     min: min !== null && (own.min ?? 0) < min ? min : null,
     max: max !== null && (own.max ?? Infinity) > max ? max : null,
   };
 }
 
-export function intersectLeaseDurationBounds(inherited: Bounds, own: Bounds): Bounds {
-  const { min, max } = durationBoundsRelaxedByOverride(inherited, own);
+export function intersectBounds(inherited: Bounds, own: Bounds): Bounds {
+  const { min, max } = relaxedBounds(inherited, own);
   return { min: min ?? own.min, max: max ?? own.max };
 }
 
-export function hasLeaseDurationBounds({ min, max }: Bounds): boolean {
+export function hasDurationBounds({ min, max }: Bounds): boolean {
   return (min ?? max) !== null;
 }
 
@@ -26,7 +26,7 @@ const strictness = { Any: 0, PodNamePrefix: 1, PodName: 2 } as const;
  * The inherited restrictions that `own` widens or omits. CEL expressions can be compared only by their text, so any different one counts as
  * wider.
  */
-export function candidateLimitsRelaxedByOverride(
+export function relaxedCandidates(
   { usernames, holder, holderCondition }: AllowedCandidates,
   own: AllowedCandidates,
 ): AllowedCandidates {
@@ -38,10 +38,7 @@ export function candidateLimitsRelaxedByOverride(
 }
 
 /** The result has room for only one `holderExpression`, so the caller must check the inherited one separately. */
-export function intersectCandidateLimits(
-  inherited: AllowedCandidates,
-  own: AllowedCandidates,
-): AllowedCandidates {
+export function intersectCandidates(inherited: AllowedCandidates, own: AllowedCandidates): AllowedCandidates {
   return {
     usernames:
       own.usernames?.filter((name) => inherited.usernames?.includes(name) ?? true) ?? inherited.usernames,

@@ -10,7 +10,7 @@ import type { Enforcement } from '../core/reasons.ts';
 import { builtInDefaults } from '../core/settings.ts';
 import { builtInSettings, isExcludedNamespace } from './built-in.ts';
 import { EffectivePolicyBuilder, type EffectivePolicy } from './effective.ts';
-import { floorForcesRenewalInspection } from './floor.ts';
+import { floorForcesInspection } from './floor.ts';
 import type { Policy } from './policy.ts';
 import { describePolicy } from './policy-ref.ts';
 import type { Labels } from './selector.ts';
@@ -64,8 +64,8 @@ export function resolveEffectivePolicy(
 
   // The first check is nearly always false, and cheaper than filtering by namespace.
   const isKeptInspected =
-    floorForcesRenewalInspection(policies) &&
-    floorForcesRenewalInspection(
+    floorForcesInspection(policies) &&
+    floorForcesInspection(
       policies.filter(({ scope }) => scope.namespaceRank(lock.namespace, namespaceLabels) !== null),
     );
   const key = [

@@ -7,7 +7,7 @@
  * SOURCE: https://fluxcd.io/flux/components/kustomize/kustomizations/#prune
  * SOURCE: https://helm.sh/docs/howto/charts_tips_and_tricks/#tell-helm-not-to-uninstall-a-resource
  */
-export const keepOnUninstallAnnotations = {
+export const keepAnnotations = {
   'argocd.argoproj.io/sync-options': 'Prune=false,Delete=false',
   'helm.sh/resource-policy': 'keep',
   'kustomize.toolkit.fluxcd.io/prune': 'disabled',

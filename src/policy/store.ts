@@ -1,8 +1,8 @@
 /** Keeps the policies in force and the effective settings of locks in memory, so that no admission request waits for a read. */
 import type { LockRef } from '../core/lock.ts';
 import type { Enforcement } from '../core/reasons.ts';
-import { defaultEnforcementFromLabels } from './built-in.ts';
-import { PoliciesOfNamespaceOrCluster, type StoredPolicy } from './group.ts';
+import { defaultEnforcementOf } from './built-in.ts';
+import { PolicyGroup, type StoredPolicy } from './group.ts';
 import type { Policy, UnvalidatedPolicy } from './policy.ts';
 import type { PolicyRef } from './policy-ref.ts';
 import type { EffectivePolicy } from './effective.ts';
@@ -47,7 +47,7 @@ export class PolicyStore {
   /** The results that namespaces without LockPolicies share, by the set of policies that cover a lock. */
   readonly #shared = new Map<string, EffectivePolicy>();
   /** By namespace, so that a change need not scan them all. ClusterLockPolicies are under the empty string. */
-  readonly #groups = new Map<string, PoliciesOfNamespaceOrCluster>();
+  readonly #groups = new Map<string, PolicyGroup>();
   #version = 0;
 
   /**
@@ -72,7 +72,7 @@ export class PolicyStore {
 
   /** The cluster's default enforcement. No rule is enforced more strictly, unless a policy says so. */
   get enforcement(): Enforcement {
-    return defaultEnforcementFromLabels(this.labelsOf(this.#ownNamespace), this.#unlabelled);
+    return defaultEnforcementOf(this.labelsOf(this.#ownNamespace), this.#unlabelled);
   }
 
   /** Known from a Namespace object, or from a LockPolicy in them. */
@@ -95,7 +95,7 @@ export class PolicyStore {
     object: UnvalidatedPolicy,
   ): StoredPolicy & ({ readonly ok: true; readonly policy: Policy } | { readonly ok: false }) {
     const { namespace } = object.ref;
-    const group = this.#groups.get(namespace) ?? new PoliciesOfNamespaceOrCluster(namespace !== '');
+    const group = this.#groups.get(namespace) ?? new PolicyGroup(namespace !== '');
     this.#groups.set(namespace, group);
     const stored = group.put(object);
     this.#changed(namespace);
@@ -115,9 +115,7 @@ export class PolicyStore {
   /** The quota that storing the policy would exceed. Null if it fits. */
   exceededWith(object: UnvalidatedPolicy): string | null {
     const { namespace } = object.ref;
-    return (this.#groups.get(namespace) ?? new PoliciesOfNamespaceOrCluster(namespace !== '')).exceededWith(
-      object,
-    );
+    return (this.#groups.get(namespace) ?? new PolicyGroup(namespace !== '')).exceededWith(object);
   }
 
   /** For a kind whose CRD has been deleted. */

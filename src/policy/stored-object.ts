@@ -7,7 +7,7 @@ import { isObject, parseJson } from '../core/locks/json.ts';
 import type { UnvalidatedPolicy } from './policy.ts';
 import type { PolicyRef } from './policy-ref.ts';
 
-export function unvalidatedPolicyFromApiObject(ref: PolicyRef, object: LockPolicyObject): UnvalidatedPolicy {
+export function readPolicyObject(ref: PolicyRef, object: LockPolicyObject): UnvalidatedPolicy {
   const [generation, saved] = [generationOf(object), lastValidGenerationOf(object)];
   // Usually `status.lastValid` repeats the current `spec`, and need not be parsed.
   const spec = saved < generation ? parseJson(object.status?.lastValid?.spec ?? '') : null;

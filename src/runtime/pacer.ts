@@ -14,10 +14,10 @@ const inBackground: Pace = { sliceMs: 5, unhurriedAfterMs: 1_000 };
  * LIMIT: urgent work, such as handling watch events, is never throttled. Yielding takes up to a millisecond, so shorter slices would much
  * reduce the rate of events that a watch can handle.
  */
-export const urgentWorkTimeSlices: Pace = { sliceMs: 10, unhurriedAfterMs: Infinity };
+export const urgentPace: Pace = { sliceMs: 10, unhurriedAfterMs: Infinity };
 
 /** The constructor starts the first slice. */
-export class WorkTimeSlicer {
+export class TimeSlicer {
   readonly #clock: MonotonicClock;
   readonly #sleep: Sleep;
   readonly #signal: AbortSignal;

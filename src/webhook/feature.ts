@@ -6,30 +6,30 @@
 import type { PolicyStore } from '../policy/store.ts';
 import type { ApiServerProber } from './canary/prober.ts';
 import type { HolderPodResolver } from './facts/holders.ts';
-import type { HeartbeatLeaseRenewer } from './heartbeat/heartbeat.ts';
+import type { HeartbeatRenewer } from './heartbeat/heartbeat.ts';
 import type { HttpsListener } from './https/https.ts';
 import type { DecisionListener, PolicyWarnings } from './judge/handler.ts';
 import type { RecordListener } from './log/decision-reporter.ts';
 import type { RecentRejectionsStore } from './log/recent-rejections.ts';
 import type { PolicyConditions } from './policies/policy-status.ts';
-import type { LocksUnderPolicyTest } from './policies/tested-locks.ts';
-import type { ComponentLifecycleManager } from './replica/components.ts';
+import type { TestedLocks } from './policies/tested-locks.ts';
+import type { ReplicaComponents } from './replica/components.ts';
 import type { KubernetesEventSink, ReplicaDependencies } from './replica/context.ts';
 import type { LockWatches } from './replica/lock-watch.ts';
 import type { ReplicaRoster } from './replica/roster.ts';
-import type { WebhookConfigurationWriter } from './replica/webhook-writer.ts';
+import type { WebhookWriter } from './replica/webhook-writer.ts';
 
-export interface Replica extends Pick<ComponentLifecycleManager, 'add' | 'lead'> {
+export interface Replica extends Pick<ReplicaComponents, 'add' | 'lead'> {
   readonly context: ReplicaDependencies;
   readonly store: PolicyStore;
   readonly locks: Pick<LockWatches, 'onEvent'>;
   readonly holders: Pick<HolderPodResolver, 'holdingOf'>;
-  readonly tested: Pick<LocksUnderPolicyTest, 'has'>;
+  readonly tested: Pick<TestedLocks, 'has'>;
   readonly recent: RecentRejectionsStore;
   readonly lockEvents: KubernetesEventSink;
   readonly roster: ReplicaRoster;
-  readonly webhookWriter: WebhookConfigurationWriter;
-  readonly heartbeat: HeartbeatLeaseRenewer | null;
+  readonly webhookWriter: WebhookWriter;
+  readonly heartbeat: HeartbeatRenewer | null;
   readonly canary: ApiServerProber;
 
   /**

@@ -4,26 +4,26 @@ import type { LockRef } from '../core/lock.ts';
 import type { Clock } from '../runtime/clock.ts';
 import { periodicTask, untilAborted } from '../runtime/ports.ts';
 import { ApiServerProber } from './canary/prober.ts';
-import { createPodAccessCheckLoop } from './facts/access-checks.ts';
+import { createPodAccessCheck } from './facts/access-checks.ts';
 import { HolderPodResolver } from './facts/holders.ts';
-import { LockFactsConfigMapSyncer } from './facts/shared-facts.ts';
+import { SharedFactsSyncer } from './facts/shared-facts.ts';
 import type { Replica } from './feature.ts';
-import { HeartbeatLeaseRenewer } from './heartbeat/heartbeat.ts';
+import { HeartbeatRenewer } from './heartbeat/heartbeat.ts';
 import type { Readiness } from './https/readiness.ts';
 import type { DecisionListener, PolicyWarnings } from './judge/handler.ts';
 import type { ObservedLock } from './judge/lock-table.ts';
-import { processPauseCheckEveryMs } from './judge/pauses.ts';
-import { AdmissionDecisionReporter, type RecordListener } from './log/decision-reporter.ts';
+import { pauseCheckMs } from './judge/pauses.ts';
+import { DecisionReporter, type RecordListener } from './log/decision-reporter.ts';
 import type { Log } from './log/logger.ts';
 import { RecentRejectionsStore } from './log/recent-rejections.ts';
 import { processStartLogMessage } from './log/record.ts';
 import { Metrics } from './metrics/metrics.ts';
 import { PolicyWatch } from './policies/policies.ts';
 import { PolicyStatusWriter } from './policies/policy-status.ts';
-import { LocksUnderPolicyTest } from './policies/tested-locks.ts';
-import { ComponentLifecycleManager } from './replica/components.ts';
+import { TestedLocks } from './policies/tested-locks.ts';
+import { ReplicaComponents } from './replica/components.ts';
 import type { ServeConfig } from './replica/config.ts';
-import { connectToApiServerAtStartup } from './replica/connect.ts';
+import { connectAtStartup } from './replica/connect.ts';
 import { createReplicaDependencies, type ReplicaDependencies } from './replica/context.ts';
 import { createEventRecorder } from './replica/events.ts';
 import { Leadership } from './replica/leadership.ts';
@@ -31,10 +31,10 @@ import { LockWatches } from './replica/lock-watch.ts';
 import { createNodeJsPlatform, type Platform, type WebhookListener } from './replica/platform.ts';
 import { ReplicaCertificates } from './replica/replica-certificates.ts';
 import { ReplicaRoster } from './replica/roster.ts';
-import { WebhookConfigurationWriter } from './replica/webhook-writer.ts';
-import { shutdownDeadline, takeReplicaOutOfService } from './shutdown.ts';
+import { WebhookWriter } from './replica/webhook-writer.ts';
+import { shutdownDeadline, leaveService } from './shutdown.ts';
 import { SuspensionWatch } from './suspension-watch.ts';
-import { WebhookConfigDeletionDetector } from './turn-off-watch.ts';
+import { TurnOffWatch } from './turn-off-watch.ts';
 import { createWebhookServer } from './webhook-server.ts';
 
 interface ServerOptions<Features> {
@@ -49,31 +49,29 @@ interface ServerOptions<Features> {
 /** LIMIT: Prometheus scrapes the gauges only every fifteen seconds or so. */
 const tickMs = 5_000;
 
-function addState(context: ReplicaDependencies, { add }: ComponentLifecycleManager) {
+function addState(context: ReplicaDependencies, { add }: ReplicaComponents) {
   const { memories, serverTime, metrics, clock, sleep } = context;
   const sweep = periodicTask(tickMs, sleep, () => {
     memories.sweep(clock.monotonicMs());
     const { bounds } = serverTime;
     if (bounds !== null) metrics.serverClockWidthSeconds.set((bounds.max - bounds.min) / 1000);
   });
-  const pulse = periodicTask(processPauseCheckEveryMs, sleep, () =>
-    memories.pauses.runs(clock.monotonicMs()),
-  );
+  const pulse = periodicTask(pauseCheckMs, sleep, () => memories.pauses.runs(clock.monotonicMs()));
   for (const each of [context.sync, sweep, pulse]) add('background', each);
   const events = add('background', createEventRecorder(context));
   const lockEvents = add('background', createEventRecorder(context));
   const locks = add('background', new LockWatches(context));
   const policies = add('background', new PolicyWatch({ ...context, locks }));
   const { store } = policies;
-  const facts = add('background', new LockFactsConfigMapSyncer(context));
+  const facts = add('background', new SharedFactsSyncer(context));
   memories.onFacts((lock, ownFacts) => facts.publish(lock, ownFacts));
   const holders = add('background', new HolderPodResolver(context));
-  add('background', createPodAccessCheckLoop(context));
-  const tested = new LocksUnderPolicyTest({ ...context, store });
+  add('background', createPodAccessCheck(context));
+  const tested = new TestedLocks({ ...context, store });
   return { events, lockEvents, locks, policies, store, holders, tested };
 }
 
-function addReports(context: ReplicaDependencies, { add }: ComponentLifecycleManager, state: State) {
+function addReports(context: ReplicaDependencies, { add }: ReplicaComponents, state: State) {
   const { policies, lockEvents: events, holders, tested } = state;
   const { config, metrics, logger: log } = context;
   const recent = new RecentRejectionsStore();
@@ -81,7 +79,7 @@ function addReports(context: ReplicaDependencies, { add }: ComponentLifecycleMan
   const [instance, dropped] = [config.replicaName, metrics.reviewsDropped];
   const reporter = add(
     'reporting',
-    new AdmissionDecisionReporter({
+    new DecisionReporter({
       ...context,
       instance,
       log,
@@ -112,7 +110,7 @@ function addReports(context: ReplicaDependencies, { add }: ComponentLifecycleMan
 
 function addPorts(
   context: ReplicaDependencies,
-  { add }: ComponentLifecycleManager,
+  { add }: ReplicaComponents,
   platform: Platform,
   { store, tested }: State,
   report: DecisionListener,
@@ -139,7 +137,7 @@ function addPorts(
   };
   add('ports', { start: listen, stop: () => health.close() });
   add('client', {
-    start: (stopping) => connectToApiServerAtStartup(context, stopping),
+    start: (stopping) => connectAtStartup(context, stopping),
     stop: () => client.close(),
   });
   return { webhook, warnOnPolicies: (each: PolicyWarnings) => void warners.push(each) };
@@ -147,7 +145,7 @@ function addPorts(
 
 function addTasks(
   context: ReplicaDependencies,
-  { add, lead, leaderTasks }: ComponentLifecycleManager,
+  { add, lead, leaderTasks }: ReplicaComponents,
   platform: Platform,
   { events, policies, store }: State,
   webhook: WebhookListener,
@@ -161,17 +159,15 @@ function addTasks(
   const servers: ReloadableTlsServer[] = [webhook];
   const forCertificates = { ...context, servers, events, leadership, roster, issuer: platform.issuer };
   const certificates = lead(add('background', new ReplicaCertificates(forCertificates)));
-  const webhookWriter = lead(
-    add('background', new WebhookConfigurationWriter({ ...context, store, certificates })),
-  );
-  const heartbeat = config.standIn ? new HeartbeatLeaseRenewer(context) : null;
+  const webhookWriter = lead(add('background', new WebhookWriter({ ...context, store, certificates })));
+  const heartbeat = config.standIn ? new HeartbeatRenewer(context) : null;
 
-  let started: HeartbeatLeaseRenewer | null = null;
+  let started: HeartbeatRenewer | null = null;
   const removals: ((hurry: AbortSignal) => Promise<void>)[] = [];
   add('service', { start: () => (started = heartbeat)?.start() });
   add('service', { start: () => leadership.start(leaderTasks) });
   const stop = (hurry: AbortSignal) =>
-    takeReplicaOutOfService(
+    leaveService(
       { ...context, leadership, roster, webhookWriter, removals, webhook, heartbeat: started },
       hurry,
     );
@@ -189,7 +185,7 @@ function addTasks(
     refreshStatuses();
   };
   add('background', new SuspensionWatch({ ...context, events, onChange }));
-  add('checks', new WebhookConfigDeletionDetector({ ...context, webhookWriter, heartbeat, onChange }));
+  add('checks', new TurnOffWatch({ ...context, webhookWriter, heartbeat, onChange }));
 
   add('checks', { start: (stopping) => Promise.race([webhookWriter.registered, untilAborted(stopping)]) });
   add('checks', { start: () => logger.info({}, 'lockwarden registered') });
@@ -208,7 +204,7 @@ export class Server<Features = unknown> {
   readonly features: Features;
   readonly readiness: Readiness;
   readonly #context: ReplicaDependencies;
-  readonly #components = new ComponentLifecycleManager();
+  readonly #components = new ReplicaComponents();
   readonly #stopping = new AbortController();
   readonly #hurrying = new AbortController();
   #stopped: Promise<void> | null = null;

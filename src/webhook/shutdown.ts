@@ -53,7 +53,7 @@ export async function shutdownDeadline(options: Shared, hurry: AbortSignal): Pro
  * May take long if the API server hangs.
  * @throws the first error of any step, after all other steps have ended
  */
-export async function takeReplicaOutOfService(options: ShutdownOptions, hurry: AbortSignal): Promise<void> {
+export async function leaveService(options: ShutdownOptions, hurry: AbortSignal): Promise<void> {
   const { isStandalone, leadership } = options;
   // A second drain closes all remaining connections at once.
   void untilAborted(hurry).then(() => drain(options));

@@ -2,19 +2,14 @@
  * Watches the RoleBinding that suspends lockwarden. Every replica reports when a suspension begins or ends, and deletes the RoleBinding
  * when its time has passed.
  */
-import { isKubeErrorOfKind, nullOnErrorKind } from '../kube-client/errors.ts';
+import { isKubeError, nullOnErrorKind } from '../kube-client/errors.ts';
 import type { RoleBinding } from '../kube-client/objects.ts';
 import { Loop, retryAfterOf } from '../runtime/loop.ts';
 import { SingleObjectWatch } from '../kube-client/single-object-watch.ts';
 import { remove } from '../kube-client/requests.ts';
-import { suspensionRoleBindingName } from './registration/suspension.ts';
+import { suspensionName } from './registration/suspension.ts';
 import { messageOf } from '../runtime/errors.ts';
-import {
-  readSuspension,
-  suspensionEvent,
-  suspensionRoleBindingPlace,
-  type Suspension,
-} from './judge/suspension.ts';
+import { readSuspension, suspensionEvent, suspensionPlace, type Suspension } from './judge/suspension.ts';
 import { probeRoundIntervalMs } from './canary/probe-state.ts';
 import type { CommonDependencyKeys, KubernetesEventSink, PickDependencies } from './replica/context.ts';
 
@@ -50,9 +45,9 @@ export class SuspensionWatch {
   constructor(options: Options) {
     const { config, controls, metrics, sync, logger, sleep } = options;
     this.#options = options;
-    this.#observed = new SingleObjectWatch(suspensionRoleBindingPlace(config.namespace), {
+    this.#observed = new SingleObjectWatch(suspensionPlace(config.namespace), {
       ...options,
-      what: `rolebinding/${suspensionRoleBindingName}`,
+      what: `rolebinding/${suspensionName}`,
       onChange: () => this.#changed(),
       // A replica with the RBAC rules of an earlier release cannot be suspended, but must go on protecting locks.
       onLost: (_reason, _retryInMs, kind) => {
@@ -117,7 +112,7 @@ export class SuspensionWatch {
       await this.#observed.poll({ timeoutMs: pollMs, signal });
     } catch (error) {
       // The watch and the probes already log why the API server does not respond.
-      return isKubeErrorOfKind(error, 'forbidden') ? forbiddenMs : Math.max(pollMs, retryAfterOf(error));
+      return isKubeError(error, 'forbidden') ? forbiddenMs : Math.max(pollMs, retryAfterOf(error));
     }
     return this.#endIfDue(signal);
   }
@@ -130,7 +125,7 @@ export class SuspensionWatch {
     // The preconditions keep a suspension that somebody has just extended.
     const { uid = '', resourceVersion = '' } = this.#observed.object?.metadata ?? {};
     const body = { preconditions: { uid, resourceVersion } };
-    await remove(client, suspensionRoleBindingPlace(config.namespace), { body, signal })
+    await remove(client, suspensionPlace(config.namespace), { body, signal })
       .catch(nullOnErrorKind('not-found'))
       .catch(nullOnErrorKind('conflict'));
     return pollMs;

@@ -4,20 +4,20 @@
  */
 import { Loop } from '../runtime/loop.ts';
 import { messageOf } from '../runtime/errors.ts';
-import type { HeartbeatLeaseRenewer } from './heartbeat/heartbeat.ts';
+import type { HeartbeatRenewer } from './heartbeat/heartbeat.ts';
 import type { PickDependencies } from './replica/context.ts';
-import type { WebhookConfigurationWriter } from './replica/webhook-writer.ts';
+import type { WebhookWriter } from './replica/webhook-writer.ts';
 
 interface Options extends PickDependencies<'clock' | 'controls' | 'logger' | 'serverTime' | 'sleep'> {
-  readonly webhookWriter: Pick<WebhookConfigurationWriter, 'isDeleted'>;
-  readonly heartbeat: Pick<HeartbeatLeaseRenewer, 'proven'> | null;
+  readonly webhookWriter: Pick<WebhookWriter, 'isDeleted'>;
+  readonly heartbeat: Pick<HeartbeatRenewer, 'proven'> | null;
   readonly onChange: () => void;
 }
 
 /** LIMIT: the stand-in sleeps for at least seven seconds after the deletion, and two checks must fit into that time. */
 const intervalMs = 1_500;
 
-export class WebhookConfigDeletionDetector extends Loop {
+export class TurnOffWatch extends Loop {
   readonly #options: Options;
   #wasDeleted = false;
 

@@ -1,23 +1,19 @@
 /** Connects the webhook's HTTPS listener to the judge. */
 import { lockExists } from '../kube-client/lock-exists.ts';
 import { LockUpdateWaiter } from './judge/update-waiter.ts';
-import {
-  createAdmissionRequestHandler,
-  type DecisionListener,
-  type PolicyWarnings,
-} from './judge/handler.ts';
+import { createAdmissionHandler, type DecisionListener, type PolicyWarnings } from './judge/handler.ts';
 import { Judge } from './judge/judge.ts';
 import type { LockRef } from '../core/lock.ts';
 import { HolderProcessChecker } from '../kube-client/holder-processes.ts';
 import { suspendedSettings } from './judge/suspension.ts';
 import type { Log } from './log/logger.ts';
 import { requestLimits } from './https/limits.ts';
-import type { AdmissionDecisionReporter } from './log/decision-reporter.ts';
+import type { DecisionReporter } from './log/decision-reporter.ts';
 import type { PolicyStore } from '../policy/store.ts';
-import { replicaFailuresAsWarnings } from './replica/stored-failures.ts';
+import { failuresAsWarnings } from './replica/stored-failures.ts';
 import type { CommonDependencyKeys, PickDependencies } from './replica/context.ts';
-import { LockFactsConfigMapReader } from './facts/published-facts.ts';
-import type { LocksUnderPolicyTest } from './policies/tested-locks.ts';
+import { SharedFactsReader } from './facts/published-facts.ts';
+import type { TestedLocks } from './policies/tested-locks.ts';
 import { createHttpsListener, type WebhookListener } from './replica/platform.ts';
 
 type Options = PickDependencies<
@@ -29,10 +25,10 @@ type Options = PickDependencies<
 export function createWebhookServer(
   options: Options,
   store: PolicyStore,
-  reporter: Pick<AdmissionDecisionReporter, 'report'>,
+  reporter: Pick<DecisionReporter, 'report'>,
   createListener = createHttpsListener,
   warn?: PolicyWarnings,
-  tested?: LocksUnderPolicyTest,
+  tested?: TestedLocks,
 ): WebhookListener {
   const { config, controls, client, identity, memories, metrics, readiness, clock, logger: log } = options;
   const settingsFor = (lock: LockRef) => {
@@ -43,7 +39,7 @@ export function createWebhookServer(
     return settings !== null && controls.suspension !== null ? suspendedSettings(settings) : settings;
   };
   const processes = new HolderProcessChecker(client, undefined, options.sleep);
-  const published = new LockFactsConfigMapReader(options);
+  const published = new SharedFactsReader(options);
   const judge = new Judge({
     memories,
     monotonicNow: () => clock.monotonicMs(),
@@ -65,8 +61,8 @@ export function createWebhookServer(
     metrics,
   });
   const app = {
-    judge: createAdmissionRequestHandler(judge, reportAfterAnswer(reporter, log), warn, () =>
-      replicaFailuresAsWarnings(options.failures.current),
+    judge: createAdmissionHandler(judge, reportAfterAnswer(reporter, log), warn, () =>
+      failuresAsWarnings(options.failures.current),
     ),
     settingsFor,
     ownNamespace: config.namespace,
@@ -82,7 +78,7 @@ export function createWebhookServer(
  * Reports on the next tick, when the response has been written. After a longer delay, many requests under load would survive the garbage
  * collector's young generation.
  */
-function reportAfterAnswer(reporter: Pick<AdmissionDecisionReporter, 'report'>, log: Log): DecisionListener {
+function reportAfterAnswer(reporter: Pick<DecisionReporter, 'report'>, log: Log): DecisionListener {
   return (write, decision, reviewUid) =>
     process.nextTick(() => {
       try {

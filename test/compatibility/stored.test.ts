@@ -5,31 +5,28 @@ import { describe, expect, it } from 'vitest';
 
 import { splitBundle } from '../../src/certificates/bundle.ts';
 import { parseCaSecret } from '../../src/certificates/read-authority.ts';
-import { fingerprintsOfVerifyingCas } from '../../src/certificates/verify.ts';
+import { trustAnchorsOf } from '../../src/certificates/verify.ts';
 import { hasSuspensionCheck, suspensionRbacRule } from '../../src/webhook/registration/suspension.ts';
 import {
-  lockLossEventAnnotation,
+  incidentAnnotation,
   leaderLostLogMessage,
-  parseLockLossWithFacts,
+  parseLossWithFacts,
 } from '../../src/features/diagnosis/incident-record.ts';
 import { leaseRecordFromSpec } from '../../src/election/record.ts';
-import { fencePolicyAndBindings } from '../../src/features/fences/objects.ts';
+import { fenceObjects } from '../../src/features/fences/objects.ts';
 import { parseFence } from '../../src/features/fences/parse.ts';
 import { readSuspension, suspensionRoleBinding } from '../../src/webhook/judge/suspension.ts';
-import { defaultEnforcementFromLabels } from '../../src/policy/built-in.ts';
+import { defaultEnforcementOf } from '../../src/policy/built-in.ts';
 import type { Labels } from '../../src/policy/selector.ts';
-import { webhookBypassEventAnnotation, parseWebhookBypass } from '../../src/features/bypasses/bypass.ts';
-import { recentWebhookBypasses } from '../../src/features/bypasses/bypasses.ts';
-import { parseLockFactsLine } from '../../src/webhook/facts/fact-entry.ts';
+import { bypassAnnotation, parseBypass } from '../../src/features/bypasses/bypass.ts';
+import { recentBypasses } from '../../src/features/bypasses/bypasses.ts';
+import { parseFactLine } from '../../src/webhook/facts/fact-entry.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { parsePolicy } from '../../src/policy/policy.ts';
-import { caBundlesInConfiguration } from '../../src/certificates/observed-bundle.ts';
+import { caBundlesOf } from '../../src/certificates/observed-bundle.ts';
 import { readReplicaReports } from '../../src/webhook/replica/presence.ts';
-import { parseReplicaActivitySummary } from '../../src/features/summary/summary.ts';
-import {
-  lockUnderTestExpiriesByLabel,
-  lockUnderTestLabelKey,
-} from '../../src/webhook/policies/test-marks.ts';
+import { parseSummary } from '../../src/features/summary/summary.ts';
+import { readTestMarks, testMarkKey } from '../../src/webhook/policies/test-marks.ts';
 import { files, read } from '../project/style/tree.ts';
 import { releases } from '../support/releases.ts';
 
@@ -71,12 +68,10 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
   });
 
   it('the authority in the webhook configuration, which verifies the certificate in the Secret', () => {
-    const bundles = caBundlesInConfiguration(object('ValidatingWebhookConfiguration-lockwarden')) ?? [];
+    const bundles = caBundlesOf(object('ValidatingWebhookConfiguration-lockwarden')) ?? [];
     expect(bundles.length).toBeGreaterThan(3);
     for (const bundle of bundles) {
-      expect(
-        fingerprintsOfVerifyingCas(storedText(secret, 'tls.crt'), bundle, recordedAtMs(secret)),
-      ).toHaveLength(1);
+      expect(trustAnchorsOf(storedText(secret, 'tls.crt'), bundle, recordedAtMs(secret))).toHaveLength(1);
     }
   });
 
@@ -91,7 +86,7 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
       .filter(([name]) => name.startsWith('ConfigMap-lockwarden-facts-'))
       .flatMap(([, stored]) => textAt(objectAt(stored, 'data'), 'facts').split('\n'))
       .filter((line) => line.startsWith('lease/team-'))
-      .map(parseLockFactsLine);
+      .map(parseFactLine);
     const factsOf = (lock: string) => {
       const line = lines.find((each) => typeof each === 'object' && each.lock.name === lock);
       return typeof line === 'object' ? line.facts : null;
@@ -127,7 +122,7 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
     const identity = { name: textAt(metadata, 'name'), namespace: textAt(metadata, 'namespace') };
     const parsed = parseFence({ apiVersion, kind, metadata: identity, spec });
     if ('faults' in parsed) throw new Error(JSON.stringify(parsed.faults));
-    const names = fencePolicyAndBindings(parsed.fence).map(
+    const names = fenceObjects(parsed.fence).map(
       (each) => `${textAt(each, 'kind')}-${textAt(each, 'metadata', 'name')}`,
     );
     const stored = [...objects].filter(
@@ -145,7 +140,7 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
 
   it('the enforcement label', () => {
     const labels = objectAt(object('Namespace-lockwarden-system'), 'metadata', 'labels') as Labels;
-    expect(defaultEnforcementFromLabels(labels)).toBe('Warn');
+    expect(defaultEnforcementOf(labels)).toBe('Warn');
   });
 
   if (format < 3) return;
@@ -161,11 +156,11 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
   });
 
   it.each([
-    ['Event', textAt(object('Event-incident'), 'metadata', 'annotations', lockLossEventAnnotation)],
+    ['Event', textAt(object('Event-incident'), 'metadata', 'annotations', incidentAnnotation)],
     ['log line', textAt(object('log-incident'), 'observed')],
   ])('the %s of an incident', (_, observed) => {
     expect(object('log-incident')['msg']).toBe(leaderLostLogMessage);
-    expect(parseLockLossWithFacts(JSON.parse(observed))).toMatchObject({
+    expect(parseLossWithFacts(JSON.parse(observed))).toMatchObject({
       loss: { holder: 'billing-1', ending: 'expired', leaseMs: 4_000, next: { holder: 'billing-2' } },
       facts: [...(format < 4 ? [] : [{ kind: 'meanwhile' }]), { kind: 'served' }],
     });
@@ -174,7 +169,7 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
   if (format < 4) return;
 
   it('the summary, with its theft, its incident and the time that was watched', () => {
-    const summary = parseReplicaActivitySummary(object('ConfigMap-lockwarden-summary'));
+    const summary = parseSummary(object('ConfigMap-lockwarden-summary'));
     expect(summary?.runs.map(({ replica }) => replica).sort()).toEqual(['replica-1', 'replica-2']);
     expect(summary?.watched.length).toBeGreaterThan(0);
     expect(summary?.changes.length).toBeGreaterThan(0);
@@ -183,7 +178,7 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
       tally: [[expect.any(Number), expect.any(Number), 1]],
     });
     const incident = summary?.incidents.find(({ holder }) => holder === 'billing-1');
-    expect(parseLockLossWithFacts(incident?.observed)).toMatchObject({
+    expect(parseLossWithFacts(incident?.observed)).toMatchObject({
       loss: { ending: 'expired', leaseMs: 4_000 },
     });
   });
@@ -192,15 +187,10 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
 
   it('a bypass, in its ConfigMap and in its Event', () => {
     const stored = object('ConfigMap-lockwarden-bypasses');
-    const annotation = textAt(
-      object('Event-bypass'),
-      'metadata',
-      'annotations',
-      webhookBypassEventAnnotation,
-    );
+    const annotation = textAt(object('Event-bypass'), 'metadata', 'annotations', bypassAnnotation);
     const theft = { change: 'takeover', holder: 'search-1', newHolder: 'search-2' };
-    expect(recentWebhookBypasses(stored, recordedAtMs(stored))).toMatchObject([theft]);
-    expect(parseWebhookBypass(JSON.parse(annotation))).toMatchObject(theft);
+    expect(recentBypasses(stored, recordedAtMs(stored))).toMatchObject([theft]);
+    expect(parseBypass(JSON.parse(annotation))).toMatchObject(theft);
   });
 
   if (format < 6) return;
@@ -226,8 +216,8 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
 
   it('the mark of a lock that a test uses', () => {
     const stored = object('Namespace-lockwarden-system-testing');
-    const marks = lockUnderTestExpiriesByLabel(objectAt(stored, 'metadata', 'labels') as Labels);
-    const key = lockUnderTestLabelKey({ kind: 'Lease', namespace: 'kube-system', name: 'tested' });
+    const marks = readTestMarks(objectAt(stored, 'metadata', 'labels') as Labels);
+    const key = testMarkKey({ kind: 'Lease', namespace: 'kube-system', name: 'tested' });
     expect([...marks.keys()]).toEqual([key]);
     expect(marks.get(key)).toBeGreaterThan(recordedAtMs(stored));
     expect(marks.get(key)).toBeLessThan(recordedAtMs(stored) + 900_000);

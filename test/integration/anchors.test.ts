@@ -4,9 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/kube-client/client.ts';
-import { isPathNotServedError } from '../../src/kube-client/errors.ts';
+import { isNotServed } from '../../src/kube-client/errors.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
-import { leaseWatchAnchorObjects } from '../../src/webhook/registration/anchors.ts';
+import { anchorObjects } from '../../src/webhook/registration/anchors.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { failureOf, Namespace, withSpec } from '../unit/kube-client/support/cluster.ts';
 import { startCluster } from './support/cluster.ts';
@@ -73,13 +73,12 @@ test('with an anchor of each type, Leases are still watched after a mutating pol
   try {
     for (const object of mutating) await create(object);
   } catch (error) {
-    skip(isPathNotServedError(error), 'this API server has no MutatingAdmissionPolicies');
+    skip(isNotServed(error), 'this API server has no MutatingAdmissionPolicies');
     throw error;
   }
   // The API server now watches Leases for the mutating policy, and shares that watch with the validating one.
   await sleep(2_000);
-  for (const object of [...leaseWatchAnchorObjects('Validating'), ...leaseWatchAnchorObjects('Mutating')])
-    await create(object);
+  for (const object of [...anchorObjects('Validating'), ...anchorObjects('Mutating')]) await create(object);
   for (const object of readerOf('Validating')) await create(object);
   await vi.waitFor(async () => expect(await rejection()).toContain('reader-validating'), patience);
   for (const object of mutating.toReversed())

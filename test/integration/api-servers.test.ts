@@ -6,12 +6,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, inject, test, vi } from 'vitest';
 
 import { createKubeClient } from '../../src/kube-client/client.ts';
-import { readApiServerAddressAndTime } from '../../src/kube-client/greeting.ts';
+import { readGreeting } from '../../src/kube-client/greeting.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import { readStatusReport } from '../../src/commands/status/read-status.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
-import { webhookBypassLogMessage } from '../../src/features/bypasses/bypass.ts';
+import { bypassMessage } from '../../src/features/bypasses/bypass.ts';
 import { CandidateProcess } from '../../src/commands/start/demo/elector.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../unit/kube-client/support/cluster.ts';
 import { createFencedTeam, podNames, work, type FencedTeam } from './support/fenced-team.ts';
@@ -162,7 +162,7 @@ describe('two healthy API servers', () => {
   test('reject every theft, and status counts both', async () => {
     expect(await steal('A', 'B')).toEqual({});
     expect(await status()).toMatchObject({ protected: true, apiServers: { count: 2, proven: 2 } });
-    expect(logged(webhookBypassLogMessage)).toEqual([]);
+    expect(logged(bypassMessage)).toEqual([]);
   });
 
   test('name themselves, and a single address must have the certificate of the cluster', async () => {
@@ -174,7 +174,7 @@ describe('two healthy API servers', () => {
         server: `https://${host}:${servers.ports.A}`,
       }));
       const client = createKubeClient(config).another!(address);
-      return readApiServerAddressAndTime(client, systemClock()).finally(() => client.close());
+      return readGreeting(client, systemClock()).finally(() => client.close());
     };
     expect(await greetAs('localhost')).toMatchObject({ name: address });
     await expect(greetAs('another.invalid')).rejects.toThrow(/certificate/);

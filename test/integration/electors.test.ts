@@ -7,7 +7,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, inject, test, vi } fr
 import type { KubeError } from '../../src/kube-client/errors.ts';
 import { holderChangedLogMessage } from '../../src/webhook/log/record.ts';
 import { startControlPlane, type ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
-import { CandidateProcess, type CandidateProcessOptions } from '../../src/commands/start/demo/elector.ts';
+import { CandidateProcess, type CandidateOptions } from '../../src/commands/start/demo/elector.ts';
 import { failureOf } from '../unit/kube-client/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { candidate, identityForms } from '../support/identity-forms.ts';
@@ -60,7 +60,7 @@ interface Election {
 async function elect(
   name: string,
   count: number,
-  options: Partial<CandidateProcessOptions> = {},
+  options: Partial<CandidateOptions> = {},
 ): Promise<Election> {
   const candidates = await Promise.all(
     Array.from({ length: count }, (_, index) => electors.start(name, `${name}-${index}`, options)),

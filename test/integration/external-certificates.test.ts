@@ -13,7 +13,7 @@ import type { KubeClient } from '../../src/kube-client/client.ts';
 import { collectionPath } from '../../src/kube-client/paths.ts';
 import { secrets } from '../../src/kube-client/resources.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
-import { caBundlesInConfiguration } from '../../src/certificates/observed-bundle.ts';
+import { caBundlesOf } from '../../src/certificates/observed-bundle.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { failureOf, Namespace } from '../unit/kube-client/support/cluster.ts';
 import { ClusterAuthority, configurationPath } from './support/authority.ts';
@@ -115,7 +115,7 @@ test(
         await process.untilLine('serving certificate replaced', ({ fingerprint }) => fingerprint === wanted);
       }
       await vi.waitFor(async () => {
-        const bundles = caBundlesInConfiguration(await authority.configuration()) ?? [];
+        const bundles = caBundlesOf(await authority.configuration()) ?? [];
         expect(bundles.map((each) => splitBundle(each).map(({ pem }) => pem.trim()))).toEqual(
           bundles.map(() => [second.caPem.trim()]),
         );

@@ -6,11 +6,11 @@ import { createKubeClient, type KubeClient } from '../../src/kube-client/client.
 import { runExplainCommand } from '../../src/commands/explain/explain.ts';
 import { runFenceProveCommand } from '../../src/commands/fence/prove.ts';
 import { runFenceSuggestCommand } from '../../src/commands/fence/suggest.ts';
-import { canFencedAccountImpersonate } from '../../src/inspect/cluster/impersonation.ts';
+import { canImpersonate } from '../../src/inspect/cluster/impersonation.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { monotonicMs } from '../../src/core/time.ts';
-import { checkImpersonationPermission } from '../../src/features/fences/impersonation.ts';
+import { checkImpersonation } from '../../src/features/fences/impersonation.ts';
 import { FenceReconciler } from '../../src/features/fences/reconciler.ts';
 import { objectsWith } from '../../tools/render.ts';
 import { Namespace } from '../unit/kube-client/support/cluster.ts';
@@ -76,7 +76,7 @@ async function grant(
     [Symbol.asyncDispose]: async () => {
       for (const object of objects) await applier.delete(object);
       await vi.waitFor(
-        async () => expect(await checkImpersonationPermission(client, team.fence)).toBe(false),
+        async () => expect(await checkImpersonation(client, team.fence)).toBe(false),
         patience,
       );
     },
@@ -147,13 +147,12 @@ test.for<readonly [string, JsonObject, () => JsonObject, string | null, boolean]
   ['a permission of another account', impersonate, () => account('other'), null, false],
 ])('an administrator gets the right answer for %s', async ([, rule, subject, namespace, expected]) => {
   await using _ = await grant(rule, subject(), namespace);
-  expect(await canFencedAccountImpersonate(client, team.fence)).toBe(expected);
+  expect(await canImpersonate(client, team.fence)).toBe(expected);
 });
 
 test('a member of the team learns of a permission that it can see, and never that there is none', async () => {
   const { config } = await team.namespace.unbound('operator');
-  const read = (): Promise<boolean | null> =>
-    canFencedAccountImpersonate(createKubeClient(config), team.fence, config);
+  const read = (): Promise<boolean | null> => canImpersonate(createKubeClient(config), team.fence, config);
   await vi.waitFor(async () => expect(await read()).toBeNull(), patience);
   await using _ = await grant({ ...users, resourceNames: ['ci'] }, account(), null);
   await vi.waitFor(async () => expect(await read()).toBe(true), patience);

@@ -9,12 +9,9 @@ import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { runFenceProveCommand } from '../../src/commands/fence/prove.ts';
 import { runFenceSuggestCommand } from '../../src/commands/fence/suggest.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
-import { findFenceProtectionGaps } from '../../src/features/fences/gaps.ts';
+import { findFenceGaps } from '../../src/features/fences/gaps.ts';
 import { FenceReconciler } from '../../src/features/fences/reconciler.ts';
-import {
-  fencePolicyAndBindings,
-  fenceObjectsWithExpiredRenewTime,
-} from '../../src/features/fences/objects.ts';
+import { fenceObjects, fenceObjectsWithExpiry } from '../../src/features/fences/objects.ts';
 import { builtInResources } from '../../src/features/fences/resources.ts';
 import { readServedResources } from '../../src/features/fences/served.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
@@ -185,7 +182,7 @@ describe('when the lock changes', () => {
       async () => expect(await deletion()).toContain(`last renewed at ${renewTime}; `),
       patience,
     );
-    await new Applier(client).apply(fenceObjectsWithExpiredRenewTime(own.fence, renewTime)[0] ?? {});
+    await new Applier(client).apply(fenceObjectsWithExpiry(own.fence, renewTime)[0] ?? {});
     await vi.waitFor(async () => expect(await deletion()).toBe('passes'), patience);
     await own.hold(first);
     await vi.waitFor(async () => expect(await deletion()).toContain('NotTheHolder'), patience);
@@ -293,9 +290,7 @@ test('a fence for `*` beside a name rejects a shortened pod name, and lets only 
   expect(await scale('/web/scale')).toBeNull();
 
   const served = await readServedResources(client, [long.fence, team.fence]);
-  expect(findFenceProtectionGaps(long.fence, { served, holder: null })).toMatchObject([
-    { kind: 'UnlabelledWrites' },
-  ]);
+  expect(findFenceGaps(long.fence, { served, holder: null })).toMatchObject([{ kind: 'UnlabelledWrites' }]);
   for (const group of ['', 'apps'])
     expect(new Set(served.get(group)?.keys())).toEqual(new Set(builtInResources.get(group)?.keys()));
 });
@@ -305,7 +300,7 @@ test('with the component, the leader maintains the policies of LockFences, and l
   const { name, namespace, ...spec } = { ...team.fence, name: 'kept' };
   const metadata = { name, namespace };
   const lockFence = { apiVersion: 'lockwarden.dev/v1alpha1', kind: 'LockFence', metadata, spec };
-  const [policy = {}, binding = {}] = fencePolicyAndBindings({ ...team.fence, name });
+  const [policy = {}, binding = {}] = fenceObjects({ ...team.fence, name });
   const needed = /^(Namespace|ServiceAccount|CustomResourceDefinition|ClusterRole(Binding)?)$/;
   for (const object of await objectsWith(['fences']))
     if (needed.test(String(object['kind']))) await applier.apply(object);
@@ -352,7 +347,7 @@ test('with the component, the leader maintains the policies of LockFences, and l
         async () => expect((await failureOf(applier.get(each)))?.kind).toBe('not-found'),
         patience,
       );
-    for (const each of fencePolicyAndBindings(team.fence)) expect((await applier.get(each)).status).toBe(200);
+    for (const each of fenceObjects(team.fence)) expect((await applier.get(each)).status).toBe(200);
   } finally {
     stopping.abort();
     await running;
@@ -425,8 +420,7 @@ describe.concurrent('with real clients and clocks', () => {
 async function protect({ admin, fence }: FencedTeam, lock: string): Promise<void> {
   await admin.post('configmaps', lock, { metadata: { labels: { lock } }, data: { at: '0' } });
   const writes = [{ resources: ['configmaps'], objects: { lock } }];
-  for (const object of fencePolicyAndBindings({ ...fence, name: lock, lock, writes }))
-    await install(client, object);
+  for (const object of fenceObjects({ ...fence, name: lock, lock, writes })) await install(client, object);
 }
 
 /** Freezes a leader that hands out numbers, until another one does. An `Audit` fence rejects nothing, as if there were none. */

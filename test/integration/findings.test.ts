@@ -14,7 +14,7 @@ import type { LockRow } from '../../src/inspect/cluster/rows/lock-rows.ts';
 import { textAt } from '../../src/core/locks/json.ts';
 import { formatRfc3339Seconds } from '../../src/text/print/words.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
-import type { CandidateProcessOptions } from '../../src/commands/start/demo/elector.ts';
+import type { CandidateOptions } from '../../src/commands/start/demo/elector.ts';
 import { resultOf, testIo } from '../unit/commands/support/io.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { issueServingCertificate } from '../support/serving-certificate.ts';
@@ -104,7 +104,7 @@ async function registerWebhook(): Promise<void> {
   });
 }
 
-async function lead(lock: string, identity = `${lock}-0`, options: Partial<CandidateProcessOptions> = {}) {
+async function lead(lock: string, identity = `${lock}-0`, options: Partial<CandidateOptions> = {}) {
   const elector = await electors.start(lock, identity, { ...patient, ...options });
   await elector.until('started-leading');
   return elector;

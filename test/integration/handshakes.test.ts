@@ -10,7 +10,7 @@ import * as asn from '@peculiar/asn1-x509';
 import { expect, onTestFinished, test } from 'vitest';
 
 import { parseExternalCertificate } from '../../src/certificates/read-external.ts';
-import { firstToExpireInChain } from '../../src/certificates/verify.ts';
+import { firstToExpire } from '../../src/certificates/verify.ts';
 import { Random } from '../simulation/random.ts';
 import {
   altNames,
@@ -250,7 +250,7 @@ test.each([
       caPem,
       problem,
     } = parseExternalCertificate(files, { hosts: [calledHost], nowMs });
-    const endMs = accepted === null ? 0 : firstToExpireInChain(accepted, caPem, nowMs).notAfterMs;
+    const endMs = accepted === null ? 0 : firstToExpire(accepted, caPem, nowMs).notAfterMs;
     return endMs === results[index]?.endMs
       ? []
       : { what, go: results[index], lockwarden: { problem, endMs } };

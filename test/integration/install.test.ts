@@ -9,7 +9,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vite
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { formatMicroTime } from '../../src/core/locks/recorded-time.ts';
-import { leaseWatchAnchorPolicyName } from '../../src/webhook/registration/anchors.ts';
+import { anchorName } from '../../src/webhook/registration/anchors.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { failureOf, Namespace } from '../unit/kube-client/support/cluster.ts';
@@ -141,7 +141,7 @@ async function untilUp(): Promise<void> {
 
 /** The anchor stays, as after `helm uninstall`. Without it, the next installation would have no stand-in. */
 function isRemoved(object: JsonObject): boolean {
-  return nameOf(object) !== leaseWatchAnchorPolicyName;
+  return nameOf(object) !== anchorName;
 }
 
 /** Deletes the objects in order. Some may have been deleted with their namespace already. */

@@ -7,7 +7,7 @@ import type { KubeClient } from '../../src/kube-client/client.ts';
 import { requestToken } from '../../src/kube-client/login/identity.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { labelsOf } from '../../src/kube-client/resource.ts';
-import { defaultEnforcementFromLabels } from '../../src/policy/built-in.ts';
+import { defaultEnforcementOf } from '../../src/policy/built-in.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { formatKubeconfig } from '../../src/commands/start/sandbox/kubeconfig.ts';
 import { objectsIn, objectsWith, renderedInstall } from '../../tools/render.ts';
@@ -279,7 +279,7 @@ describe('the installation', () => {
     const objects = await objectsOf('overlays/audit-only');
     expect(objects.map(describeObject)).toEqual(base.map(describeObject));
     const labels = labelsOf(find(objects, 'Namespace/lockwarden-system'));
-    expect(defaultEnforcementFromLabels(labels)).toBe('Audit');
+    expect(defaultEnforcementOf(labels)).toBe('Audit');
   });
 });
 

@@ -3,11 +3,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { heartbeatRenewTimeInRejection } from '../../src/webhook/heartbeat/frozen-view.ts';
+import { quotedHeartbeatOf } from '../../src/webhook/heartbeat/frozen-view.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { collectionPath } from '../../src/kube-client/paths.ts';
 import { secrets } from '../../src/kube-client/resources.ts';
-import { suspensionRoleBinding, suspensionRoleBindingPlace } from '../../src/webhook/judge/suspension.ts';
+import { suspensionRoleBinding, suspensionPlace } from '../../src/webhook/judge/suspension.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { failureOf, Namespace, withMetadata } from '../unit/kube-client/support/cluster.ts';
@@ -174,7 +174,7 @@ test('replicas end a suspension whose time is over', { timeout: 120_000 }, async
   });
   await client.request({
     method: 'POST',
-    path: collectionPath(suspensionRoleBindingPlace(ownNamespace)),
+    path: collectionPath(suspensionPlace(ownNamespace)),
     body,
   });
   await untilUsed(
@@ -266,7 +266,7 @@ test('replicas needed exactly their permissions, and shut down gracefully', asyn
     verb === 'update' && name === 'lockwarden-canary' && uri.includes('dryRun=All');
   expect(rejected.filter((use) => !isCanary(use)).map(({ verb, uri }) => `${verb} ${uri}`)).toEqual([]);
   // The stand-in can answer a question about its heartbeat only with a rejection, so those are no probes.
-  const rejectedProbes = rejected.filter(({ message }) => heartbeatRenewTimeInRejection(message) === null);
+  const rejectedProbes = rejected.filter(({ message }) => quotedHeartbeatOf(message) === null);
   expect(requests.filter((use) => isCanary(use) && use.code === 200).length).toBeGreaterThan(
     rejectedProbes.length,
   );

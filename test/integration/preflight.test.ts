@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test 
 import { runPreflightCommand, type PreflightOptions } from '../../src/commands/preflight/preflight.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
-import type { PreflightLockReport } from '../../src/commands/preflight/lock-report.ts';
+import type { PreflightLock } from '../../src/commands/preflight/lock-report.ts';
 import type { PreflightReport } from '../../src/commands/preflight/preflight-report.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { microTime, withRecord, withSpec } from '../unit/kube-client/support/cluster.ts';
@@ -100,7 +100,7 @@ function startPreflight(options: Partial<PreflightOptions>): RunningPreflight {
   };
 }
 
-function lockOf({ locks }: PreflightReport, name: string, kind = 'Lease'): PreflightLockReport {
+function lockOf({ locks }: PreflightReport, name: string, kind = 'Lease'): PreflightLock {
   const found = locks.find(
     (lock) => lock.namespace === namespace.name && lock.name === name && lock.kind === kind,
   );

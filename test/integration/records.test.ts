@@ -12,7 +12,7 @@ import type { KubeClient } from '../../src/kube-client/client.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { holderChangedLogMessage, writeRejectedLogMessage } from '../../src/webhook/log/record.ts';
 import { rejectionRecordSchema, type RejectionRecord } from '../../src/webhook/log/record-schema.ts';
-import { kubernetesEventForViolation } from '../../src/webhook/log/rejection-event.ts';
+import { violationEvent } from '../../src/webhook/log/rejection-event.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { freePorts } from '../../src/commands/start/sandbox/free-port.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
@@ -157,7 +157,7 @@ test('a takeover that client-go attempts is one record in the log, on the lock, 
     expect(events).toHaveLength(1);
     return events;
   }, patience);
-  const { reason, action, note, type } = kubernetesEventForViolation(first);
+  const { reason, action, note, type } = violationEvent(first);
   expect(event).toMatchObject({ reason, action, type, message: note, reportingInstance: first.instance });
   expect(note).toContain(first.reviewUid);
 

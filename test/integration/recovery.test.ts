@@ -14,7 +14,7 @@ import { parseCaSecret } from '../../src/certificates/read-authority.ts';
 import { createKubeClient, type KubeClient } from '../../src/kube-client/client.ts';
 import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
-import { caBundlesInConfiguration } from '../../src/certificates/observed-bundle.ts';
+import { caBundlesOf } from '../../src/certificates/observed-bundle.ts';
 import { replicasConfigMapName } from '../../src/webhook/replica/presence.ts';
 import { startControlPlane, type ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import {
@@ -119,7 +119,7 @@ async function allIsWell(): Promise<void> {
     retired: [],
     isConfirmed: true,
   });
-  const bundles = caBundlesInConfiguration(await authority.configuration()) ?? [];
+  const bundles = caBundlesOf(await authority.configuration()) ?? [];
   expect(bundles.length).toBeGreaterThan(0);
   for (const bundle of bundles) {
     expect(splitBundle(bundle).map(({ fingerprint }) => fingerprint)).toEqual([

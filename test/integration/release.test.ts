@@ -1,7 +1,7 @@
 /** `lockwarden release` on a real API server: what it frees and what it leaves alone, with lockwarden and without. */
 import { afterAll, beforeAll, describe, expect, inject, test, vi } from 'vitest';
 
-import { findLegacyKindOfMultiLock } from '../../src/inspect/cluster/one-lock.ts';
+import { findLegacyKind } from '../../src/inspect/cluster/one-lock.ts';
 import { runExplainCommand } from '../../src/commands/explain/explain.ts';
 import { runReleaseCommand, type ReleaseOptions } from '../../src/commands/release/release.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
@@ -13,7 +13,7 @@ import { PolicyStore } from '../../src/policy/store.ts';
 import { holderChangedLogMessage } from '../../src/webhook/log/record.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { CandidateProcess } from '../../src/commands/start/demo/elector.ts';
-import { standInScopeFromPolicies } from '../../src/features/stand-in/scope-of-policies.ts';
+import { standInScopeOf } from '../../src/features/stand-in/scope-of-policies.ts';
 import {
   failureOf,
   microTime,
@@ -47,7 +47,7 @@ beforeAll(async () => {
   namespace = await createTestNamespace(kubeconfig, 'release');
   locks = new Namespace(admin, namespace.name);
   await namespace.serviceAccount('candidate');
-  await installStandIn(admin, standInScopeFromPolicies(new PolicyStore(ownNamespace), ownNamespace));
+  await installStandIn(admin, standInScopeOf(new PolicyStore(ownNamespace), ownNamespace));
   leader = await createCandidate(namespace, 'candidate', 'leader-0');
   next = await createCandidate(namespace, 'candidate', 'next-0');
 });
@@ -256,9 +256,9 @@ describe('with lockwarden', () => {
     const state = readLock('Lease', await locks.post('leases', 'dual', { spec }));
     const holding = (holderIdentity: string) => withRecord({}, JSON.stringify({ ...spec, holderIdentity }));
     await locks.post('configmaps', 'dual', holding('another-0'));
-    expect(await findLegacyKindOfMultiLock(admin, lock, state)).toBeNull();
+    expect(await findLegacyKind(admin, lock, state)).toBeNull();
     await locks.post('endpoints', 'dual', holding('both-0'));
-    expect(await findLegacyKindOfMultiLock(admin, lock, state)).toBe('Endpoints');
+    expect(await findLegacyKind(admin, lock, state)).toBe('Endpoints');
   });
 
   test('an expired lock is freed without --force', async () => {

@@ -4,11 +4,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/kube-client/client.ts';
-import { lockApiLocation } from '../../src/kube-client/lock-resources.ts';
+import { lockLocation } from '../../src/kube-client/lock-resources.ts';
 import { objectPath } from '../../src/kube-client/paths.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { objectAt } from '../../src/core/locks/json.ts';
-import { readFrozenLeaseViewsAnnotation } from '../../src/webhook/heartbeat/frozen-view.ts';
+import { readFrozenViews } from '../../src/webhook/heartbeat/frozen-view.ts';
 import { heartbeatLeaseName } from '../../src/webhook/heartbeat/heartbeat-record.ts';
 import { isTrial } from '../support/effort.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
@@ -22,7 +22,7 @@ const slow = { timeout: 180_000 };
 const found = 'an API server has a frozen view of Leases';
 const byWebhook = 'admission webhook "leases.lockwarden.dev" denied the request';
 const heartbeatPath = objectPath(
-  lockApiLocation({ kind: 'Lease', namespace: ownNamespace, name: heartbeatLeaseName }),
+  lockLocation({ kind: 'Lease', namespace: ownNamespace, name: heartbeatLeaseName }),
 );
 
 let controlPlane: ControlPlane;
@@ -78,9 +78,7 @@ const untilTheft = (answer: string) =>
   vi.waitFor(async () => expect(await theft()).toContain(answer), patience);
 
 async function noted(): Promise<unknown> {
-  return readFrozenLeaseViewsAnnotation(
-    objectAt(await client.request({ method: 'GET', path: heartbeatPath }), 'body'),
-  );
+  return readFrozenViews(objectAt(await client.request({ method: 'GET', path: heartbeatPath }), 'body'));
 }
 
 async function run(...args: readonly string[]): Promise<string> {

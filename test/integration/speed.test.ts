@@ -1,9 +1,9 @@
 /** Limits on real time and on processor time. They need no API server, but they depend on the machine, which no unit test may. */
 import { describe, expect, it } from 'vitest';
-import { formatLockLossesByCause } from '../../src/commands/output/incident-text.ts';
+import { formatIncidents } from '../../src/commands/output/incident-text.ts';
 import { Elector, type LiveTerm } from '../../src/election/elector.ts';
 import type { LintFinding } from '../../src/features/lint/finding.ts';
-import { findJsonRecordsInText } from '../../src/text/input/log-records.ts';
+import { findJsonRecords } from '../../src/text/input/log-records.ts';
 import { readYaml } from '../../src/text/input/yaml.ts';
 import { patience } from '../support/patience.ts';
 import { MemoryLease, MemoryLock } from '../unit/election/support/memory-lock.ts';
@@ -33,7 +33,7 @@ it('a megabyte of YAML keys is parsed in seconds', () => {
 it('a record is searched for quickly in any line', () => {
   const started = performance.now();
   for (const part of ['{"', '{\\"', '{""', '{"a":', '[', '"\\', '\\'])
-    findJsonRecordsInText(part.repeat(2 ** 20 / part.length), () => false);
+    findJsonRecords(part.repeat(2 ** 20 / part.length), () => false);
   expect(performance.now() - started).toBeLessThan(10_000);
 });
 
@@ -58,7 +58,7 @@ it('the log of a flapping leader is read in linear time, and printed as a summar
   const [small, large] = [timed(1_000), timed(10_000)];
   expect(large.incidents).toHaveLength(10_000);
   expect(large.micros).toBeLessThan(25 * small.micros);
-  expect(formatLockLossesByCause(large.incidents, false).join('\n').split('\n').length).toBeLessThan(30);
+  expect(formatIncidents(large.incidents, false).join('\n').split('\n').length).toBeLessThan(30);
 });
 
 it('an elector works on real time, and keeps the process alive for it', async () => {

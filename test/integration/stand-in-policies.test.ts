@@ -6,10 +6,10 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi 
 import { runRenderCommand } from '../../src/commands/render/render.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { driftedSpecFieldPaths } from '../../src/webhook/registration/webhook-drift.ts';
+import { specDrift } from '../../src/webhook/registration/webhook-drift.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { kindSlashNameOf, isAdmissionPolicy } from '../../src/webhook/registration/admission-paths.ts';
-import { standInAdmissionPolicyNames } from '../../src/webhook/replica/names.ts';
+import { standInPolicyNames } from '../../src/webhook/replica/names.ts';
 import { noOpStandInObjects } from '../../src/features/stand-in/policies.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../unit/kube-client/support/cluster.ts';
 import { read } from '../project/style/tree.ts';
@@ -58,7 +58,7 @@ const found = (object: JsonObject): Promise<JsonObject | null> =>
 async function states(): Promise<Readonly<Record<string, 'active' | 'inert' | null>>> {
   const entries = objects.map(async (object) => {
     const stored = await found(object);
-    const isInert = stored !== null && driftedSpecFieldPaths(stored, object).length === 0;
+    const isInert = stored !== null && specDrift(stored, object).length === 0;
     return [kindSlashNameOf(object), stored === null ? null : isInert ? 'inert' : 'active'] as const;
   });
   return Object.fromEntries(await Promise.all(entries));
@@ -178,7 +178,7 @@ describe('several replicas, with the manifests and their permissions', () => {
     async () => {
       await start();
       await untilAll('active');
-      const takeovers = policyNamed(standInAdmissionPolicyNames.locks);
+      const takeovers = policyNamed(standInPolicyNames.locks);
       // LIMIT: this time is promised for an idle machine, which the build machine is not.
       const withinMs = 2_000;
       const took = [
@@ -207,11 +207,8 @@ describe('several replicas, with the manifests and their permissions', () => {
     await untilAll('active');
     const before = await Promise.all(objects.map(async (object) => objectAt(await found(object), 'spec')));
     const edits: readonly (readonly [JsonObject, JsonObject])[] = [
-      [
-        policyNamed(standInAdmissionPolicyNames.locks),
-        { matchConditions: [{ name: 'nobody', expression: 'false' }] },
-      ],
-      [bindingNamed(standInAdmissionPolicyNames.heartbeat), { validationActions: ['Audit'] }],
+      [policyNamed(standInPolicyNames.locks), { matchConditions: [{ name: 'nobody', expression: 'false' }] }],
+      [bindingNamed(standInPolicyNames.heartbeat), { validationActions: ['Audit'] }],
     ];
     for (const [object, spec] of edits) {
       await mergePatch(client, admissionObjectPathOf(object), { spec });
@@ -404,7 +401,7 @@ describe('a standalone process', () => {
     await untilAll('active');
     await client.request({
       method: 'DELETE',
-      path: admissionObjectPathOf(policyNamed(standInAdmissionPolicyNames.heartbeat)),
+      path: admissionObjectPathOf(policyNamed(standInPolicyNames.heartbeat)),
     });
     await untilAll('active');
     await end();

@@ -11,7 +11,7 @@ import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts'
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { heartbeatLeaseName } from '../../src/webhook/heartbeat/heartbeat-record.ts';
 import { clockSkewAnnotationKey } from '../../src/webhook/heartbeat/server-report.ts';
-import type { StandInScope, StandInNamespaceCoverage } from '../../src/features/stand-in/scope.ts';
+import type { StandInScope, StandInCoverage } from '../../src/features/stand-in/scope.ts';
 import {
   failureOf,
   microTime,
@@ -26,7 +26,7 @@ import { comparedWithWebhook } from './support/stand-in-table.ts';
 import { bindClusterRole } from './support/requests.ts';
 import { changeStandIn, installStandIn, ownNamespace, scopeOfTenants } from './support/stand-in.ts';
 
-const coverage: StandInNamespaceCoverage = {
+const coverage: StandInCoverage = {
   toleranceMs: 1_000,
   names: null,
   excludeNames: ['left-out', 'known-*'],

@@ -11,7 +11,7 @@ import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/c
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { startControlPlane, type ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { LiveCluster } from '../../src/commands/test/live/cluster.ts';
-import { TestClusterConnection } from '../../src/commands/test/live/session.ts';
+import { TestSession } from '../../src/commands/test/live/session.ts';
 import { ApiServerModel, type SimulatedLockRequest } from '../../src/commands/test/model/api-server.ts';
 import type { Actor } from '../../src/commands/test/test-case.ts';
 import { files, read, root } from '../project/style/tree.ts';
@@ -19,7 +19,7 @@ import { FaultyProxy } from '../support/faulty-proxy.ts';
 import { startInProcessServer, type InProcessServer } from './support/in-process-server.ts';
 import { runLockwarden } from './support/serve-process.ts';
 import { ownNamespace } from './support/requests.ts';
-import { lockUnderTestLabelKey, lockUnderTestLabelValue } from '../../src/webhook/policies/test-marks.ts';
+import { testMarkKey, testMarkValue } from '../../src/webhook/policies/test-marks.ts';
 import { isTrial } from '../support/effort.ts';
 
 const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
@@ -236,10 +236,10 @@ describe('a suite on a cluster', () => {
 
   it('gives a tenant no way to hide a theft: not by a copied mark, nor by one that has expired', async () => {
     const name = 'copied';
-    const key = lockUnderTestLabelKey({ kind: 'Lease', namespace: 'default', name });
-    const labels = { [key]: lockUnderTestLabelValue(Date.now() + 600_000) };
+    const key = testMarkKey({ kind: 'Lease', namespace: 'default', name });
+    const labels = { [key]: testMarkValue(Date.now() + 600_000) };
     await label('default', labels);
-    await label(ownNamespace, { [key]: lockUnderTestLabelValue(Date.now() - 5_000) });
+    await label(ownNamespace, { [key]: testMarkValue(Date.now() - 5_000) });
     const renewTime = new Date().toISOString().replace('Z', '000Z');
     const spec = { holderIdentity: 'a', leaseDurationSeconds: 600, renewTime };
     await admin.request({
@@ -535,11 +535,7 @@ function sorted(object: JsonObject): readonly unknown[] {
 describe('the model of the API server', () =>
   it('stores, stamps and rejects writes like a real one', async () => {
     const { signal } = new AbortController();
-    const session = new TestClusterConnection(
-      loadKubeconfig({ file: plane.kubeconfig }),
-      systemClock(),
-      signal,
-    );
+    const session = new TestSession(loadKubeconfig({ file: plane.kubeconfig }), systemClock(), signal);
     onTestFinished(() => session.admin.close());
     await session.measureTime();
     const live = new LiveCluster(lock, session, { clientOf: () => admin });

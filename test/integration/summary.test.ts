@@ -5,7 +5,7 @@ import type { KubeClient } from '../../src/kube-client/client.ts';
 import { objectPath } from '../../src/kube-client/paths.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
-import { parseReplicaActivitySummary, summaryConfigMapRef } from '../../src/features/summary/summary.ts';
+import { parseSummary, summaryConfigMapRef } from '../../src/features/summary/summary.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../unit/kube-client/support/cluster.ts';
 import { read } from '../project/style/tree.ts';
@@ -52,7 +52,7 @@ afterAll(async () => {
 
 const apply = (object: JsonObject): Promise<unknown> => new Applier(client).apply(object);
 const summary = async () =>
-  parseReplicaActivitySummary(await getObject(client, objectPath(summaryConfigMapRef(ownNamespace))));
+  parseSummary(await getObject(client, objectPath(summaryConfigMapRef(ownNamespace))));
 const lockwarden = (...args: string[]) => runLockwarden([...args, `--kubeconfig=${controlPlane.kubeconfig}`]);
 
 function setEnforcement(value: string | null): Promise<void> {

@@ -1,9 +1,9 @@
 /** Namespaces must be able to terminate. So system controllers may delete locks under any policy, even while lockwarden is down. */
 import { afterAll, beforeAll, describe, expect, inject, it, vi } from 'vitest';
 
-import { controlPlaneDeleterUsers } from '../../src/core/identity.ts';
+import { controlPlaneDeleters } from '../../src/core/identity.ts';
 import { lockKinds } from '../../src/core/lock.ts';
-import { violationReasonDescriptions, type ViolationReason } from '../../src/core/reasons.ts';
+import { reasonDescriptions, type ViolationReason } from '../../src/core/reasons.ts';
 import { createKubeClient, type KubeClient } from '../../src/kube-client/client.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import type { ClusterLockPolicySpec } from '../../src/policy/api.ts';
@@ -30,7 +30,7 @@ type Complete<T> = T extends readonly unknown[]
     ? { readonly [Key in keyof T]-?: Complete<NonNullable<T[Key]>> }
     : T;
 
-const everyRule = (Object.keys(violationReasonDescriptions) as ViolationReason[]).map((reason) => ({
+const everyRule = (Object.keys(reasonDescriptions) as ViolationReason[]).map((reason) => ({
   reason,
   enforcement: 'Deny' as const,
 }));
@@ -124,14 +124,14 @@ describe('under a policy that sets every field, as strictly as it can', () => {
   let namespace: Namespace;
 
   beforeAll(async () => {
-    const names = controlPlaneDeleterUsers.flatMap((_, index) => [`up-${index}`, `down-${index}`]);
+    const names = controlPlaneDeleters.flatMap((_, index) => [`up-${index}`, `down-${index}`]);
     namespace = await createProtectedNamespace('every-field', ['kept', ...names], strictest);
     await vi.waitFor(async () => {
       for (const answer of await deletions(namespace, 'kept')) expect(answer).toContain('[lockwarden ');
     }, patience);
   });
 
-  it.each(controlPlaneDeleterUsers.map((user, index) => [user, index] as const))(
+  it.each(controlPlaneDeleters.map((user, index) => [user, index] as const))(
     'while lockwarden answers, %s deletes live locks of every kind',
     async (user, index) => expect(await deletions(namespace, `up-${index}`, user)).toEqual(deleted),
   );
@@ -141,7 +141,7 @@ describe('under a policy that sets every field, as strictly as it can', () => {
       match: { namespaces: ['fails-closed'] },
       failurePolicy: 'Fail',
     }));
-    const [, garbageCollector] = controlPlaneDeleterUsers;
+    const [, garbageCollector] = controlPlaneDeleters;
     expect(await deletions(open, 'again', garbageCollector)).toEqual(deleted);
     const renewTime = microTime();
     const { warnings } = await admin.request({
@@ -162,7 +162,7 @@ describe('under a policy that sets every field, as strictly as it can', () => {
         expect(answer).toContain('failed calling webhook');
     });
 
-    it.each(controlPlaneDeleterUsers.map((user, index) => [user, index] as const))(
+    it.each(controlPlaneDeleters.map((user, index) => [user, index] as const))(
       '%s deletes live locks of every kind',
       async (user, index) => expect(await deletions(namespace, `down-${index}`, user)).toEqual(deleted),
     );

@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, inject, test } from 'vitest';
-import { processIoForReviewCommand } from '../../src/commands/cli/review-io.ts';
+import { processReviewIo } from '../../src/commands/cli/review-io.ts';
 import { serveUi } from '../../src/commands/ui/server.ts';
 import { rejectionLine } from '../unit/inspect/support/log-lines.ts';
 import { startChromium } from '../support/chromium.ts';
@@ -28,10 +28,7 @@ test('a browser finds a lock, its rejection and its next holder', { timeout: 400
     `${rejectionLine('', { ...rejection, wouldBeHolder: '<img src=x onerror=alert(1)>' })}\n`,
   );
   const options = { kubeconfig: inject('kubeconfig'), namespace: namespace.name, files: [log], port: '0' };
-  const served = await serveUi(
-    { ...options, lockwardenNamespace: 'lockwarden-system' },
-    processIoForReviewCommand(),
-  );
+  const served = await serveUi({ ...options, lockwardenNamespace: 'lockwarden-system' }, processReviewIo());
   try {
     const page = await browser.newPage({ viewport: { width: 390, height: 800 }, colorScheme: 'dark' });
     page.setDefaultTimeout(patience.timeout);

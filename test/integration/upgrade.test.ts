@@ -12,7 +12,7 @@ import { objectPath } from '../../src/kube-client/paths.ts';
 import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
-import { parseReplicaActivitySummary, summaryConfigMapRef } from '../../src/features/summary/summary.ts';
+import { parseSummary, summaryConfigMapRef } from '../../src/features/summary/summary.ts';
 import { textOf } from '../unit/kube-client/support/cluster.ts';
 import { read, root } from '../project/style/tree.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
@@ -188,9 +188,7 @@ describe.each(available ?? [])('an upgrade from $name', (release) => {
         method: 'GET',
         path: objectPath(summaryConfigMapRef(ownNamespace)),
       });
-      const ended = parseReplicaActivitySummary(objectAt(stored, 'body'))?.runs.filter(
-        ({ hasEnded }) => hasEnded,
-      );
+      const ended = parseSummary(objectAt(stored, 'body'))?.runs.filter(({ hasEnded }) => hasEnded);
       expect(ended).toHaveLength(exits.length);
     });
 

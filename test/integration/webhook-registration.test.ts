@@ -7,7 +7,7 @@ import { ObjectReconciler } from '../../src/kube-client/object-reconciler.ts';
 import {
   webhookConfigurationPlace,
   desiredWebhookConfiguration,
-  type WebhookCallSettingsByNamespace,
+  type WebhookCalls,
   type WebhookConfigurationOptions,
 } from '../../src/webhook/registration/webhook-configuration.ts';
 import { webhookDrift } from '../../src/webhook/registration/webhook-drift.ts';
@@ -49,9 +49,9 @@ function options(): WebhookConfigurationOptions {
   };
 }
 
-const inspecting: WebhookCallSettingsByNamespace = { unguarded: [], renewals: 'inspect', special: [] };
+const inspecting: WebhookCalls = { unguarded: [], renewals: 'inspect', special: [] };
 /** Every class of namespaces. */
-const classes: WebhookCallSettingsByNamespace = {
+const classes: WebhookCalls = {
   unguarded: ['kube-system'],
   renewals: 'skip',
   special: [

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import { metadataNameOf } from '../../src/webhook/registration/admission-paths.ts';
-import { fencePolicyAndBindings } from '../../src/features/fences/objects.ts';
+import { fenceObjects } from '../../src/features/fences/objects.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
 import { Applier } from '../integration/support/manifests.ts';
@@ -24,7 +24,7 @@ const termMs = 12_000;
 const polling = { timeout: 120_000, interval: 500 };
 
 const fences = locks.flatMap((lock) =>
-  fencePolicyAndBindings({
+  fenceObjects({
     name: lock,
     namespace,
     lock,

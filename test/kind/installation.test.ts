@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { standInAdmissionPolicyNames } from '../../src/webhook/replica/names.ts';
+import { standInPolicyNames } from '../../src/webhook/replica/names.ts';
 import { failureOf, microTime, Namespace } from '../unit/kube-client/support/cluster.ts';
 import { root } from '../../tools/kind/engine.ts';
 import { stateFolder } from '../../tools/kind/state.ts';
@@ -102,7 +102,7 @@ describe('an installation', () => {
   });
 
   test('has stand-in policies without type-checking warnings', async () => {
-    for (const name of Object.values(standInAdmissionPolicyNames)) {
+    for (const name of Object.values(standInPolicyNames)) {
       const path = `/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies/${name}`;
       await vi.waitFor(async () => {
         const { metadata, spec, status } = (await cluster.get(path)) as Readonly<Record<string, JsonObject>>;

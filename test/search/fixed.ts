@@ -1,11 +1,7 @@
 /** The searches of `npm run test:all`, the cheapest first. Their depths are fixed, and together they take about a minute of one core. */
-import {
-  compatibleEnforcementProfile,
-  strictEnforcementProfile,
-  type ViolationReason,
-} from '../../src/core/reasons.ts';
+import { compatibleProfile, strictProfile, type ViolationReason } from '../../src/core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../src/core/settings.ts';
-import { protectionWhileWebhookIsCalled } from '../../src/features/protection/protection.ts';
+import { protectionWhileCalled } from '../../src/features/protection/protection.ts';
 import { serverTime } from './replica.ts';
 import { describeStory, search } from './search.ts';
 import type { Depth } from './steps.ts';
@@ -35,8 +31,7 @@ async function isCalledProtected(setup: Setup): Promise<boolean> {
   const lock = { kind: setup.kind, namespace, name: 'election' };
   const target = { lock, now: serverTime(nowMs), holder: requesterOf('leader') };
   return [A, B].some(
-    ({ memory }) =>
-      protectionWhileWebhookIsCalled({ ...target, memory }, setup.settings).state === 'Enforcing',
+    ({ memory }) => protectionWhileCalled({ ...target, memory }, setup.settings).state === 'Enforcing',
   );
 }
 
@@ -61,15 +56,14 @@ function proven(name: string, change: Partial<Setup>, depth: Depth): FixedSearch
   return { name: `${name}, at depth ${Object.values(depth).join('/')}`, run };
 }
 
-const denied = (Object.keys(compatibleEnforcementProfile) as ViolationReason[]).filter(
-  (reason) => compatibleEnforcementProfile[reason] === 'Deny',
+const denied = (Object.keys(compatibleProfile) as ViolationReason[]).filter(
+  (reason) => compatibleProfile[reason] === 'Deny',
 );
 
 const changedSettings: readonly (readonly [string, Partial<Settings>])[] = [
   ['the defaults', {}],
   ...denied.map(
-    (reason) =>
-      [`${reason}: Warn`, { enforcement: { ...compatibleEnforcementProfile, [reason]: 'Warn' } }] as const,
+    (reason) => [`${reason}: Warn`, { enforcement: { ...compatibleProfile, [reason]: 'Warn' } }] as const,
   ),
   ['a tolerance of 5 s', { toleranceMs: 5_000 }],
   ['an exempt person', { exempt: { usernames: ['jane'], groups: [] } }],
@@ -77,7 +71,7 @@ const changedSettings: readonly (readonly [string, Partial<Settings>])[] = [
   ['deletion: Deny', { deletion: 'Deny' }],
   [
     'deletion: Deny and PrematureRecreation: Warn',
-    { deletion: 'Deny', enforcement: { ...compatibleEnforcementProfile, PrematureRecreation: 'Warn' } },
+    { deletion: 'Deny', enforcement: { ...compatibleProfile, PrematureRecreation: 'Warn' } },
   ],
 ];
 
@@ -95,11 +89,7 @@ export const fixedSearches: readonly FixedSearch[] = [
   claimed('the claim about a pod’s name as identity', { identities: 'pod' }, depthOf(2, 1, 0, 0)),
   claimed('the claim about a UUID as identity', { identities: 'UUID' }, depthOf(2, 1, 0, 0)),
   claimed('the claim about a pod that was only found', { leaderPod: 'found' }, depthOf(2, 1, 0, 0)),
-  proven(
-    'Strict',
-    { settings: { ...builtInDefaults, enforcement: strictEnforcementProfile } },
-    depthOf(0, 3, 1, 0),
-  ),
+  proven('Strict', { settings: { ...builtInDefaults, enforcement: strictProfile } }, depthOf(0, 3, 1, 0)),
   proven('honest pods and faults', {}, depthOf(0, 2, 1, 1)),
   proven('a ConfigMap', { kind: 'ConfigMap' }, depthOf(3, 0, 0, 0)),
   proven('a ConfigMap and a fault', { kind: 'ConfigMap' }, depthOf(1, 1, 0, 1)),

@@ -1,10 +1,5 @@
 /** The API server of the search: one lock object, and what a request does to it. The replay checks this model against a real one. */
-import {
-  managedFieldsStampsForRenewalAt,
-  type LockKind,
-  type LockState,
-  type LockRecordParseResult,
-} from '../../src/core/lock.ts';
+import { renewalStampsAt, type LockKind, type LockState, type RecordReading } from '../../src/core/lock.ts';
 import { serverMs } from '../../src/core/time.ts';
 
 /** The election record. Times are Unix milliseconds. */
@@ -103,13 +98,13 @@ export function stateOf(object: LockObject): LockState {
     uid,
     version,
     reading: readingOf(object),
-    stamps: managedFieldsStampsForRenewalAt(object.hasStamps ? serverMs(object.stampedAt) : null),
+    stamps: renewalStampsAt(object.hasStamps ? serverMs(object.stampedAt) : null),
     createdAt: serverMs(object.createdAt),
     terminating,
   };
 }
 
-function readingOf({ record }: Content): LockRecordParseResult {
+function readingOf({ record }: Content): RecordReading {
   if (record === 'missing') return { kind: 'none' };
   if (record === 'garbled') return { kind: 'unreadable', why: 'two holders' };
   const timeOf = (ms: number | null) => (ms === null ? null : { raw: String(ms), at: serverMs(ms) });

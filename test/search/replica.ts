@@ -2,13 +2,13 @@
 import type { LeaseEndedBy, Decision } from '../../src/core/decision.ts';
 import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../src/core/lock-memory.ts';
 import type { LockState, LockWrite } from '../../src/core/lock.ts';
-import { decisionInputToWaitFor } from '../../src/core/missing.ts';
+import { missingInputOf } from '../../src/core/missing.ts';
 import type { HolderProcessState } from '../../src/core/process.ts';
-import { decisionFactsFromLockMemory } from '../../src/core/recall.ts';
+import { recallFacts } from '../../src/core/recall.ts';
 import type { Settings } from '../../src/core/settings.ts';
 import type { SharedLockFacts } from '../../src/core/shared-facts.ts';
 import { monotonicMs, type Interval } from '../../src/core/time.ts';
-import { resolvedHolderProcessLookup, Judge, type JudgeDependencies } from '../../src/webhook/judge/judge.ts';
+import { resolvedLookup, Judge, type JudgeDependencies } from '../../src/webhook/judge/judge.ts';
 
 export interface WatchEvent {
   readonly state: LockState;
@@ -60,8 +60,8 @@ export function serverTime(nowMs: number): Interval {
 /** Whether a review waits. `exists` is the API server's answer about the lock's object. */
 export function waits({ memory }: Replica, { write, settings, nowMs }: Review, exists: boolean): boolean {
   const at = monotonicMs(nowMs);
-  const facts = decisionFactsFromLockMemory(memory, write, at, serverTime(at), null);
-  const missing = decisionInputToWaitFor(memory, { write, facts, settings }, at);
+  const facts = recallFacts(memory, write, at, serverTime(at), null);
+  const missing = missingInputOf(memory, { write, facts, settings }, at);
   return missing === 'deletion' ? !exists : missing !== null;
 }
 
@@ -70,7 +70,7 @@ export async function review(before: Replica, given: Review): Promise<Reviewed> 
   let { memory, lateAnswer } = before;
   let hasLookedUp = false;
   const memories: JudgeDependencies['memories'] = {
-    factsFor: (each, at) => decisionFactsFromLockMemory(memory, each, at, serverTime(at), null),
+    factsFor: (each, at) => recallFacts(memory, each, at, serverTime(at), null),
     admitted: (_, effect, at) => void (memory = nextLockMemory(memory, { kind: 'admitted', effect, at })),
     attributed: (_, state, attribution) => void (lateAnswer = { state, attribution }),
   };
@@ -80,7 +80,7 @@ export async function review(before: Replica, given: Review): Promise<Reviewed> 
     settingsFor: () => settings,
     processOf: ({ pod }) => {
       hasLookedUp = true;
-      const answer = resolvedHolderProcessLookup(given.processOf(pod.uid));
+      const answer = resolvedLookup(given.processOf(pod.uid));
       return isSlow ? { ...answer, soon: Promise.resolve('unknown') } : answer;
     },
   });

@@ -2,13 +2,9 @@
 import type { Decision } from '../../src/core/decision.ts';
 import { nextLockMemory } from '../../src/core/lock-memory.ts';
 import type { LockState, LockWrite } from '../../src/core/lock.ts';
-import { deletionResponseDelayMs } from '../../src/core/missing.ts';
+import { deletionDelayMs } from '../../src/core/missing.ts';
 import type { Settings } from '../../src/core/settings.ts';
-import {
-  mergeSharedLockFacts,
-  noSharedLockFacts,
-  type SharedLockFacts,
-} from '../../src/core/shared-facts.ts';
+import { mergeSharedFacts, noSharedLockFacts, type SharedLockFacts } from '../../src/core/shared-facts.ts';
 import { holderPodsOf } from '../../src/core/stored.ts';
 import { monotonicMs } from '../../src/core/time.ts';
 import { fieldsOf, isSent, outcome, proposed, stateOf, type LockObject } from './object.ts';
@@ -263,7 +259,7 @@ async function answerTo(before: World, step: WriteStep, review: Review | null): 
   const informed = isInTime ? arrivedWhile(before, isWaiting) : before;
   const { replica, decision, hasLookedUp } = await replicas.review(informed[side], review);
   const world = { ...informed, [side]: replica };
-  const isHeldBack = deletionResponseDelayMs(replica.memory, decision, monotonicMs(world.nowMs)) > 0;
+  const isHeldBack = deletionDelayMs(replica.memory, decision, monotonicMs(world.nowMs)) > 0;
   return {
     world: isInTime && isHeldBack ? arrivedWhile(world, () => true) : world,
     decision,
@@ -399,10 +395,7 @@ function stored(world: World, object: LockObject | null): World {
 
 /** Lets the replicas exchange facts until they have no more to tell. */
 function settled(world: World): World {
-  const shared = mergeSharedLockFacts(
-    mergeSharedLockFacts(world.shared, world.A.memory.own),
-    world.B.memory.own,
-  );
+  const shared = mergeSharedFacts(mergeSharedFacts(world.shared, world.A.memory.own), world.B.memory.own);
   const A = replicas.afterSharing(world.A, shared, world.nowMs);
   const B = replicas.afterSharing(world.B, shared, world.nowMs);
   if (A !== world.A || B !== world.B) return settled({ ...world, A, B, shared });

@@ -1,6 +1,6 @@
 /** One of two API servers fails. The invariants in checks/api-servers.ts are checked meanwhile. */
 import { expect, test } from 'vitest';
-import { webhookBypassLogMessage } from '../../src/features/bypasses/bypass.ts';
+import { bypassMessage } from '../../src/features/bypasses/bypass.ts';
 import { exposures, type ApiNode, type Exposure } from './api-node.ts';
 import { inject, type FaultName } from './faults.ts';
 import { play, type Scenario } from './scenario.ts';
@@ -61,11 +61,7 @@ test.for(exposures)('the stand-in protects an API server that cannot reach the w
     expect(workload.leaders).toEqual(leaders);
     // The stand-in cannot stop a theft in two steps.
     await stealThrough(failing, 'releases it for the holder');
-    await scenario.within(
-      30_000,
-      'the theft is reported',
-      () => scenario.logged(webhookBypassLogMessage).length > 0,
-    );
+    await scenario.within(30_000, 'the theft is reported', () => scenario.logged(bypassMessage).length > 0);
   }),
 );
 

@@ -2,14 +2,10 @@
 import { expect, test } from 'vitest';
 import { objectAt } from '../../src/core/locks/json.ts';
 import { leaderLostLogMessage } from '../../src/features/diagnosis/incident-record.ts';
-import {
-  webhookBypassLogMessage,
-  webhookBypassEventReason,
-  describeWebhookBypass,
-} from '../../src/features/bypasses/bypass.ts';
-import { summaryConfigMapName, webhookBypassesConfigMapName } from '../../src/webhook/replica/names.ts';
-import { recentWebhookBypasses } from '../../src/features/bypasses/bypasses.ts';
-import { parseReplicaActivitySummary } from '../../src/features/summary/summary.ts';
+import { bypassMessage, bypassEventReason, describeBypass } from '../../src/features/bypasses/bypass.ts';
+import { summaryConfigMapName, bypassesConfigMapName } from '../../src/webhook/replica/names.ts';
+import { recentBypasses } from '../../src/features/bypasses/bypasses.ts';
+import { parseSummary } from '../../src/features/summary/summary.ts';
 import type { Cluster } from './cluster.ts';
 import { heldRecord, readingOf, releasedRecord, withRecord } from './dialects.ts';
 import { crash, cutOff, inject, pause } from './faults.ts';
@@ -43,7 +39,7 @@ function bypass(stage: Stage, holder: string | null, leaseMs = stage.leaseMs): v
 
 async function reported(scenario: Scenario): Promise<readonly unknown[]> {
   await scenario.wait(10_000);
-  return scenario.logged(webhookBypassLogMessage).map(({ fields }) => fields['change']);
+  return scenario.logged(bypassMessage).map(({ fields }) => fields['change']);
 }
 
 test.for([1, 2, 3])(
@@ -55,16 +51,13 @@ test.for([1, 2, 3])(
         bypass((await heldLock(scenario)).stage, 'thief');
         expect(await reported(scenario)).toEqual(['takeover']);
         expect(
-          recentWebhookBypasses(
-            scenario.own('ConfigMap', webhookBypassesConfigMapName)!,
-            cluster.api.nowMs(),
-          ),
+          recentBypasses(scenario.own('ConfigMap', bypassesConfigMapName)!, cluster.api.nowMs()),
         ).toMatchObject([{ lock: 'lease/team/work', holder: 'holder', newHolder: 'thief' }]);
+        expect(parseSummary(scenario.own('ConfigMap', summaryConfigMapName)!)?.dropped).toMatchObject([
+          { of: 'bypasses' },
+        ]);
         expect(
-          parseReplicaActivitySummary(scenario.own('ConfigMap', summaryConfigMapName)!)?.dropped,
-        ).toMatchObject([{ of: 'bypasses' }]);
-        expect(
-          cluster.api.etcd.list('Event').filter(({ reason }) => reason === webhookBypassEventReason),
+          cluster.api.etcd.list('Event').filter(({ reason }) => reason === bypassEventReason),
         ).toHaveLength(1);
         const counts = cluster.replicas.map((each) => each.gauge('lockwarden_bypasses_total'));
         expect((await Promise.all(counts)).reduce((sum, each) => sum + each)).toBe(1);
@@ -133,11 +126,11 @@ test('a report comes back if its ConfigMap is deleted', () =>
     const { api } = scenario.cluster;
     bypass((await heldLock(scenario)).stage, 'thief');
     await scenario.wait(30_000);
-    api.etcd.delete(scenario.own('ConfigMap', webhookBypassesConfigMapName)!);
+    api.etcd.delete(scenario.own('ConfigMap', bypassesConfigMapName)!);
     await scenario.wait(13_000);
-    expect(
-      recentWebhookBypasses(scenario.own('ConfigMap', webhookBypassesConfigMapName) ?? {}, api.nowMs()),
-    ).toHaveLength(1);
+    expect(recentBypasses(scenario.own('ConfigMap', bypassesConfigMapName) ?? {}, api.nowMs())).toHaveLength(
+      1,
+    );
     expect(await reported(scenario)).toEqual(['takeover']);
   }));
 
@@ -148,7 +141,7 @@ test('the time between two bypasses counts as seen', () =>
       bypass(stage, thief);
       await scenario.wait(40_000);
     }
-    const { dropped } = parseReplicaActivitySummary(scenario.own('ConfigMap', summaryConfigMapName)!)!;
+    const { dropped } = parseSummary(scenario.own('ConfigMap', summaryConfigMapName)!)!;
     expect(dropped.map(({ fromMs, toMs }) => toMs - fromMs)).toEqual([10_000, 10_000]);
   }));
 
@@ -175,7 +168,7 @@ test('a replica whose watch lags delays the report, because it may have been ask
       if (watch.process === cluster.replicas[0]!.process) watch.hold(4_500);
     bypass(stage, 'thief');
     await scenario.wait(4_000);
-    expect(scenario.logged(webhookBypassLogMessage)).toEqual([]);
+    expect(scenario.logged(bypassMessage)).toEqual([]);
     expect(await reported(scenario)).toEqual(['takeover']);
   }));
 
@@ -229,11 +222,11 @@ test.for(Object.keys(silences) as (keyof typeof silences)[])(
       const { stage } = await heldLock(scenario, 15_000);
       const name = await whileSilent(scenario, how, () => stage.hold(stage.pod('thief'), 'thief', 'passes'));
       expect(await reported(scenario)).toEqual(['takeover']);
-      const found = recentWebhookBypasses(
-        scenario.own('ConfigMap', webhookBypassesConfigMapName)!,
+      const found = recentBypasses(
+        scenario.own('ConfigMap', bypassesConfigMapName)!,
         scenario.cluster.api.nowMs(),
       );
-      expect(found.map(describeWebhookBypass)).toEqual([
+      expect(found.map(describeBypass)).toEqual([
         expect.stringContaining(`${name} did not answer, and might have`),
       ]);
     }),

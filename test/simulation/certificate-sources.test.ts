@@ -1,7 +1,7 @@
 /** External certificates: rollouts from one source to another, and renewals that cannot be used. The invariants check every handshake. */
 import { expect, test } from 'vitest';
 import { splitBundle } from '../../src/certificates/bundle.ts';
-import { caBundlesInConfiguration } from '../../src/certificates/observed-bundle.ts';
+import { caBundlesOf } from '../../src/certificates/observed-bundle.ts';
 import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
 import { replicasConfigMapName, readReplicaReports } from '../../src/webhook/replica/presence.ts';
 import { BroughtCertificates, broughtSecretName } from './brought-certificates.ts';
@@ -10,8 +10,7 @@ import { play, type Scenario } from './scenario.ts';
 
 const configurationIn = ({ cluster }: Scenario) =>
   cluster.api.etcd.get('ValidatingWebhookConfiguration', '', 'lockwarden');
-const trusted = (scenario: Scenario) =>
-  splitBundle(caBundlesInConfiguration(configurationIn(scenario))?.[0] ?? '');
+const trusted = (scenario: Scenario) => splitBundle(caBundlesOf(configurationIn(scenario))?.[0] ?? '');
 const failing = (scenario: Scenario) =>
   readReplicaReports(scenario.own('ConfigMap', replicasConfigMapName)).flatMap(
     ({ failures = [] }) => failures,

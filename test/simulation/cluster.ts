@@ -1,6 +1,6 @@
 /** A simulated cluster: one to three API servers, the replicas of lockwarden, and workloads that elect leaders. */
 import type { KubeRequest } from '../../src/kube-client/client.ts';
-import { ownWebhookConfigurationName } from '../../src/webhook/registration/webhook-configuration.ts';
+import { webhookConfigurationName } from '../../src/webhook/registration/webhook-configuration.ts';
 import type { RawServeFlags } from '../../src/webhook/replica/config.ts';
 import { noOpStandInObjects } from '../../src/features/stand-in/policies.ts';
 import { Aims } from './aims.ts';
@@ -136,7 +136,7 @@ export class Cluster {
   applyManifests(): void {
     const configuration = {
       kind: 'ValidatingWebhookConfiguration',
-      metadata: { name: ownWebhookConfigurationName, labels: { 'app.kubernetes.io/name': 'lockwarden' } },
+      metadata: { name: webhookConfigurationName, labels: { 'app.kubernetes.io/name': 'lockwarden' } },
     };
     for (const object of [configuration, ...noOpStandInObjects] as {
       kind: string;

@@ -1,14 +1,14 @@
 /** Everything that goes wrong. Each fault lasts for `ms`, if it has a duration, and then ends by itself. */
 import { isDeepStrictEqual } from 'node:util';
 import type { KubeRequest } from '../../src/kube-client/client.ts';
-import { suspensionRoleBindingName } from '../../src/webhook/registration/suspension.ts';
-import { ownWebhookConfigurationName } from '../../src/webhook/registration/webhook-configuration.ts';
-import { caSecretName, rotationRequestAnnotation } from '../../src/certificates/secret-store.ts';
-import { earlyReleaseStopConfigMapName } from '../../src/features/failover/stop.ts';
+import { suspensionName } from '../../src/webhook/registration/suspension.ts';
+import { webhookConfigurationName } from '../../src/webhook/registration/webhook-configuration.ts';
+import { caSecretName, rotateAnnotation } from '../../src/certificates/secret-store.ts';
+import { releaseStopName } from '../../src/features/failover/stop.ts';
 import { suspensionRoleBinding } from '../../src/webhook/judge/suspension.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
-import { standInAdmissionPolicyNames, ownElectionLeaseName } from '../../src/webhook/replica/names.ts';
+import { standInPolicyNames, ownElectionLeaseName } from '../../src/webhook/replica/names.ts';
 import type { Moment } from './aims.ts';
 import { configuresMs, type ApiNode } from './api-node.ts';
 import { collectionPath } from './api-server/resources.ts';
@@ -142,7 +142,7 @@ function restoreEtcd(cluster: Cluster, ms: number): string {
 const neverRejects = [{ expression: 'true' }];
 
 function storedStandIn({ api }: Cluster): JsonObject | null {
-  return api.etcd.get('ValidatingAdmissionPolicy', '', standInAdmissionPolicyNames.locks);
+  return api.etcd.get('ValidatingAdmissionPolicy', '', standInPolicyNames.locks);
 }
 
 function emptyStandIn(cluster: Cluster): undefined {
@@ -260,7 +260,7 @@ export const disturbances = {
     return `by ${Math.round(invariants.clockJump.ms)} ms`;
   },
   'the CA bundle is emptied': ({ api, invariants, scheduler }) => {
-    const stored = api.etcd.get('ValidatingWebhookConfiguration', '', ownWebhookConfigurationName);
+    const stored = api.etcd.get('ValidatingWebhookConfiguration', '', webhookConfigurationName);
     if (stored === null) return 'there is none';
     const webhooks = listAt(stored, 'webhooks').map((entry) => ({
       ...objectAt(entry),
@@ -307,7 +307,7 @@ export const disturbances = {
   },
   'lockwarden is turned off': (cluster, ms) => {
     const { api, scheduler, protection, invariants } = cluster;
-    const stored = api.etcd.get('ValidatingWebhookConfiguration', '', ownWebhookConfigurationName);
+    const stored = api.etcd.get('ValidatingWebhookConfiguration', '', webhookConfigurationName);
     if (stored === null) return 'it is off already';
     api.etcd.delete(stored);
     protection.turnedOff = { from: scheduler.now, until: scheduler.now + ms };
@@ -466,7 +466,7 @@ export const incidents = {
   'early releases are stopped': onWorkload(({ api, scheduler }, workload, ms) => {
     const metadata = {
       namespace: ownNamespace,
-      name: earlyReleaseStopConfigMapName(workload.lock.namespace),
+      name: releaseStopName(workload.lock.namespace),
     };
     const stored = api.store({ kind: 'ConfigMap', metadata, data: { reason: 'a test' } });
     workload.obstructedUntil = Math.max(workload.obstructedUntil, scheduler.now + ms);
@@ -488,7 +488,7 @@ export const incidents = {
     const until = random.chance(0.7) ? formatMetaV1Time(api.nowMs() + 2 * ms) : null;
     const stored = api.store(suspensionRoleBinding(ownNamespace, { by: 'admin', reason: 'a test', until }));
     const resume = (): void => {
-      const found = api.etcd.get('RoleBinding', ownNamespace, suspensionRoleBindingName);
+      const found = api.etcd.get('RoleBinding', ownNamespace, suspensionName);
       if (found === stored) api.etcd.delete(found);
     };
     if (until === null) scheduler.after(2 * ms, resume);
@@ -498,7 +498,7 @@ export const incidents = {
   'a rotation is requested': (cluster) => {
     const what = cluster.random.pick(['leaf', 'authority']);
     const body = {
-      metadata: { annotations: { [rotationRequestAnnotation]: `${what}:${cluster.random.uuid()}` } },
+      metadata: { annotations: { [rotateAnnotation]: `${what}:${cluster.random.uuid()}` } },
     };
     void kubectl(cluster, {
       method: 'PATCH',

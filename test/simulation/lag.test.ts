@@ -1,6 +1,6 @@
 /** A replica whose watches are behind does not know what the others have checked. */
 import { expect, test } from 'vitest';
-import { caBundlesInConfiguration } from '../../src/certificates/observed-bundle.ts';
+import { caBundlesOf } from '../../src/certificates/observed-bundle.ts';
 import { leaseDialects } from './dialects.ts';
 import { inject } from './faults.ts';
 import { Stage } from './habits/stage.ts';
@@ -52,7 +52,7 @@ test('a new leader whose watches are behind does not drop the CA that is in use'
       );
       const current = scenario.authority!.current!.certificate.pem;
       const written: string[] = [];
-      cluster.api.etcd.listen(({ object }) => written.push(...(caBundlesInConfiguration(object) ?? [])));
+      cluster.api.etcd.listen(({ object }) => written.push(...(caBundlesOf(object) ?? [])));
       old.stop();
       await scenario.within(10_000, 'the other replica leads', () => follower.leads);
       await scenario.wait(2_000);

@@ -1,6 +1,6 @@
 /** Reads and writes one lock, as candidates and thieves do. Each method resolves to null if the request fails. */
 import type { KubeClient, KubeRequest } from '../../src/kube-client/client.ts';
-import { isKubeErrorOfKind, KubeError } from '../../src/kube-client/errors.ts';
+import { isKubeError, KubeError } from '../../src/kube-client/errors.ts';
 import type { LockRef } from '../../src/core/lock.ts';
 import { jsonValueAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { collectionPath } from './api-server/resources.ts';
@@ -28,7 +28,7 @@ export class LockClient {
     const request = { method: 'GET', path: this.#path, timeoutMs: this.#timeoutMs } as const;
     return this.#client.request(request).then(
       ({ body }) => objectAt(body),
-      (error: unknown) => (isKubeErrorOfKind(error, 'not-found') ? 'missing' : failed(error)),
+      (error: unknown) => (isKubeError(error, 'not-found') ? 'missing' : failed(error)),
     );
   }
 

@@ -1,5 +1,5 @@
 /** A pod with one container that runs a candidate, and its kubelet, which reports with some delay what the container does. */
-import { withRetryOnThrottling, type KubeClient } from '../../src/kube-client/client.ts';
+import { withThrottleRetry, type KubeClient } from '../../src/kube-client/client.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
 import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
 import { withMetadataChanges } from '../../src/inspect/admission/json.ts';
@@ -180,7 +180,7 @@ export class Pod {
     const identity = workload.identityIn(this);
     const userInfo = podUser(lock.namespace, lock.name, this);
     this.#actor = { role: 'candidate', identity, pod: this, process, userInfo, manager: 'controller' };
-    const client = withRetryOnThrottling(network.clientFor(this.#actor), process);
+    const client = withThrottleRetry(network.clientFor(this.#actor), process);
     const clientOf = ({ kind }: Dialect): LockClient =>
       new LockClient(client, { ...lock, kind }, timing.deadlineMs / 2);
     const lockClient =

@@ -1,10 +1,7 @@
 /** The cost and the findings of the prober, among API servers behind a load balancer. */
 import { describe, expect, test, vi } from 'vitest';
 import { heartbeatLeaseName } from '../../src/webhook/heartbeat/heartbeat-record.ts';
-import {
-  readApiServerReportAnnotation,
-  type ApiServerHealthReport,
-} from '../../src/webhook/heartbeat/server-report.ts';
+import { readServerReport, type ApiServerReport } from '../../src/webhook/heartbeat/server-report.ts';
 import { exposures, type ApiNode, type Exposure } from './api-node.ts';
 import { readingOf } from './dialects.ts';
 import { play, Scenario } from './scenario.ts';
@@ -12,7 +9,7 @@ import { steal } from './thief.ts';
 
 const moved = 'watches moved to new connections';
 const blamed = 'an API server does not call lockwarden';
-const isCut = (report: ApiServerHealthReport | null): boolean => (report?.uncalled.length ?? 0) > 0;
+const isCut = (report: ApiServerReport | null): boolean => (report?.uncalled.length ?? 0) > 0;
 
 class Servers extends Scenario {
   /** The API server that gets the fault. */
@@ -20,8 +17,8 @@ class Servers extends Scenario {
     return this.cluster.nodes.at(-1)!;
   }
 
-  get report(): ApiServerHealthReport | null {
-    return readApiServerReportAnnotation(this.own('Lease', heartbeatLeaseName), this.cluster.api.nowMs());
+  get report(): ApiServerReport | null {
+    return readServerReport(this.own('Lease', heartbeatLeaseName), this.cluster.api.nowMs());
   }
 
   get isAwake(): boolean {
@@ -35,7 +32,7 @@ class Servers extends Scenario {
     return values;
   }
 
-  reports(seconds: number): Promise<(ApiServerHealthReport | null)[]> {
+  reports(seconds: number): Promise<(ApiServerReport | null)[]> {
     return this.eachSecond(seconds, () => this.report);
   }
 

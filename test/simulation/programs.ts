@@ -1,5 +1,5 @@
 /** Programs that elect their leader with `lockwarden/election`, and ask `term.guard()` before each piece of work. */
-import { withRetryOnThrottling } from '../../src/kube-client/client.ts';
+import { withThrottleRetry } from '../../src/kube-client/client.ts';
 import { Elector, leaseLock } from '../../src/election/elector.ts';
 import { NotLeading, type ElectedTerm } from '../../src/election/term.ts';
 import type { Cluster } from './cluster.ts';
@@ -49,7 +49,7 @@ export class Program {
       lock: leaseLock({
         ...programLock,
         identity,
-        api: withRetryOnThrottling(network.clientFor(actor), process),
+        api: withThrottleRetry(network.clientFor(actor), process),
       }),
       onStartedLeading: (term) => this.#work(term),
       onStoppedLeading: ignore,

@@ -1,5 +1,5 @@
 /** lockwarden's report about itself, and whether the faults of the run give it reason to be wrong. */
-import type { InformationalReadyzCheck } from '../../src/webhook/https/readiness.ts';
+import type { ReadyzDetailName } from '../../src/webhook/https/readiness.ts';
 import type { Cluster } from './cluster.ts';
 import type { NodeFault } from './node-faults.ts';
 import type { Process } from './process.ts';
@@ -147,7 +147,7 @@ export class Protection {
   }
 
   /** The problems that the replicas report, as on `/readyz?verbose`. */
-  complaints({ apartFrom }: { readonly apartFrom?: InformationalReadyzCheck } = {}): readonly string[] {
+  complaints({ apartFrom }: { readonly apartFrom?: ReadyzDetailName } = {}): readonly string[] {
     const { replicas } = this.#cluster;
     if (this.suspendedAt !== null && apartFrom !== 'suspension') return ['lockwarden is suspended'];
     const leaders = replicas.filter(({ leads }) => leads).length;

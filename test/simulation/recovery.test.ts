@@ -2,14 +2,10 @@
 import { describe, expect, test } from 'vitest';
 import { encodeCaSecretData } from '../../src/certificates/authority-state.ts';
 import { loadAuthority } from '../../src/certificates/authority.ts';
-import { carryOutRotationStep } from '../../src/certificates/carry-out.ts';
+import { carryOutStep } from '../../src/certificates/carry-out.ts';
 import { issueLeafPem } from '../../src/certificates/leaf.ts';
 import { defaultLifetimes } from '../../src/certificates/lifetimes.ts';
-import {
-  caSecretName,
-  leaseTransitionsAnnotatedOn,
-  rotationRequestAnnotation,
-} from '../../src/certificates/secret-store.ts';
+import { caSecretName, fencingTokenOf, rotateAnnotation } from '../../src/certificates/secret-store.ts';
 import { objectAt, textAt } from '../../src/core/locks/json.ts';
 import { mergePatch } from '../../src/core/locks/merge-patch.ts';
 import { replicasConfigMapName } from '../../src/webhook/replica/presence.ts';
@@ -26,7 +22,7 @@ const electionMs = 19_000;
 function rotate({ cluster, secret, now }: Scenario, what: 'leaf' | 'authority'): string {
   const token = `at-${Math.round(now)}`;
   cluster.api.store(
-    mergePatch(secret, { metadata: { annotations: { [rotationRequestAnnotation]: `${what}:${token}` } } }),
+    mergePatch(secret, { metadata: { annotations: { [rotateAnnotation]: `${what}:${token}` } } }),
   );
   return token;
 }
@@ -67,7 +63,7 @@ describe('the Secret', () => {
   const ofAnotherCluster: Loss = async (_, nowMs) => {
     const action = { writes: 'secret', kind: 'create', why: '', serveAtOnce: true, token: null } as const;
     const terms = { nowMs, hosts: [webhookHost], lifetimes: defaultLifetimes, cluster: 'another' };
-    const data = Object.entries(encodeCaSecretData(await carryOutRotationStep(action, null, terms)));
+    const data = Object.entries(encodeCaSecretData(await carryOutStep(action, null, terms)));
     return Object.fromEntries(data.map(([key, value]) => [key, atob(value)]));
   };
   const confirmedLater: Loss = (text, nowMs) => ({
@@ -197,12 +193,12 @@ describe('the Lease of the election', () => {
         () => electionOf(scenario).transitions === 1,
       );
       await rotateFully(scenario, 'leaf');
-      expect(leaseTransitionsAnnotatedOn(scenario.secret)).toBe(1);
+      expect(fencingTokenOf(scenario.secret)).toBe(1);
       for (const replica of cluster.replicas) crash(cluster, replica, 1_000);
       await scenario.wait(500);
       cluster.api.etcd.delete(scenario.own('Lease', 'lockwarden')!);
       await rotateFully(scenario, 'authority');
-      expect(leaseTransitionsAnnotatedOn(scenario.secret)).toBe(0);
+      expect(fencingTokenOf(scenario.secret)).toBe(0);
     }));
 });
 
@@ -216,15 +212,13 @@ test.for(['prepare', 'switch'])(
       await scenario.wait(34_900);
       const { now, leader: next } = scenario;
       const fences: number[] = [];
-      cluster.api.etcd.listen(
-        ({ kind, object }) => kind === 'Secret' && fences.push(leaseTransitionsAnnotatedOn(object)),
-      );
+      cluster.api.etcd.listen(({ kind, object }) => kind === 'Secret' && fences.push(fencingTokenOf(object)));
       await scenario.untilAllIsWell(rotationMs);
       const said = leader.log.filter(({ at }) => at >= now).map(({ message }) => message);
       expect(said).toContain('candidacy ended');
       expect(said).not.toContain('authority step');
       expect([scenario.leader.name, scenario.authority?.rotatedFor]).toEqual([next.name, token]);
-      expect(new Set([...fences, leaseTransitionsAnnotatedOn(scenario.secret)])).toEqual(new Set([1]));
+      expect(new Set([...fences, fencingTokenOf(scenario.secret)])).toEqual(new Set([1]));
     }),
 );
 

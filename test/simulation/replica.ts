@@ -1,5 +1,5 @@
 /** The real `Server`, on a simulated platform. */
-import { withRetryOnThrottling } from '../../src/kube-client/client.ts';
+import { withThrottleRetry } from '../../src/kube-client/client.ts';
 import { KubeError } from '../../src/kube-client/errors.ts';
 import { webCryptoIssuer } from '../../src/certificates/issuer.ts';
 import { defaultLifetimes, type CertificateLifetimes } from '../../src/certificates/lifetimes.ts';
@@ -15,7 +15,7 @@ import type { Log } from '../../src/webhook/log/logger.ts';
 import type { Platform, WebhookListener } from '../../src/webhook/replica/platform.ts';
 import { Server } from '../../src/webhook/server.ts';
 import type { AdmissionAppOptions } from '../../src/webhook/https/app.ts';
-import type { Readiness, InformationalReadyzCheck } from '../../src/webhook/https/readiness.ts';
+import type { Readiness, ReadyzDetailName } from '../../src/webhook/https/readiness.ts';
 import type { Cluster } from './cluster.ts';
 import { podUser } from './pod.ts';
 import { Process, type Machine } from './process.ts';
@@ -119,7 +119,7 @@ export class Replica {
   }
 
   /** Whether `/readyz?verbose` calls this detail fine. Undefined if it is not listed. */
-  says(detail: InformationalReadyzCheck): boolean | undefined {
+  says(detail: ReadyzDetailName): boolean | undefined {
     return this.server.readiness.details().find(({ name }) => name === detail)?.fine;
   }
 
@@ -155,7 +155,7 @@ export class Replica {
     const userInfo = podUser(ownNamespace, 'lockwarden', { name, uid: random.uuid() });
     const actor = { role: 'lockwarden', identity: name, process, userInfo, manager: 'lockwarden' } as const;
     return {
-      createClient: () => withRetryOnThrottling(network.clientFor(actor), process),
+      createClient: () => withThrottleRetry(network.clientFor(actor), process),
       createWebhookListener: ({ judge }, readiness) => {
         this.#judge = judge;
         return this.#listener(readiness);

@@ -2,8 +2,8 @@
 import { expect } from 'vitest';
 import type { CaSecretState } from '../../src/certificates/authority-state.ts';
 import { splitBundle } from '../../src/certificates/bundle.ts';
-import { chainPemOfLeaf } from '../../src/certificates/certificate.ts';
-import { caBundlesInConfiguration } from '../../src/certificates/observed-bundle.ts';
+import { chainPemOf } from '../../src/certificates/certificate.ts';
+import { caBundlesOf } from '../../src/certificates/observed-bundle.ts';
 import { parseCaSecret } from '../../src/certificates/read-authority.ts';
 import { caSecretName } from '../../src/certificates/secret-store.ts';
 import type { RawServeFlags } from '../../src/webhook/replica/config.ts';
@@ -62,15 +62,13 @@ export class Scenario {
     return this.within(ms, 'all is well', () => {
       const { current, next, retired = [], leaf, confirmedAtMs } = this.authority ?? {};
       if (leaf == null || next !== null || retired.length > 0 || confirmedAtMs === null) return false;
-      const bundles = caBundlesInConfiguration(
-        api.etcd.get('ValidatingWebhookConfiguration', '', 'lockwarden'),
-      ) ?? [''];
+      const bundles = caBundlesOf(api.etcd.get('ValidatingWebhookConfiguration', '', 'lockwarden')) ?? [''];
       const trusted = bundles.map((bundle) =>
         splitBundle(bundle)
           .map(({ pem }) => pem)
           .join(''),
       );
-      const isServed = replicas.every(({ certPem }) => certPem === chainPemOfLeaf(leaf));
+      const isServed = replicas.every(({ certPem }) => certPem === chainPemOf(leaf));
       return (
         isServed &&
         trusted.every((pem) => pem === current?.certificate.pem) &&

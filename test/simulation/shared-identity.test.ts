@@ -1,6 +1,6 @@
 /** Two unmodified pods go by one identity (P5). Each review may reach either of two replicas. */
 import { expect, test, vi } from 'vitest';
-import { factsConfigMapNameOf } from '../../src/webhook/facts/fact-shard.ts';
+import { shardNameOf } from '../../src/webhook/facts/fact-shard.ts';
 import { crash, pause } from './faults.ts';
 import type { Pod } from './pod.ts';
 import type { Policy } from './policies.ts';
@@ -63,7 +63,7 @@ function holdWatch({ cluster }: Scenario, { process }: Replica, plural: string):
 }
 
 function deleteFacts(scenario: Scenario, { lock }: Workload): void {
-  scenario.cluster.api.etcd.delete(scenario.own('ConfigMap', factsConfigMapNameOf(lock))!);
+  scenario.cluster.api.etcd.delete(scenario.own('ConfigMap', shardNameOf(lock))!);
 }
 
 test('without the rule in a policy, both pods lead', () =>

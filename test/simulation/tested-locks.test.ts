@@ -3,8 +3,8 @@ import { expect, test } from 'vitest';
 import { objectAt, textAt } from '../../src/core/locks/json.ts';
 import { lockoutMessage } from '../../src/features/lockouts/lockout.ts';
 import { leaderLostLogMessage } from '../../src/features/diagnosis/incident-record.ts';
-import { webhookBypassLogMessage } from '../../src/features/bypasses/bypass.ts';
-import { lockUnderTestLabelKey, lockUnderTestLabelValue } from '../../src/webhook/policies/test-marks.ts';
+import { bypassMessage } from '../../src/features/bypasses/bypass.ts';
+import { testMarkKey, testMarkValue } from '../../src/webhook/policies/test-marks.ts';
 import { heldRecord, readingOf, withRecord } from './dialects.ts';
 import { Stage } from './habits/stage.ts';
 import { ownNamespace } from './replica.ts';
@@ -13,7 +13,7 @@ import { play, type Scenario } from './scenario.ts';
 const messages = [
   'lock write rejected',
   'shared identity',
-  webhookBypassLogMessage,
+  bypassMessage,
   leaderLostLogMessage,
   lockoutMessage,
 ];
@@ -29,9 +29,7 @@ function mark({ cluster: { api }, namespace, name }: Stage): void {
   const own = api.etcd.get('Namespace', '', ownNamespace);
   const labels = {
     ...objectAt(own, 'metadata', 'labels'),
-    [lockUnderTestLabelKey({ kind: 'Lease', namespace, name })]: lockUnderTestLabelValue(
-      api.nowMs() + 600_000,
-    ),
+    [testMarkKey({ kind: 'Lease', namespace, name })]: testMarkValue(api.nowMs() + 600_000),
   };
   api.etcd.put({ ...own, metadata: { ...objectAt(own, 'metadata'), labels } });
 }

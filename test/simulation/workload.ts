@@ -2,7 +2,7 @@
 import { withSuspensionCheck } from '../../src/webhook/registration/suspension.ts';
 import type { LockRef } from '../../src/core/lock.ts';
 import type { LockFence } from '../../src/features/fences/api.ts';
-import { fencePolicyAndBindings } from '../../src/features/fences/objects.ts';
+import { fenceObjects } from '../../src/features/fences/objects.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { Candidate, Timing } from './candidate.ts';
 import type { Cluster } from './cluster.ts';
@@ -245,7 +245,7 @@ export class Workload {
       writes: [{ resources: ['secrets'] }],
       enforcement: flaw === 'warns' ? 'Warn' : 'Deny',
     };
-    for (const object of fencePolicyAndBindings(fence)) {
+    for (const object of fenceObjects(fence)) {
       const stored = api.store(withSuspensionCheck(object, ownNamespace));
       if (!isBound && textAt(object, 'kind').endsWith('Binding')) api.etcd.delete(stored);
     }

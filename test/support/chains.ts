@@ -9,7 +9,7 @@ import {
 } from 'node:crypto';
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import * as asn from '@peculiar/asn1-x509';
-import type { ExternalCertificateFiles } from '../../src/certificates/read-external.ts';
+import type { CertificateFiles } from '../../src/certificates/read-external.ts';
 
 export const calledHost = 'lockwarden.lockwarden-system.svc';
 export const nowMs = Date.UTC(2026, 5, 1);
@@ -156,10 +156,7 @@ function signatureOf(key: KeyObject, { hash = 'sha256', salt }: Spec) {
 }
 
 /** The three files of an external certificate. The first certificate of `chain` is the leaf. */
-export function filesOf(
-  chain: readonly Issued[],
-  trusted: readonly Issued[],
-): Required<ExternalCertificateFiles> {
+export function filesOf(chain: readonly Issued[], trusted: readonly Issued[]): Required<CertificateFiles> {
   return {
     'tls.crt': Buffer.from(chain.map(({ pem }) => pem).join('')),
     'tls.key': Buffer.from(chain[0]!.key.export({ type: 'pkcs8', format: 'pem' })),

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Registry } from 'prom-client';
 
 import type { LockRef } from '../../src/core/lock.ts';
-import { LockFactsConfigMapSyncer } from '../../src/webhook/facts/shared-facts.ts';
+import { SharedFactsSyncer } from '../../src/webhook/facts/shared-facts.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { testContext, untilListed } from '../unit/webhook/replica/context.ts';
 
@@ -93,7 +93,7 @@ function replica(client: KubeClient, namespace: string, onFacts: (lock: LockRef)
   context.memories.addSharedFacts = onFacts;
   const { registry } = context.metrics;
   return {
-    shared: new LockFactsConfigMapSyncer(context),
+    shared: new SharedFactsSyncer(context),
     registry,
     synced: untilListed(context, 'SharedFacts'),
   };

@@ -4,14 +4,7 @@
  */
 import type { DecisionFacts, RenewalObservation, LeaseTombstone } from '../../src/core/facts.ts';
 import { emptyDecisionFacts } from '../../src/core/facts.ts';
-import type {
-  LockRecord,
-  LockRef,
-  LockState,
-  LockWrite,
-  Requester,
-  ManagedFieldsStamp,
-} from '../../src/core/lock.ts';
+import type { LockRecord, LockRef, LockState, LockWrite, Requester, Stamp } from '../../src/core/lock.ts';
 import { lockRecordOf } from '../../src/core/stamps.ts';
 import { serverMs, type ServerMs } from '../../src/core/time.ts';
 
@@ -55,7 +48,7 @@ export function entry(
   manager: string,
   at: number | null,
   owns: { renewTime?: boolean; holder?: boolean } = {},
-): ManagedFieldsStamp {
+): Stamp {
   return {
     key: `${manager}|Update`,
     manager,
@@ -65,7 +58,7 @@ export function entry(
   };
 }
 
-export function withEntries(state: LockState, entries: readonly ManagedFieldsStamp[]): LockState {
+export function withEntries(state: LockState, entries: readonly Stamp[]): LockState {
   return { ...state, stamps: { entries, count: entries.length } };
 }
 

@@ -2,7 +2,7 @@
  * A simulated cluster with one lock, its replicas and a manual clock. Writes go through the real `Judge` of the first replica, or of the
  * one that `at()` names. The test decides when replicas start, and when watch events and shared facts arrive.
  */
-import { resolvedHolderProcessLookup } from '../../src/webhook/judge/judge.ts';
+import { resolvedLookup } from '../../src/webhook/judge/judge.ts';
 import type { LockMemories } from '../../src/webhook/judge/lock-memories.ts';
 import type { Decision } from '../../src/core/decision.ts';
 import type { LockState, Requester } from '../../src/core/lock.ts';
@@ -272,7 +272,7 @@ export class World {
     return new JudgingReplica(this, ({ pod }) => {
       this.questions += 1;
       const state = this.processes.get(pod.uid) ?? (this.livingPods.has(pod.uid) ? 'running' : 'ended');
-      if (!this.#isSlow) return resolvedHolderProcessLookup(state);
+      if (!this.#isSlow) return resolvedLookup(state);
       const late = new Promise<HolderProcessState>((resolve) => {
         this.#answers.push(() => resolve(state));
       });

@@ -4,7 +4,7 @@ import { findOwnNamespace } from '../../src/inspect/cluster/own-namespace.ts';
 import { nullOnErrorKind } from '../../src/kube-client/errors.ts';
 import { listWithoutPaging } from '../../src/kube-client/list.ts';
 import { pods } from '../../src/kube-client/resources.ts';
-import { defaultLockwardenNamespace } from '../../src/commands/cli/command.ts';
+import { defaultOwnNamespace } from '../../src/commands/cli/command.ts';
 import { usageError } from '../../src/runtime/errors.ts';
 
 /**
@@ -14,7 +14,7 @@ import { usageError } from '../../src/runtime/errors.ts';
  */
 export async function chooseNamespace(client: KubeClient, wanted: string | null): Promise<string> {
   const installed = await findOwnNamespace(client);
-  const namespace = wanted ?? installed ?? defaultLockwardenNamespace;
+  const namespace = wanted ?? installed ?? defaultOwnNamespace;
   if (installed === namespace) return namespace;
   if (installed !== null)
     throw usageError(

@@ -2,10 +2,10 @@
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { isPermanentRejection, KubeError } from '../../src/kube-client/errors.ts';
 import type { MonotonicClock } from '../../src/runtime/ports.ts';
-import { isOlderResourceVersion } from '../../src/kube-client/resource.ts';
+import { isOlderVersion } from '../../src/kube-client/resource.ts';
 import { listWithoutPaging } from '../../src/kube-client/list.ts';
 import type { Deployment } from '../../src/kube-client/objects.ts';
-import type { ObjectApiLocation } from '../../src/kube-client/paths.ts';
+import type { ObjectLocation } from '../../src/kube-client/paths.ts';
 import { get } from '../../src/kube-client/requests.ts';
 import { coreEvents, deployments, pods, replicaSets } from '../../src/kube-client/resources.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
@@ -44,7 +44,7 @@ const stalledMs = 360_000;
 const reasonMax = 2_000;
 const revisionKey = 'deployment.kubernetes.io/revision';
 
-export function deploymentPlace(namespace: string): ObjectApiLocation<Deployment> {
+export function deploymentPlace(namespace: string): ObjectLocation<Deployment> {
   return { ...deployments, namespace, name: 'lockwarden' };
 }
 
@@ -127,7 +127,7 @@ function obstacleOfPod(pod: unknown, events: readonly unknown[]): Obstacle | nul
   if (error !== undefined) return obstacleOf(name, true, error);
   const versionOf = (event: unknown): string => textAt(event, 'metadata', 'resourceVersion');
   const last = own.reduce(
-    (one, other) => (isOlderResourceVersion(versionOf(other), versionOf(one)) ? one : other),
+    (one, other) => (isOlderVersion(versionOf(other), versionOf(one)) ? one : other),
     undefined,
   );
   if (textAt(last, 'type') !== 'Warning') return null;

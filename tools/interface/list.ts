@@ -8,7 +8,7 @@ import type { Argument, Command, Option } from 'commander';
 import { parse } from 'yaml';
 
 import { buildCommandTree } from '../../src/commands/program.ts';
-import { queryParametersByResource } from '../../src/features/read-api/query.ts';
+import { queryParameters } from '../../src/features/read-api/query.ts';
 import { readApiRoot } from '../../src/webhook/replica/names.ts';
 import { exported } from '../../test/project/monitoring/exported.ts';
 import { files, read, root } from '../../test/project/style/tree.ts';
@@ -31,7 +31,7 @@ export async function publicInterface(): Promise<PublicInterface> {
       .flatMap(([message, keys]) => [message, ...[...keys].map((key) => `${message}: ${key}`)])
       .sort(),
     recordKeys: schemaLines('record', JSON.parse(read('docs/review-record.schema.json')) as Schema),
-    readApi: Object.entries(queryParametersByResource).flatMap(([resource, parameters]) => [
+    readApi: Object.entries(queryParameters).flatMap(([resource, parameters]) => [
       `${readApiRoot}/${resource}`,
       ...parameters.map((parameter) => `${readApiRoot}/${resource}?${parameter}`),
     ]),

@@ -8,7 +8,7 @@ import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { LockwardenError } from '../../src/runtime/errors.ts';
-import { runShowingElapsedTime, type ProgressSink } from '../../src/text/print/progress.ts';
+import { withElapsedTime, type ProgressSink } from '../../src/text/print/progress.ts';
 import { runCommand } from '../../src/commands/start/sandbox/run-command.ts';
 
 export const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -48,7 +48,7 @@ export async function findEngine({ env, progress, onLab }: Settings): Promise<En
     );
   }
   if (!(await dockerAnswers(labEnv))) await onLab(lab);
-  await runShowingElapsedTime(`bringing up a Docker engine with \`${lab} up\``, { progress }, () =>
+  await withElapsedTime(`bringing up a Docker engine with \`${lab} up\``, { progress }, () =>
     run(lab, ['up', 'nodejs'], env),
   );
   return {

@@ -2,7 +2,7 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '../../src/runtime/errors.ts';
-import { showProgress, runShowingElapsedTime, type ProgressSink } from '../../src/text/print/progress.ts';
+import { showProgress, withElapsedTime, type ProgressSink } from '../../src/text/print/progress.ts';
 import { findEngine, root, run, type Engine } from './engine.ts';
 import { buildImages, images } from './images.ts';
 import { findKind } from './kind-program.ts';
@@ -35,22 +35,22 @@ async function up(env: NodeJS.ProcessEnv, progress: ProgressSink): Promise<void>
   const kind = await findKind(engine.env, progress);
   if (!(await run(kind, ['get', 'clusters'], engine.env)).split('\n').includes(cluster)) {
     await record({ isOwnCluster: true });
-    await runShowingElapsedTime(`creating the kind cluster \`${cluster}\``, { progress }, () =>
+    await withElapsedTime(`creating the kind cluster \`${cluster}\``, { progress }, () =>
       createCluster(kind, cluster, engine),
     );
   }
   await writeFile(kubeconfig, await run(kind, ['get', 'kubeconfig', '--name', cluster], engine.env), {
     mode: 0o600,
   });
-  await runShowingElapsedTime('building the images', { progress }, () => buildImages(engine));
-  await runShowingElapsedTime('loading the images', { progress }, () =>
+  await withElapsedTime('building the images', { progress }, () => buildImages(engine));
+  await withElapsedTime('loading the images', { progress }, () =>
     run(
       kind,
       ['load', 'docker-image', '--name', cluster, images.lockwarden, images.next, images.elector],
       engine.env,
     ),
   );
-  await runShowingElapsedTime('installing lockwarden', { progress }, () => install(engine));
+  await withElapsedTime('installing lockwarden', { progress }, () => install(engine));
   progress(`up; export KUBECONFIG=${kubeconfig}`);
 }
 

@@ -12,7 +12,7 @@ import { cacheFolder, ensureCacheEntry } from '../../src/commands/start/sandbox/
 import { ensureControlPlaneBinaries } from '../../src/commands/start/sandbox/control-plane-binaries.ts';
 import { goBuild } from '../../src/commands/start/sandbox/go-program.ts';
 import { minimumKubernetesVersion } from '../../src/commands/start/sandbox/pins.ts';
-import { showProgress, runShowingElapsedTime, type ProgressSink } from '../../src/text/print/progress.ts';
+import { showProgress, withElapsedTime, type ProgressSink } from '../../src/text/print/progress.ts';
 
 const moduleDir = fileURLToPath(new URL('kube-apiserver', import.meta.url));
 /** As in kube-apiserver/go.mod: the last release of the oldest minor version. */
@@ -32,7 +32,7 @@ async function assets(progress: ProgressSink): Promise<string> {
       // Without `gitVersion` it reports v0.0.0-master, and clients that compare versions reject it.
       linkerFlags: `-s -w -X k8s.io/component-base/version.gitVersion=v${version}`,
     };
-    await runShowingElapsedTime(
+    await withElapsedTime(
       `building kube-apiserver ${version} from Go modules (once, some minutes)`,
       { progress },
       () => goBuild(program, folder, { env }),

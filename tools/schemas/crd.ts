@@ -1,6 +1,6 @@
 /** The CustomResourceDefinitions of the policy API, generated from api.ts. */
 import { apiGroup, apiVersion, type CustomKindDefinition } from '../../src/policy/api.ts';
-import { keepOnUninstallAnnotations } from '../../src/policy/retained.ts';
+import { keepAnnotations } from '../../src/policy/retained.ts';
 import { structuralSchemaOf } from './structural.ts';
 
 export interface CustomResourceDefinition {
@@ -54,7 +54,7 @@ export function buildCrd(apiKind: CustomKindDefinition, columns = policyColumns)
     metadata: {
       name: `${plural}.${apiGroup}`,
       labels: { 'app.kubernetes.io/part-of': 'lockwarden' },
-      annotations: keepOnUninstallAnnotations,
+      annotations: keepAnnotations,
     },
     spec: {
       group: apiGroup,

@@ -4,14 +4,14 @@ import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import type { KubeClient } from '../../../src/kube-client/client.ts';
-import { acquireTimeAndTransitionsOf } from '../../../src/core/shared-facts.ts';
+import { termMarksOf } from '../../../src/core/shared-facts.ts';
 import { lockRecordOf } from '../../../src/core/stamps.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
 import type { JsonObject } from '../../../src/core/locks/json.ts';
 import { readLease } from '../../../src/core/locks/lease.ts';
 import {
-  buildFactsConfigMap,
-  factsConfigMapNameOf,
+  buildFactShard,
+  shardNameOf,
   mergeFactsIntoLines,
   type LockWithSharedFacts,
 } from '../../../src/webhook/facts/fact-shard.ts';
@@ -73,12 +73,8 @@ export async function shareFacts(
     path,
     query: { labelSelector: 'lockwarden.dev/component=facts' },
   });
-  for (const [name, facts] of Map.groupBy(leases.map(factsOf), ({ lock }) => factsConfigMapNameOf(lock))) {
-    const body = buildFactsConfigMap(
-      name,
-      namespace,
-      mergeFactsIntoLines(new Map(), facts, monotonicMs(0)).lines,
-    );
+  for (const [name, facts] of Map.groupBy(leases.map(factsOf), ({ lock }) => shardNameOf(lock))) {
+    const body = buildFactShard(name, namespace, mergeFactsIntoLines(new Map(), facts, monotonicMs(0)).lines);
     await client.request({ method: 'POST', path, body });
   }
 }
@@ -95,7 +91,7 @@ function factsOf(lease: Lease): LockWithSharedFacts {
     version: lease.version,
     holder: record?.holder ?? '',
     pod,
-    ...acquireTimeAndTransitionsOf(record),
+    ...termMarksOf(record),
   };
   return {
     lock: { kind: 'Lease', namespace, name: nameOf(lease) },

@@ -2,7 +2,7 @@
 import type { KubeObject, Lease, ObjectMeta, Secret, Webhook } from '../../kube-client/objects.ts';
 import { timestampToUnixMs } from '../../kube-client/unix-ms.ts';
 import { objectAt } from '../../core/locks/json.ts';
-import type { CaSecretReadResult, CaSecretState } from '../../certificates/authority-state.ts';
+import type { CaSecretReading, CaSecretState } from '../../certificates/authority-state.ts';
 import { caBundleOfWebhook } from '../../certificates/observed-bundle.ts';
 import {
   rotationPhaseOf,
@@ -13,31 +13,20 @@ import {
 import { parseCaSecret } from '../../certificates/read-authority.ts';
 import { rotationRequestIn } from '../../certificates/secret-store.ts';
 import { leaseRecordFromSpec } from '../../election/record.ts';
-import {
-  recentlyReportingReplicas,
-  readReplicaReports,
-  type ReplicaReport,
-} from '../../webhook/replica/presence.ts';
-import {
-  foundObjectOrNull,
-  type InstallationCertObjects,
-  type ObjectReadResult,
-} from '../../inspect/cluster/installation.ts';
+import { livingReplicas, readReplicaReports, type ReplicaReport } from '../../webhook/replica/presence.ts';
+import { foundOrNull, type CertObjects, type ObjectRead } from '../../inspect/cluster/installation.ts';
 
 /** `bundle` is PEM, and `host` is the name that the API server calls. */
-export type WebhookHostAndCaBundle = Readonly<Record<'name' | 'bundle' | 'host', string>>;
+export type WebhookTrust = Readonly<Record<'name' | 'bundle' | 'host', string>>;
 
 /** A field is null if its object does not exist, or the user may not read it. */
-export interface InstallationCertsInfo extends Pick<
-  InstallationCertObjects,
-  'namespace' | 'namespaceExists' | 'nowMs'
-> {
+export interface CertsFacts extends Pick<CertObjects, 'namespace' | 'namespaceExists' | 'nowMs'> {
   /** An error message for each object that the user may not read. */
   readonly rejections: readonly string[];
-  readonly entries: readonly WebhookHostAndCaBundle[] | null;
+  readonly entries: readonly WebhookTrust[] | null;
   /** Where an external certificate comes from. Null if lockwarden issues its own; only then can `authority`, `state` and `phase` be set. */
   readonly external: string | null;
-  readonly authority: CaSecretReadResult | null;
+  readonly authority: CaSecretReading | null;
   readonly state: CaSecretState | null;
   readonly phase: RotationPhase | null;
   /** The latest request for a rotation, handled or not. */
@@ -55,12 +44,12 @@ export interface InstallationCertsInfo extends Pick<
   readonly leading: ReplicaReport | null;
 }
 
-export function installationCertsInfoOf(installation: InstallationCertObjects): InstallationCertsInfo {
+export function certsFactsOf(installation: CertObjects): CertsFacts {
   const { namespace, namespaceExists, nowMs, configuration, secret, lease } = installation;
   const reads = [configuration, secret, installation.replicas, lease];
   const entries = parse(configuration, (object) => (object?.webhooks ?? []).map(entryOf));
   const replicas = parse(installation.replicas, readReplicaReports);
-  const alive = recentlyReportingReplicas(replicas ?? [], nowMs);
+  const alive = livingReplicas(replicas ?? [], nowMs);
   const leader = parse(lease, (object) => leaderOf(object, nowMs));
   const leading = replicas?.find(({ name }) => leader?.leads && name === leader.replica) ?? null;
   const staying = alive.every(({ leaves }) => leaves) ? alive : alive.filter(({ leaves }) => !leaves);
@@ -88,16 +77,12 @@ export function installationCertsInfoOf(installation: InstallationCertObjects): 
   };
 }
 
-function parse<From, To>(result: ObjectReadResult<From>, parser: (object: From | null) => To): To | null {
+function parse<From, To>(result: ObjectRead<From>, parser: (object: From | null) => To): To | null {
   if (result.kind === 'unread') return null;
-  return parser(foundObjectOrNull(result));
+  return parser(foundOrNull(result));
 }
 
-function storedPhase(
-  authority: CaSecretReadResult | null,
-  entries: WebhookHostAndCaBundle[] | null,
-  nowMs: number,
-) {
+function storedPhase(authority: CaSecretReading | null, entries: WebhookTrust[] | null, nowMs: number) {
   if (authority === null || (authority.kind === 'state' && entries === null)) return null;
   return rotationPhaseOf({ authority, bundles: entries?.map(({ bundle }) => bundle) ?? [], nowMs });
 }
@@ -111,7 +96,7 @@ function reportedPhase(leading: ReplicaReport | null): RotationPhase | null {
  * SOURCE: the host name by which the API server calls a webhook's Service:
  * https://kubernetes.io/docs/reference/access-authn-authz/extensible-admission-controllers/#service-reference
  */
-function entryOf(entry: Webhook): WebhookHostAndCaBundle {
+function entryOf(entry: Webhook): WebhookTrust {
   const { url = '', service } = entry.clientConfig ?? {};
   const host =
     URL.parse(url)?.hostname.replace(/^\[(.*)\]$/u, '$1') ??

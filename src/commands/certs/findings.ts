@@ -1,17 +1,17 @@
 /** Finds problems with the webhook's certificates, and describes each with advice. Pure. */
-import { caBundleOfSecretState, type CaSecretState } from '../../certificates/authority-state.ts';
-import { authoritiesMissingFrom, replicasNotServingLeaf, splitBundle } from '../../certificates/bundle.ts';
+import { caBundleOfState, type CaSecretState } from '../../certificates/authority-state.ts';
+import { casMissingFrom, replicasWithoutLeaf, splitBundle } from '../../certificates/bundle.ts';
 import { commonNameOf } from '../../certificates/certificate.ts';
-import { whyLeafWouldBeRejected } from '../../certificates/verify.ts';
-import { ownWebhookConfigurationName } from '../../webhook/registration/webhook-configuration.ts';
-import { findFailureBlockingCallsOrProof, describeFailure } from '../../webhook/replica/tasks.ts';
+import { leafProblem } from '../../certificates/verify.ts';
+import { webhookConfigurationName } from '../../webhook/registration/webhook-configuration.ts';
+import { findBlockingFailure, describeFailure } from '../../webhook/replica/tasks.ts';
 import { ownElectionLeaseName } from '../../webhook/replica/names.ts';
 import { replicasConfigMapName, type ReplicaReport } from '../../webhook/replica/presence.ts';
 import { caSecretName } from '../../certificates/secret-store.ts';
-import type { InstallationCertsInfo, WebhookHostAndCaBundle } from './facts.ts';
+import type { CertsFacts, WebhookTrust } from './facts.ts';
 import { formatTimeSpan } from '../../core/span.ts';
 import { quotedList, shortFingerprint } from './words.ts';
-import { formatRfc3339Seconds, joinAsEnglishList } from '../../text/print/words.ts';
+import { formatRfc3339Seconds, joinWords } from '../../text/print/words.ts';
 
 /**
  * LIMIT: a replica that still serves the old certificate is reported only this long after the Secret changed. Replicas load a new
@@ -40,10 +40,9 @@ const [nearEndMs, nearEndShare] = [7 * 86_400_000, 1 / 4];
  * - `Down`: no replica has reported lately.
  * - `Unread`: the user may not read all of lockwarden's objects.
  */
-export type CertsInstallationState =
-  'NotInstalled' | 'NotStarted' | 'Standalone' | 'Unread' | 'Down' | 'Running';
+export type CertsState = 'NotInstalled' | 'NotStarted' | 'Standalone' | 'Unread' | 'Down' | 'Running';
 
-export function certsInstallationStateOf({
+export function certsStateOf({
   namespaceExists,
   rejections,
   authority,
@@ -51,7 +50,7 @@ export function certsInstallationStateOf({
   alive,
   leader,
   entries,
-}: InstallationCertsInfo): CertsInstallationState {
+}: CertsFacts): CertsState {
   if (!namespaceExists) return 'NotInstalled';
   if (rejections.length > 0) return 'Unread';
   if (authority?.kind === 'missing' && replicas?.length === 0 && leader?.identity === null)
@@ -59,16 +58,16 @@ export function certsInstallationStateOf({
   return alive.length === 0 ? 'Down' : 'Running';
 }
 
-function isRegisteredByUrl({ host, bundle }: WebhookHostAndCaBundle): boolean {
+function isRegisteredByUrl({ host, bundle }: WebhookTrust): boolean {
   return bundle !== '' && !host.endsWith('.svc');
 }
 
 const standaloneHint =
   'a process without --leader-elect keeps its certificates in memory, where this command cannot see them';
 
-export function* certificateProblemsIn(facts: InstallationCertsInfo): Generator<string> {
+export function* certificateProblemsIn(facts: CertsFacts): Generator<string> {
   const { namespace } = facts;
-  const state = certsInstallationStateOf(facts);
+  const state = certsStateOf(facts);
   yield* facts.rejections;
   if (state === 'NotInstalled') {
     yield `the namespace \`${namespace}\` does not exist: if lockwarden runs in another, name that with -n`;
@@ -89,19 +88,19 @@ export function* certificateProblemsIn(facts: InstallationCertsInfo): Generator<
   }
 }
 
-function* aboutTrust({ entries, external, state, nowMs }: InstallationCertsInfo): Generator<string> {
+function* aboutTrust({ entries, external, state, nowMs }: CertsFacts): Generator<string> {
   if (entries === null) return;
   if (entries.length === 0) {
-    yield `the webhook configuration \`${ownWebhookConfigurationName}\` does not exist or has no entries, so nothing is protected: where it exists, the leader fills it in once it can serve, and its log says what keeps it; where it does not, repeat the command that installed lockwarden`;
+    yield `the webhook configuration \`${webhookConfigurationName}\` does not exist or has no entries, so nothing is protected: where it exists, the leader fills it in once it can serve, and its log says what keeps it; where it does not, repeat the command that installed lockwarden`;
   }
   const advice =
     external === null
       ? 'the leader mends this within seconds; when it does not, its log says why'
       : `put the authority of the certificate into \`ca.crt\` of ${external}`;
   // The bundle need not contain the next CA, because the leader may not have added it yet.
-  const inUse = state === null ? '' : caBundleOfSecretState({ ...state, next: null }, nowMs);
+  const inUse = state === null ? '' : caBundleOfState({ ...state, next: null }, nowMs);
   for (const { name, bundle } of grouped(entries)) {
-    const missing = authoritiesMissingFrom(bundle, inUse).map(commonNameOf);
+    const missing = casMissingFrom(bundle, inUse).map(commonNameOf);
     if (splitBundle(bundle).every((each) => each.isExpiredAt(nowMs)))
       yield `${name} trusts no authority that is valid, so every call fails: ${advice}`;
     else if (missing.length > 0)
@@ -109,7 +108,7 @@ function* aboutTrust({ entries, external, state, nowMs }: InstallationCertsInfo)
   }
 }
 
-function* aboutAuthority(facts: InstallationCertsInfo): Generator<string> {
+function* aboutAuthority(facts: CertsFacts): Generator<string> {
   const { authority, state, namespace, nowMs } = facts;
   const secret = `\`secret/${caSecretName}\` in \`${namespace}\``;
   if (authority?.kind === 'missing') yield `${secret} does not exist: a replica that leads makes a new one`;
@@ -125,30 +124,30 @@ function* aboutAuthority(facts: InstallationCertsInfo): Generator<string> {
   yield* aboutLeaf(facts, state);
 }
 
-function* aboutLeaf({ entries, nowMs }: InstallationCertsInfo, { leaf }: CaSecretState): Generator<string> {
+function* aboutLeaf({ entries, nowMs }: CertsFacts, { leaf }: CaSecretState): Generator<string> {
   if (leaf === null) return;
   const problems = new Map<string, string[]>();
   for (const { name, bundle, host } of grouped(entries ?? [])) {
-    const why = whyLeafWouldBeRejected(leaf, bundle, { hosts: [host], nowMs });
+    const why = leafProblem(leaf, bundle, { hosts: [host], nowMs });
     if (why !== null) problems.set(why, [...(problems.get(why) ?? []), name]);
   }
   if (leaf.certificate.isExpiredAt(nowMs) && problems.size === 0) {
     problems.set(`the certificate expired at ${formatRfc3339Seconds(leaf.certificate.notAfterMs)}`, []);
   }
   for (const [why, names] of problems) {
-    const called = names.length === 0 ? '' : ` when called by ${joinAsEnglishList(names)}`;
+    const called = names.length === 0 ? '' : ` when called by ${joinWords(names)}`;
     yield `the leaf in the Secret cannot be served${called}: ${why}; a replica that leads renews it; start one, or see why the leader does not`;
   }
 }
 
-function* aboutLeader({ leader, namespace, nowMs }: InstallationCertsInfo): Generator<string> {
+function* aboutLeader({ leader, namespace, nowMs }: CertsFacts): Generator<string> {
   if (leader === null || leader.leads) return;
   const since = leader.renewedAtMs === null ? '' : ` for ${formatTimeSpan(nowMs - leader.renewedAtMs)}`;
   const what = leader.identity === null ? 'nobody holds' : `\`${leader.identity}\` has not renewed`;
   yield `nobody leads: ${what} \`lease/${ownElectionLeaseName}\` in \`${namespace}\`${since}; certificates are not renewed until a replica takes over, which takes seconds; when none does, see that one runs and may write Leases there`;
 }
 
-function* aboutReplicas(facts: InstallationCertsInfo): Generator<string> {
+function* aboutReplicas(facts: CertsFacts): Generator<string> {
   const { alive, replicas, namespace, nowMs } = facts;
   if (replicas === null) return;
   if (alive.length === 0) {
@@ -162,8 +161,8 @@ function* aboutReplicas(facts: InstallationCertsInfo): Generator<string> {
   }
 }
 
-function* aboutOwn(replica: ReplicaReport, facts: InstallationCertsInfo): Generator<string> {
-  const failure = findFailureBlockingCallsOrProof(replica.failures ?? [], 'calls');
+function* aboutOwn(replica: ReplicaReport, facts: CertsFacts): Generator<string> {
+  const failure = findBlockingFailure(replica.failures ?? [], 'calls');
   const problem = replicaProblem(replica, facts);
   const isHindered = problem !== null || facts.authority?.kind === 'missing';
   const why = isHindered && failure !== undefined ? describeFailure(failure) : problem;
@@ -179,7 +178,7 @@ function* aboutExternal(replica: ReplicaReport, nowMs: number): Generator<string
     const advice = isRejected ? '' : '; it serves the last good one, so correct that before any restart';
     yield `cannot use the certificate from ${source}: ${failure.reason}${advice}`;
   } else if (isRejected) {
-    const blocker = findFailureBlockingCallsOrProof(failures, 'calls');
+    const blocker = findBlockingFailure(failures, 'calls');
     const why =
       blocker === undefined ? (hesitates ?? 'it has not read one yet') : `it ${describeFailure(blocker)}`;
     yield `has no certificate from ${source} that API servers accept: ${why}`;
@@ -192,7 +191,7 @@ function* aboutExternal(replica: ReplicaReport, nowMs: number): Generator<string
 
 function replicaProblem(
   { servesLeaf, leafNotAfterMs, hesitates }: ReplicaReport,
-  facts: InstallationCertsInfo,
+  facts: CertsFacts,
 ): string | null {
   const { state, phase, nowMs, secretWrittenAtMs } = facts;
   const advice = 'its log says more, and restarting it does no harm';
@@ -206,7 +205,7 @@ function replicaProblem(
   return `serves the leaf ${shortFingerprint(servesLeaf)} and not ${shortFingerprint(leaf)}, which is in the Secret; ${advice}`;
 }
 
-function* aboutRotation({ leading, state, phase, alive, nowMs }: InstallationCertsInfo): Generator<string> {
+function* aboutRotation({ leading, state, phase, alive, nowMs }: CertsFacts): Generator<string> {
   if (leading?.plan !== undefined) {
     const { what, atMs, why } = leading.plan.next;
     if (atMs !== null && nowMs - atMs > overdueMs)
@@ -214,13 +213,13 @@ function* aboutRotation({ leading, state, phase, alive, nowMs }: InstallationCer
   }
   if (phase !== 'Switched' || state?.switchedAtMs == null) return;
   const waitedMs = nowMs - state.switchedAtMs;
-  const names = replicasNotServingLeaf(state.leaf, alive);
+  const names = replicasWithoutLeaf(state.leaf, alive);
   if (waitedMs >= confirmMs && names.length > 0)
     yield `the rotation has waited for ${formatTimeSpan(waitedMs)} for ${quotedList(names)} to serve the new leaf: see their logs, or restart them`;
 }
 
 /** Merges webhooks with the same host and CA bundle, so that a problem is reported once. Each `name` describes the group. */
-function grouped(entries: readonly WebhookHostAndCaBundle[]): readonly WebhookHostAndCaBundle[] {
+function grouped(entries: readonly WebhookTrust[]): readonly WebhookTrust[] {
   const groups = Map.groupBy(entries, ({ host, bundle }) => `${host}\n${bundle}`);
   return [...groups.values()].flatMap((group) => {
     const names = quotedList(group.map(({ name }) => name));

@@ -1,13 +1,13 @@
 /** Reads the state of the webhook's certificates from a cluster. */
 import type { KubeClient } from '../../kube-client/client.ts';
-import { readInstallationCertObjects } from '../../inspect/cluster/installation.ts';
+import { readCertObjects } from '../../inspect/cluster/installation.ts';
 import { findOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
-import { installationCertsInfoOf } from './facts.ts';
+import { certsFactsOf } from './facts.ts';
 import { certsStatusOf, type CertsStatus } from './report.ts';
 
 /** @throws KubeError if a request fails for a reason other than RBAC */
 export async function readCertsStatus(client: KubeClient, namespace: string): Promise<CertsStatus> {
-  return certsStatusOf(installationCertsInfoOf(await readInstallationCertObjects(client, namespace)));
+  return certsStatusOf(certsFactsOf(await readCertObjects(client, namespace)));
 }
 
 /**
@@ -15,7 +15,7 @@ export async function readCertsStatus(client: KubeClient, namespace: string): Pr
  *
  * @throws KubeError
  */
-export async function findOtherInstallNamespace(
+export async function findOtherNamespace(
   client: KubeClient,
   { state, namespace }: CertsStatus,
 ): Promise<string | null> {

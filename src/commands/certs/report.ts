@@ -1,11 +1,11 @@
 /** Builds the report of `lockwarden certs status`. The keys of its JSON output are a public interface. Pure. */
-import { caBundleOfSecretState, type CaSecretState } from '../../certificates/authority-state.ts';
-import { authoritiesMissingFrom, splitBundle } from '../../certificates/bundle.ts';
+import { caBundleOfState, type CaSecretState } from '../../certificates/authority-state.ts';
+import { casMissingFrom, splitBundle } from '../../certificates/bundle.ts';
 import { commonNameOf, type Certificate } from '../../certificates/certificate.ts';
 import { formatRfc3339Seconds } from '../../text/print/words.ts';
 import type { ReplicaReport } from '../../webhook/replica/presence.ts';
-import type { InstallationCertsInfo, WebhookHostAndCaBundle } from './facts.ts';
-import { certificateProblemsIn, certsInstallationStateOf, type CertsInstallationState } from './findings.ts';
+import type { CertsFacts, WebhookTrust } from './facts.ts';
+import { certificateProblemsIn, certsStateOf, type CertsState } from './findings.ts';
 
 /** `other`: the CA is in a webhook's bundle, but not in the Secret. */
 type Role = 'current' | 'next' | 'retired' | 'other';
@@ -16,7 +16,7 @@ type Role = 'current' | 'next' | 'retired' | 'other';
 export interface CertsStatus {
   readonly namespace: string;
   readonly at: string;
-  readonly state: CertsInstallationState;
+  readonly state: CertsState;
   readonly ok: boolean;
   readonly findings: readonly string[];
   /** `own` if lockwarden issues the certificate, or else the location of the external one. */
@@ -31,13 +31,13 @@ export interface CertsStatus {
   readonly replicas: readonly ReturnType<typeof replicaOf>[] | null;
 }
 
-export function certsStatusOf(facts: InstallationCertsInfo): CertsStatus {
+export function certsStatusOf(facts: CertsFacts): CertsStatus {
   const { namespace, nowMs, state, leader, entries, replicas, external } = facts;
   const findings = [...certificateProblemsIn(facts)];
   return {
     namespace,
     at: formatRfc3339Seconds(nowMs),
-    state: certsInstallationStateOf(facts),
+    state: certsStateOf(facts),
     ok: findings.length === 0,
     findings,
     source: external ?? 'own',
@@ -51,17 +51,17 @@ export function certsStatusOf(facts: InstallationCertsInfo): CertsStatus {
   };
 }
 
-function endOf({ state, external, staying }: InstallationCertsInfo): number | null {
+function endOf({ state, external, staying }: CertsFacts): number | null {
   if (external === null) return state?.leaf?.certificate.notAfterMs ?? null;
   const ends = staying.flatMap(({ leafNotAfterMs }) => leafNotAfterMs ?? []);
   return ends.length === 0 ? null : Math.min(...ends);
 }
 
-function leaderOf({ identity, replica, renewedAtMs, leads }: NonNullable<InstallationCertsInfo['leader']>) {
+function leaderOf({ identity, replica, renewedAtMs, leads }: NonNullable<CertsFacts['leader']>) {
   return { identity, replica, renewedAt: optionalInstant(renewedAtMs), leads };
 }
 
-function rotationOf({ phase, request, state, leading, alive }: InstallationCertsInfo) {
+function rotationOf({ phase, request, state, leading, alive }: CertsFacts) {
   const isPending = request !== null && state !== null && state.rotatedFor !== request.token;
   const next = leading?.plan && {
     what: leading.plan.next.what,
@@ -93,7 +93,7 @@ function leafOf(certificate: Certificate, nowMs: number) {
   return { ...certificateOf(certificate, nowMs), hosts };
 }
 
-function entryOf({ name, bundle }: WebhookHostAndCaBundle, { state, nowMs }: InstallationCertsInfo) {
+function entryOf({ name, bundle }: WebhookTrust, { state, nowMs }: CertsFacts) {
   const known = state && authoritiesOf(state, nowMs);
   const trusts = splitBundle(bundle).map((certificate) => {
     const found = known?.find(({ fingerprint }) => fingerprint === certificate.fingerprint);
@@ -102,11 +102,11 @@ function entryOf({ name, bundle }: WebhookHostAndCaBundle, { state, nowMs }: Ins
   return {
     name,
     trusts,
-    lacks: state && authoritiesMissingFrom(bundle, caBundleOfSecretState(state, nowMs)).map(commonNameOf),
+    lacks: state && casMissingFrom(bundle, caBundleOfState(state, nowMs)).map(commonNameOf),
   };
 }
 
-function replicaOf(replica: ReplicaReport, { state, alive, leading }: InstallationCertsInfo) {
+function replicaOf(replica: ReplicaReport, { state, alive, leading }: CertsFacts) {
   return {
     name: replica.name,
     serves: replica.servesLeaf,

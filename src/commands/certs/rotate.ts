@@ -1,22 +1,15 @@
 /** `lockwarden certs rotate`: asks the leader for a new serving certificate or CA, and can wait for the result. */
 import { randomUUID } from 'node:crypto';
 import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
-import {
-  readInstallationCertObjects,
-  type InstallationCertObjects,
-} from '../../inspect/cluster/installation.ts';
-import { installationCertsInfoOf, type InstallationCertsInfo } from './facts.ts';
+import { readCertObjects, type CertObjects } from '../../inspect/cluster/installation.ts';
+import { certsFactsOf, type CertsFacts } from './facts.ts';
 import { rotationFailedError, RotationTracker } from './rotation.ts';
 import type { RotationRequest } from '../../certificates/plan.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
-import { isKubeErrorOfKind } from '../../kube-client/errors.ts';
+import { isKubeError } from '../../kube-client/errors.ts';
 import { patch } from '../../kube-client/requests.ts';
-import {
-  caSecretName,
-  caSecretApiLocation,
-  rotationRequestAnnotation,
-} from '../../certificates/secret-store.ts';
+import { caSecretName, caSecretLocation, rotateAnnotation } from '../../certificates/secret-store.ts';
 import { printable } from '../../text/print/text.ts';
 import { showProgress } from '../../text/print/progress.ts';
 import { processIo, type CommandIo } from '../cli/io.ts';
@@ -45,8 +38,8 @@ export async function runCertsRotateCommand(
   const timeoutMs = parseTimeoutFlagMs(timeout);
   const namespace = await ownNamespaceOf(options, options.namespace);
   return withKubeClient(kubeconfigOf(options), async (client) => {
-    const installation = await readInstallationCertObjects(client, namespace);
-    const facts = installationCertsInfoOf(installation);
+    const installation = await readCertObjects(client, namespace);
+    const facts = certsFactsOf(installation);
     requireAuthority(installation, facts);
     if (wait) requireReadAccess(installation);
     const request: RotationRequest = { what, token: randomUUID() };
@@ -56,12 +49,7 @@ export async function runCertsRotateCommand(
       io.stdout.write('`lockwarden certs status` shows the progress\n');
       return 0;
     }
-    const missing = await follow(
-      request,
-      () => readInstallationCertObjects(client, namespace),
-      timeoutMs,
-      io,
-    );
+    const missing = await follow(request, () => readCertObjects(client, namespace), timeoutMs, io);
     if (missing === null) return 0;
     throw rotationFailedError(
       `the new ${what} is not confirmed within ${timeout}: it waits for ${missing}; the request remains, and \`lockwarden certs status\` shows the progress`,
@@ -69,10 +57,7 @@ export async function runCertsRotateCommand(
   });
 }
 
-function requireAuthority(
-  { secret, namespace }: InstallationCertObjects,
-  facts: InstallationCertsInfo,
-): void {
+function requireAuthority({ secret, namespace }: CertObjects, facts: CertsFacts): void {
   if (!facts.namespaceExists)
     throw rotationFailedError(
       `the namespace \`${namespace}\` does not exist: lockwarden is not installed; if it runs in another, name that with -n`,
@@ -82,7 +67,7 @@ function requireAuthority(
   if (secret.kind === 'missing') throw noAuthority(namespace);
 }
 
-function requireReadAccess({ secret, configuration, replicas, lease }: InstallationCertObjects): void {
+function requireReadAccess({ secret, configuration, replicas, lease }: CertObjects): void {
   for (const each of [secret, configuration, replicas, lease]) {
     if (each.kind === 'unread')
       throw new LockwardenError('PermissionMissing', `--wait needs more permissions: ${each.why}`);
@@ -95,19 +80,19 @@ async function requestRotation(
   { what, token }: RotationRequest,
 ): Promise<void> {
   try {
-    const metadata = { annotations: { [rotationRequestAnnotation]: `${what}:${token}` } };
+    const metadata = { annotations: { [rotateAnnotation]: `${what}:${token}` } };
     await patch(
       client,
-      caSecretApiLocation(namespace),
+      caSecretLocation(namespace),
       { metadata },
       { query: { fieldManager: 'lockwarden-cli' } },
     );
   } catch (error) {
-    throw isKubeErrorOfKind(error, 'not-found') ? noAuthority(namespace) : error;
+    throw isKubeError(error, 'not-found') ? noAuthority(namespace) : error;
   }
 }
 
-function describeRotator({ leader }: InstallationCertsInfo): string {
+function describeRotator({ leader }: CertsFacts): string {
   if (leader?.leads === true)
     return `${printable(leader.replica ?? '', lineMax)} is the leader and will issue it`;
   return leader === null ? 'the leader will issue it' : 'there is no leader; the next one will issue it';
@@ -116,7 +101,7 @@ function describeRotator({ leader }: InstallationCertsInfo): string {
 /** Prints each completed step. Resolves to null when done, or at the timeout to the pending step. */
 function follow(
   request: RotationRequest,
-  read: () => Promise<InstallationCertObjects>,
+  read: () => Promise<CertObjects>,
   timeoutMs: number,
   io: CommandIo,
 ) {
@@ -126,7 +111,7 @@ function follow(
   const poll = async (): Promise<string | null> => {
     const installation = await read();
     requireReadAccess(installation);
-    const { done, waitsFor } = tracker.update(installationCertsInfoOf(installation));
+    const { done, waitsFor } = tracker.update(certsFactsOf(installation));
     for (const line of done.slice(printed)) shown.progress(printable(line, lineMax));
     if (done.length > 0) printed = done.length;
     return waitsFor;

@@ -1,11 +1,11 @@
 /** Tracks a requested rotation across polls, so that a later rotation is not mistaken for it. */
 import type { CaSecretState } from '../../certificates/authority-state.ts';
-import { replicasNotServingLeaf, bundleContainsAllCas } from '../../certificates/bundle.ts';
+import { replicasWithoutLeaf, trustsAll } from '../../certificates/bundle.ts';
 import { commonNameOf, type Certificate } from '../../certificates/certificate.ts';
 import type { RotationRequest } from '../../certificates/plan.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
 import { formatRfc3339Seconds } from '../../text/print/words.ts';
-import type { InstallationCertsInfo } from './facts.ts';
+import type { CertsFacts } from './facts.ts';
 import { quotedList, shortFingerprint } from './words.ts';
 
 interface RotationProgress {
@@ -25,7 +25,7 @@ export class RotationTracker {
   }
 
   /** @throws LockwardenError if another request has replaced this one before the leader handled it */
-  update(facts: InstallationCertsInfo): RotationProgress {
+  update(facts: CertsFacts): RotationProgress {
     const { state, request, leader, leading } = facts;
     const { what, token } = this.#request;
     if (state === null) return { done: [], waitsFor: 'an authority that can be used' };
@@ -38,7 +38,7 @@ export class RotationTracker {
     return waitForLeader(facts, [], `the leader \`${leader?.replica ?? ''}\` to handle the request`);
   }
 
-  #caProgress(facts: InstallationCertsInfo, state: CaSecretState): RotationProgress {
+  #caProgress(facts: CertsFacts, state: CaSecretState): RotationProgress {
     const { current, next, retired, confirmedAtMs } = state;
     const isInUse = (ca?: Certificate): boolean =>
       [current, ...retired].some((each) => each !== null && each.certificate.pem === ca?.pem);
@@ -48,7 +48,7 @@ export class RotationTracker {
     if (ca === undefined) return { done: [], waitsFor: 'an authority that can be used' };
 
     const done = [`prepared: \`${commonNameOf(ca)}\` is the next authority`];
-    if (!isInUse(ca) && facts.entries?.some(({ bundle }) => !bundleContainsAllCas(bundle, ca.pem)))
+    if (!isInUse(ca) && facts.entries?.some(({ bundle }) => !trustsAll(bundle, ca.pem)))
       return waitForLeader(facts, done, 'every webhook entry to trust it');
 
     done.push('published: every webhook entry trusts it');
@@ -70,7 +70,7 @@ export class RotationTracker {
   }
 }
 
-function leafProgress(facts: InstallationCertsInfo, state: CaSecretState): RotationProgress {
+function leafProgress(facts: CertsFacts, state: CaSecretState): RotationProgress {
   if (state.leaf === null) return waitForLeader(facts, [], 'a leaf to be issued');
   const { fingerprint, notAfterMs } = state.leaf.certificate;
   const renewed = `renewed: the leaf ${shortFingerprint(fingerprint)} is in the Secret, valid until ${formatRfc3339Seconds(notAfterMs)}`;
@@ -78,17 +78,13 @@ function leafProgress(facts: InstallationCertsInfo, state: CaSecretState): Rotat
   return { done: waitsFor === null ? [renewed, 'confirmed: every replica serves it'] : [renewed], waitsFor };
 }
 
-function pendingReplicas({ alive }: InstallationCertsInfo, { leaf }: CaSecretState): string | null {
+function pendingReplicas({ alive }: CertsFacts, { leaf }: CaSecretState): string | null {
   if (alive.length === 0) return 'a replica to report that it serves the new leaf';
-  const names = replicasNotServingLeaf(leaf, alive);
+  const names = replicasWithoutLeaf(leaf, alive);
   return names.length === 0 ? null : `${quotedList(names)} to serve the new leaf`;
 }
 
-function waitForLeader(
-  { leader }: InstallationCertsInfo,
-  done: readonly string[],
-  step: string,
-): RotationProgress {
+function waitForLeader({ leader }: CertsFacts, done: readonly string[], step: string): RotationProgress {
   return { done, waitsFor: leader?.leads === false ? 'a replica to become the leader' : step };
 }
 

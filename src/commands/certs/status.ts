@@ -1,9 +1,9 @@
 /** `lockwarden certs status`: shows the trusted CAs, each replica's certificate, and the next step of their rotation. Read-only. */
-import { findOtherInstallNamespace, readCertsStatus } from './read-status.ts';
+import { findOtherNamespace, readCertsStatus } from './read-status.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
-import { formatAsJsonOrYaml, type DataFormat } from '../../text/print/data.ts';
-import { renderCertsStatusTables } from './table.ts';
-import { supportsColour, terminalWidthOrDefault } from '../../text/print/terminal.ts';
+import { formatData, type DataFormat } from '../../text/print/data.ts';
+import { renderCertsStatus } from './table.ts';
+import { supportsColour, terminalWidth } from '../../text/print/terminal.ts';
 import { printable } from '../../text/print/text.ts';
 import { processIo, type CommandIo } from '../cli/io.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
@@ -25,7 +25,7 @@ export async function runCertsStatusCommand(
   const namespace = await ownNamespaceOf(options, options.namespace);
   return withKubeClient(kubeconfigOf(options), async (client) => {
     const status = await readCertsStatus(client, namespace);
-    const found = output === 'table' ? await findOtherInstallNamespace(client, status) : null;
+    const found = output === 'table' ? await findOtherNamespace(client, status) : null;
     if (found !== null) {
       io.stdout.write(
         `lockwarden is installed in ${printable(found)}, not in ${namespace}.\nRun the command again without -n.\n`,
@@ -35,8 +35,8 @@ export async function runCertsStatusCommand(
     const colour = supportsColour(io.stdout, io.env);
     io.stdout.write(
       output === 'table'
-        ? renderCertsStatusTables(status, colour, terminalWidthOrDefault(io.stdout))
-        : formatAsJsonOrYaml(status, output),
+        ? renderCertsStatus(status, colour, terminalWidth(io.stdout))
+        : formatData(status, output),
     );
     return status.ok ? 0 : 1;
   });

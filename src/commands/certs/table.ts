@@ -13,7 +13,7 @@ import { shortFingerprint } from './words.ts';
 /** LIMIT: cells are cut, because the subject of an external certificate can be very long. */
 const textMax = 400;
 
-export function renderCertsStatusTables(status: CertsStatus, colour: boolean, width = Infinity): string {
+export function renderCertsStatus(status: CertsStatus, colour: boolean, width = Infinity): string {
   const { state, at, ok, findings, authorities, leaf } = status;
   const paint = createTextStyler(colour);
   const [verdict, next] = firstAndLastLine(status);

@@ -1,4 +1,4 @@
-import { joinAsEnglishList } from '../../text/print/words.ts';
+import { joinWords } from '../../text/print/words.ts';
 
 /** LIMIT: 64 bits of a fingerprint tell a cluster's certificates apart, and leave room for the table's other columns. */
 export function shortFingerprint(fingerprint: string): string {
@@ -6,5 +6,5 @@ export function shortFingerprint(fingerprint: string): string {
 }
 
 export function quotedList(names: readonly string[]): string {
-  return joinAsEnglishList(names.map((name) => `\`${name}\``));
+  return joinWords(names.map((name) => `\`${name}\``));
 }

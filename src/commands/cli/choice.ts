@@ -1,13 +1,13 @@
 /** Parsers for flags whose value comes from a fixed list. */
 import { usageError } from '../../runtime/errors.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
-import { joinAsEnglishList } from '../../text/print/words.ts';
+import { joinWords } from '../../text/print/words.ts';
 
 /** @throws LockwardenError that lists the choices */
 export function parseFlagChoice<T extends string>(flag: string, text: string, choices: readonly T[]): T {
   const found = choices.find((each) => each === text);
   if (found !== undefined) return found;
-  const advice = `give ${joinAsEnglishList(choices, 'or')}${didYouMean(text, choices)}`;
+  const advice = `give ${joinWords(choices, 'or')}${didYouMean(text, choices)}`;
   throw usageError(`${flag} does not take \`${text}\`: ${advice}`);
 }
 

@@ -9,15 +9,15 @@ import {
   type Help,
   type ParseOptionsResult,
 } from 'commander';
-import { lockArgumentFormsText } from '../../core/kind-names.ts';
+import { lockArgumentForms } from '../../core/kind-names.ts';
 import { mayMeanOpposite } from '../../text/input/nearest.ts';
 import { TerminalWidthHelp, wrapHelpParagraphs } from './help.ts';
-import { moveCommandBeforeFlags } from './leading-flags.ts';
-import { replaceFlagsWithEnvVariablesInError, rewordInvalidEnvVariableError } from './variables.ts';
+import { moveCommandFirst } from './leading-flags.ts';
+import { withVariableNames, rewordVariableError } from './variables.ts';
 
-export const defaultLockwardenNamespace = 'lockwarden-system';
+export const defaultOwnNamespace = 'lockwarden-system';
 
-export const lockArgumentHelp = `${lockArgumentFormsText}, also KIND/NAMESPACE/NAME`;
+export const lockArgumentHelp = `${lockArgumentForms}, also KIND/NAMESPACE/NAME`;
 
 /** `-o text` and `-o table` both select a command's default output, so that nobody has to remember which word it uses. */
 const usualOutputs = ['text', 'table'];
@@ -71,7 +71,7 @@ export class CliCommand extends Command {
           findsOwnNamespace: this.#findsOwnNamespace(),
         } as never);
       } catch (error) {
-        throw replaceFlagsWithEnvVariablesInError(error, this);
+        throw withVariableNames(error, this);
       }
     });
   }
@@ -87,7 +87,7 @@ export class CliCommand extends Command {
   override error(message: string, options?: ErrorOptions): never {
     const hint = options?.code === 'commander.excessArguments' ? this.#argumentHint : null;
     const next = hint ?? `see \`${this.fullName} --help\``;
-    return super.error(`${rewordInvalidEnvVariableError(withoutOppositeHint(message))}\n(${next})`, options);
+    return super.error(`${rewordVariableError(withoutOppositeHint(message))}\n(${next})`, options);
   }
 
   argumentHint(hint: string): this {
@@ -114,7 +114,7 @@ export class CliCommand extends Command {
   /** Appends the files given with `-f` to the positional arguments, so that commander does not report a missing argument. */
   override parseOptions(args: string[]): ParseOptionsResult {
     const commands = this.commands.map((each) => each.name());
-    const parsed = super.parseOptions(this.#withoutEqualsSigns(moveCommandBeforeFlags(args, commands)));
+    const parsed = super.parseOptions(this.#withoutEqualsSigns(moveCommandFirst(args, commands)));
     const { filename = [] } = this.opts<{ readonly filename?: readonly string[] }>();
     return { ...parsed, operands: [...parsed.operands, ...filename] };
   }
@@ -156,10 +156,10 @@ export class CliCommand extends Command {
   /** Call `clusterFlags` first: the default is looked up in the cluster only if the command has `--kubeconfig`. */
   #namespaceOption(option: Option, readsCluster: ReadsCluster): this {
     if (!this.options.some(({ long }) => long === '--kubeconfig'))
-      return this.addOption(option.default(defaultLockwardenNamespace));
+      return this.addOption(option.default(defaultOwnNamespace));
     this.#ownNamespace = { key: option.attributeName(), readsCluster };
-    const description = `where it is installed, else ${defaultLockwardenNamespace}`;
-    return this.addOption(option.default(defaultLockwardenNamespace, description));
+    const description = `where it is installed, else ${defaultOwnNamespace}`;
+    return this.addOption(option.default(defaultOwnNamespace, description));
   }
 
   #findsOwnNamespace(): boolean {

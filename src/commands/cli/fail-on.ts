@@ -1,6 +1,6 @@
 /** A check with `--fail-on` whose filter can match nothing would pass for ever, so it is wrong usage. */
 import { lockKinds } from '../../core/lock.ts';
-import { forEachListedObject, isNamespaceMissing, nullOnKubeError } from '../../inspect/cluster/read.ts';
+import { forEachListed, isNamespaceMissing, nullOnKubeError } from '../../inspect/cluster/read.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { lockResources, type LockObject } from '../../kube-client/lock-resources.ts';
 import { namespaces } from '../../kube-client/resources.ts';
@@ -17,7 +17,7 @@ export async function requireNamespace(client: KubeClient, namespace: string): P
   if (!(await isNamespaceMissing(client, namespace))) return;
   const names: string[] = [];
   const all = { ...namespaces, metadataOnly: true };
-  await nullOnKubeError(forEachListedObject(client, all, ({ name }) => void names.push(name)));
+  await nullOnKubeError(forEachListed(client, all, ({ name }) => void names.push(name)));
   const hint = didYouMean(namespace, names) || '; check the name after -n';
   throw cannotFail(`the namespace \`${namespace}\` does not exist${hint}`);
 }
@@ -31,7 +31,7 @@ export async function requireLock(
     const names: string[] = [];
     const named = { ...lockResources[each], namespace, fieldSelector: `metadata.name=${name}` };
     const listed = await nullOnKubeError(
-      forEachListedObject<LockObject>(client, named, (lock) => void names.push(lock.name)),
+      forEachListed<LockObject>(client, named, (lock) => void names.push(lock.name)),
     );
     if (listed === null || names.includes(name)) return;
   }

@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { systemClock, type Clock } from '../../runtime/clock.ts';
 import type { TextOutputStream } from '../../text/print/terminal.ts';
-import { listenForShutdownSignals } from './signals.ts';
+import { listenForShutdown } from './signals.ts';
 
 export interface CommandIo {
   readonly stdout: TextOutputStream;
@@ -22,7 +22,7 @@ export function processIo(): CommandIo {
     env: process.env,
     clock: systemClock(),
     sleep: (ms, signal) => delay(ms, undefined, { signal }).catch(() => undefined),
-    interrupted: () => listenForShutdownSignals().first,
+    interrupted: () => listenForShutdown().first,
   };
 }
 

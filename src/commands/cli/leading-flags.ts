@@ -5,19 +5,16 @@ export const allNamespacesFlags: readonly string[] = ['-A', '--all-namespaces'];
 const leadingFlag = /^(?:-n(?<attached>.+)?|--(?:namespace|context|kubeconfig)(?<assigned>=.*)?)$/s;
 
 /** Turns `-n team locks -A` into `locks -n team -A`. If no subcommand follows the flags, the words stay as they are. */
-export function moveCommandBeforeFlags(
-  words: readonly string[],
-  commands: readonly string[],
-): readonly string[] {
+export function moveCommandFirst(words: readonly string[], commands: readonly string[]): readonly string[] {
   let end = 0;
-  while (wordCountOfLeadingFlag(words[end]) > 0) end += wordCountOfLeadingFlag(words[end]);
+  while (leadingFlagLength(words[end]) > 0) end += leadingFlagLength(words[end]);
   const command = words[end];
   if (command === undefined || !commands.includes(command)) return words;
   return [command, ...words.slice(0, end), ...words.slice(end + 1)];
 }
 
 /** 2 for `-n team`, 1 for `--context=prod`, 0 if the flag is not allowed before the subcommand. */
-export function wordCountOfLeadingFlag(word = ''): number {
+export function leadingFlagLength(word = ''): number {
   if (allNamespacesFlags.includes(word)) return 1;
   const parts = leadingFlag.exec(word)?.groups;
   if (parts === undefined) return 0;

@@ -7,7 +7,7 @@ export function allNamespacesFlag(): Option {
   return new Option('-A, --all-namespaces', 'all namespaces, which is the default').conflicts('namespace');
 }
 
-export function addReplicaReadApiFlags(command: CliCommand): CliCommand {
+export function addLiveFlags(command: CliCommand): CliCommand {
   return command
     .optionsGroup('With --live:')
     .option('--live', 'use the read API of the replicas instead of logs', false)

@@ -1,7 +1,7 @@
 /** Parses lock names in every form that lockwarden and kubectl print. */
 import type { KubeConfig } from '@kubernetes/client-node';
 import { contextNamespace } from '../../kube-client/login/kubeconfig.ts';
-import { lockArgumentFormsText } from '../../core/kind-names.ts';
+import { lockArgumentForms } from '../../core/kind-names.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
 import { lockKindApiInfo, lockKinds, type LockKind, type LockRef } from '../../core/lock.ts';
 import { usageError, type LockwardenError } from '../../runtime/errors.ts';
@@ -31,7 +31,7 @@ export interface ParsedLockArgument {
 }
 
 /** The kubeconfig's context supplies the lock's default namespace. @throws LockwardenError for an invalid argument or kubeconfig */
-export function parseLockAndLoadKubeconfig(options: LockArgumentOptions): {
+export function locateLock(options: LockArgumentOptions): {
   readonly lock: LockRef;
   readonly config: KubeConfig;
 } {
@@ -66,5 +66,5 @@ function partsOf(text: string): ParsedLockArgument {
 
 function noLock(text: string, kind: string): LockwardenError {
   const hint = kinds.has(kind.toLowerCase()) ? '' : didYouMean(kind, kinds.keys());
-  return usageError(`\`${text}\` names no lock: give ${lockArgumentFormsText}${hint}`);
+  return usageError(`\`${text}\` names no lock: give ${lockArgumentForms}${hint}`);
 }

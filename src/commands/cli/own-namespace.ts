@@ -1,5 +1,5 @@
 /** A command looks for lockwarden's namespace only after it has checked its arguments, because that is its first request. */
-import { findOwnNamespaceIfReachable } from '../../inspect/cluster/own-namespace.ts';
+import { tryOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
 import type { KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
 
@@ -11,5 +11,5 @@ export interface OwnNamespaceFlags extends KubeconfigFlags {
 /** The namespace of the installation, or else `flagged`, which is the flag's value or default. @throws LockwardenError or KubeError */
 export async function ownNamespaceOf(flags: OwnNamespaceFlags, flagged: string): Promise<string> {
   const namespace = parseNamespace(flagged);
-  return (flags.findsOwnNamespace === true ? await findOwnNamespaceIfReachable(flags) : null) ?? namespace;
+  return (flags.findsOwnNamespace === true ? await tryOwnNamespace(flags) : null) ?? namespace;
 }

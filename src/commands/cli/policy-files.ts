@@ -18,10 +18,7 @@ const policyPattern =
  *
  * @throws LockwardenError `UsageInvalid` for a file that cannot be read
  */
-export async function readPolicyFilesAndFolders(
-  paths: readonly string[],
-  stdin: StandardInput,
-): Promise<SourceFile[]> {
+export async function readPolicyFiles(paths: readonly string[], stdin: StandardInput): Promise<SourceFile[]> {
   const files: SourceFile[] = [];
   for (const path of paths) {
     // If `stat` fails, reading the file fails too, with a better message.

@@ -10,16 +10,16 @@ import { processIo, type CommandIo } from './io.ts';
 import { ownNamespaceOf } from './own-namespace.ts';
 
 /** Where rejections are read from: log files, pod logs, or the read API. */
-export interface ReviewCommandSourceFlags extends Omit<LogSourceOptions, 'sinceMs'> {
+export interface SourceFlags extends Omit<LogSourceOptions, 'sinceMs'> {
   readonly since?: string;
 }
 
-export interface ReviewCommandIo extends Omit<CommandIo, 'stdin'> {
+export interface ReviewIo extends Omit<CommandIo, 'stdin'> {
   readonly stdin: (signal: AbortSignal) => AsyncIterable<Buffer>;
   readonly stdinIsTerminal: boolean;
 }
 
-export function processIoForReviewCommand(): ReviewCommandIo {
+export function processReviewIo(): ReviewIo {
   return { ...processIo(), stdin: readStdin, stdinIsTerminal: process.stdin.isTTY };
 }
 
@@ -43,21 +43,21 @@ export function parseSince(text: string | undefined): number | null {
 }
 
 /** @throws LockwardenError for an invalid namespace or `--since` */
-export function logSourcesFromFlags({ since, ...options }: ReviewCommandSourceFlags): LogSourceOptions {
+export function logSourcesOf({ since, ...options }: SourceFlags): LogSourceOptions {
   const namespace = options.namespace === undefined ? undefined : parseNamespace(options.namespace);
   const lockwardenNamespace = parseNamespace(options.lockwardenNamespace);
   return { ...options, namespace, lockwardenNamespace, sinceMs: parseSince(since) };
 }
 
-/** Like `logSourcesFromFlags`, but also finds lockwarden's namespace. So it comes after a command's other checks. */
-export async function locateLogSources(flags: ReviewCommandSourceFlags): Promise<LogSourceOptions> {
-  const sources = logSourcesFromFlags(flags);
+/** Like `logSourcesOf`, but also finds lockwarden's namespace. So it comes after a command's other checks. */
+export async function locateLogSources(flags: SourceFlags): Promise<LogSourceOptions> {
+  const sources = logSourcesOf(flags);
   requireOneSource(sources);
   if (sources.live === true) checkReadApiFlags(sources);
   return { ...sources, lockwardenNamespace: await ownNamespaceOf(flags, flags.lockwardenNamespace) };
 }
 
 /** Caveats go to standard error, so that users see them with every output format. */
-export function logReaderIoPrintingCaveats(io: ReviewCommandIo): LogReaderIo {
+export function printingCaveats(io: ReviewIo): LogReaderIo {
   return { ...io, onCaveat: (sentence) => io.stderr.write(`lockwarden: ${printable(sentence)}\n`) };
 }

@@ -1,7 +1,7 @@
 /** Signal handling for a graceful shutdown. */
 
 /** The first and the second SIGTERM or SIGINT. The signals do not end the process, so the caller must. */
-interface ShutdownSignalPromises {
+interface ShutdownSignals {
   readonly first: Promise<NodeJS.Signals>;
   readonly second: Promise<NodeJS.Signals>;
 }
@@ -9,7 +9,7 @@ interface ShutdownSignalPromises {
 /** LIMIT: under npm, the parent is checked for its exit this often, so that both seem to end together. */
 const parentCheckMs = 500;
 
-export function listenForShutdownSignals(): ShutdownSignalPromises {
+export function listenForShutdown(): ShutdownSignals {
   const first = Promise.withResolvers<NodeJS.Signals>();
   const second = Promise.withResolvers<NodeJS.Signals>();
   let count = 0;
@@ -35,7 +35,7 @@ function onNpmExit(listener: () => void): void {
 
 /** Aborts at the first SIGTERM or SIGINT. A second one exits the process at once. */
 export function abortOnSignal(): AbortSignal {
-  const { first, second } = listenForShutdownSignals();
+  const { first, second } = listenForShutdown();
   const interrupt = new AbortController();
   void first.then(() => interrupt.abort());
   void second.then(() => process.exit(1));

@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import { LockwardenError } from '../../runtime/errors.ts';
 
-export function replaceFlagsWithEnvVariablesInError(error: unknown, command: Command): unknown {
+export function withVariableNames(error: unknown, command: Command): unknown {
   if (!(error instanceof LockwardenError) || !['UsageInvalid', 'ListenFailed'].includes(error.code))
     return error;
   const variables = new Map<string | undefined, string | undefined>();
@@ -20,7 +20,7 @@ export function replaceFlagsWithEnvVariablesInError(error: unknown, command: Com
 }
 
 /** Commander's error would name a flag that the user never typed. */
-export function rewordInvalidEnvVariableError(message: string): string {
+export function rewordVariableError(message: string): string {
   return message.replace(
     /^error: option '[^']*' value '([^']*)' from env '(\w+)' is invalid/,
     'error: $2 does not take `$1`',

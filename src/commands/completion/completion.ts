@@ -1,7 +1,7 @@
 /** Computes shell completions from the command definitions alone: commands, flags, their values, or files. */
 import { Help, Option, type Command } from 'commander';
 import { collectRepeatedFlag } from '../cli/command.ts';
-import { allNamespacesFlags, wordCountOfLeadingFlag } from '../cli/leading-flags.ts';
+import { allNamespacesFlags, leadingFlagLength } from '../cli/leading-flags.ts';
 
 interface Completions {
   readonly candidates: readonly (readonly [value: string, description?: string])[];
@@ -81,7 +81,7 @@ class CommandLine {
     const isLong = word.startsWith('--');
     const flag = isLong ? word.replace(/=.*/s, '') : word.slice(0, 2);
     const rest = word.slice(flag.length);
-    const option = this.#option(flag) ?? (wordCountOfLeadingFlag(flag) > 0 ? leadingOption(flag) : undefined);
+    const option = this.#option(flag) ?? (leadingFlagLength(flag) > 0 ? leadingOption(flag) : undefined);
     if (option === undefined) return;
     this.#usedOptions.add(option);
     if (option.required || option.optional) this.#pending = rest === '' ? option : null;

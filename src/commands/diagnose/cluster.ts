@@ -6,65 +6,51 @@ import { configMaps, namespaces } from '../../kube-client/resources.ts';
 import type { Labels } from '../../policy/selector.ts';
 import { isMarkedAsTest } from '../../policy/test-namespaces.ts';
 import { parseLockRef, describeLock, type LockKind, type LockRef } from '../../core/lock.ts';
-import { serverTimeOfLastRenewal } from '../../core/stamps.ts';
+import { lastRenewalStamp } from '../../core/stamps.ts';
 import { lockoutsConfigMapName } from '../../webhook/replica/names.ts';
 import { readLockouts } from '../../features/lockouts/lockout.ts';
-import { addEvidenceFromLockObject, mayBeElectionLock } from '../../features/diagnosis/elections.ts';
-import {
-  isFailedRequestOrWaitingFact,
-  type DiagnosisEvidence,
-  type LockLoss,
-} from '../../features/diagnosis/evidence.ts';
-import { addLockLossToEvidence } from '../../features/diagnosis/incident-record.ts';
+import { addLockEvidence, mayBeElectionLock } from '../../features/diagnosis/elections.ts';
+import { isCandidateFact, type DiagnosisEvidence, type LockLoss } from '../../features/diagnosis/evidence.ts';
+import { addLossEvidence } from '../../features/diagnosis/incident-record.ts';
 import type { LockLossIncident } from '../../features/diagnosis/incident.ts';
-import {
-  GuessedPodNameVerifier,
-  evidenceWithPodNamesCorrected,
-} from '../../features/diagnosis/known-pods.ts';
-import { isLockNameIncomplete, evidenceWithLockNamesCompleted } from '../../features/diagnosis/lock-names.ts';
-import { toObservedCandidateLockout } from '../../features/diagnosis/lockouts.ts';
-import { mergeDuplicateLockLosses } from '../../features/diagnosis/merge.ts';
+import { KnownPods, withPodsCorrected } from '../../features/diagnosis/known-pods.ts';
+import { isLockNameIncomplete, withLocksCompleted } from '../../features/diagnosis/lock-names.ts';
+import { toObservedLockout } from '../../features/diagnosis/lockouts.ts';
+import { mergeLosses } from '../../features/diagnosis/merge.ts';
 import { factsFromNodeLease } from '../../features/diagnosis/pod-facts.ts';
-import type { CandidatePodWithWorkload, WorkloadObject } from '../../features/diagnosis/remedy/deployed.ts';
-import { addLockLossesFromRestarts } from '../../features/diagnosis/restarts.ts';
-import {
-  incidentForUnparsableLockRecord,
-  incidentsForStuckDurationlessLock,
-} from '../../features/diagnosis/stuck-locks.ts';
-import type { ReportTimeCoverage } from '../../features/summary/coverage.ts';
+import type { PodWithWorkload, WorkloadObject } from '../../features/diagnosis/remedy/deployed.ts';
+import { addRestartLosses } from '../../features/diagnosis/restarts.ts';
+import { brokenRecordIncident, durationlessIncidents } from '../../features/diagnosis/stuck-locks.ts';
+import type { TimeCoverage } from '../../features/summary/coverage.ts';
 import type { LockHistory } from '../../inspect/locks/lock-history.ts';
 import type { LockHistoryStore } from '../../inspect/locks/lock-store.ts';
-import { recordApiServerClockSkew } from '../../inspect/cluster/clocks.ts';
-import {
-  heartbeatLeaseApiLocation,
-  foundObjectOrNull,
-  readObjectIfPermitted,
-} from '../../inspect/cluster/installation.ts';
+import { recordClockSkew } from '../../inspect/cluster/clocks.ts';
+import { heartbeatLocation, foundOrNull, readIfPermitted } from '../../inspect/cluster/installation.ts';
 import { describeUnreadData } from '../../inspect/cluster/limits.ts';
 import { LockLoader } from '../../inspect/cluster/lock-loader.ts';
-import { holderNamedInLogOrEvent } from '../../inspect/cluster/pods/holder-pods.ts';
+import { namedHolderClues } from '../../inspect/cluster/pods/holder-pods.ts';
 import type { HolderPodClues } from '../../inspect/cluster/pods/holder.ts';
-import { abandonedLocksUnknownMessage, addDemand } from '../../inspect/cluster/pods/workload-facts.ts';
+import { demandUnknownMessage, addDemand } from '../../inspect/cluster/pods/workload-facts.ts';
 import {
   warningIfForbidden,
   listReplicaPods,
   nullOnKubeError,
   readNodeLease,
-  type ClientAndNamespaces,
+  type ReadScope,
 } from '../../inspect/cluster/read.ts';
-import type { BestEffortClusterReader } from '../../inspect/cluster/reading.ts';
+import type { ClusterReader } from '../../inspect/cluster/reading.ts';
 import { addReleasers } from '../../inspect/cluster/rows/brief-diagnosis.ts';
 import type { LogLineCounts } from '../../inspect/logs/log-evidence.ts';
 import { readStoredLockLosses } from '../../inspect/logs/summary.ts';
 import { forEachConcurrently } from './for-each.ts';
-import { likelyCandidatesFirst, summarizePodForLogSearch } from './likely-pods.ts';
-import { holdersWithPodsInNamespace, listLeasesInOtherNamespaces } from './locks-elsewhere.ts';
-import { NamespacePodAndEventReader } from './namespaces.ts';
+import { likelyCandidatesFirst, sketchPod } from './likely-pods.ts';
+import { holdersInNamespace, listLeasesElsewhere } from './locks-elsewhere.ts';
+import { NamespaceReader } from './namespaces.ts';
 import { PodLogSearch } from './pod-logs.ts';
 import { readWorkloadOfPod } from './workloads.ts';
-import { dropElectionsOfOtherClusters } from '../../features/diagnosis/other-clusters.ts';
+import { dropOtherClusters } from '../../features/diagnosis/other-clusters.ts';
 
-export interface ClusterDiagnosisOptions extends ClientAndNamespaces {
+export interface ClusterQuestion extends ReadScope {
   readonly isWanted: (lock: string) => boolean;
   /** Whether the user has named a single lock. */
   readonly isNamed: boolean;
@@ -83,7 +69,7 @@ export class ClusterEvidenceReader {
   readonly caveats: string[] = [];
   readonly logs: PodLogSearch;
   /** When lockwarden's logs and stored records would show every loss. Null until they are read. */
-  coverage: ReportTimeCoverage | null = null;
+  coverage: TimeCoverage | null = null;
   /** The API server's time when the locks were listed. */
   nowMs = 0;
   /** The present holder of each diagnosed lock; null for a free one. */
@@ -95,7 +81,7 @@ export class ClusterEvidenceReader {
   readonly locks: LockHistoryStore;
   /** All pods of each namespace that has a diagnosed lock or a candidate, by `NAMESPACE/NAME`. */
   readonly pods: ReadonlyMap<string, Pod>;
-  readonly reading: BestEffortClusterReader;
+  readonly reading: ClusterReader;
   readonly loader: LockLoader;
   /** The holder's pod of each diagnosed lock, as `NAMESPACE/NAME`; null if it is free or the pod is not known. */
   readonly presentPods = new Map<string, string | null>();
@@ -104,24 +90,20 @@ export class ClusterEvidenceReader {
   #looksElsewhere = false;
   /** The labels of lockwarden's namespace, which mark the namespaces of policy tests. Read only for `-A`. */
   #ownLabels: Labels = {};
-  readonly #namespaces: NamespacePodAndEventReader;
+  readonly #namespaces: NamespaceReader;
   readonly #workloads = new Map<Pod, WorkloadObject | null>();
-  readonly #question: ClusterDiagnosisOptions;
+  readonly #question: ClusterQuestion;
   readonly #evidence: DiagnosisEvidence;
   /** Null if the user may not list lockwarden's pods. */
   #hasReplicas: boolean | null = null;
 
-  constructor(
-    question: ClusterDiagnosisOptions,
-    reading: BestEffortClusterReader,
-    evidence: DiagnosisEvidence,
-  ) {
+  constructor(question: ClusterQuestion, reading: ClusterReader, evidence: DiagnosisEvidence) {
     this.#question = question;
     this.reading = reading;
     this.#evidence = evidence;
     this.loader = new LockLoader(reading);
     this.locks = this.loader.locks;
-    this.#namespaces = new NamespacePodAndEventReader(question.client, evidence);
+    this.#namespaces = new NamespaceReader(question.client, evidence);
     this.pods = this.#namespaces.pods;
     this.logs = new PodLogSearch(question, evidence);
   }
@@ -141,22 +123,17 @@ export class ClusterEvidenceReader {
     await this.#findPods(this.#earlierHolders());
     await this.#readFormerHolders();
     await this.#searchLogs();
-    dropElectionsOfOtherClusters(this.#evidence);
+    dropOtherClusters(this.#evidence);
     this.#includeMentioned();
     this.#notePresentPods();
     await this.#ifAllowed('whether nodes report is not known', this.#readNodes());
-    addLockLossesFromRestarts(
-      this.#evidence,
-      this.holders,
-      this.pods,
-      (lock) => this.presentPods.get(lock) ?? null,
-    );
+    addRestartLosses(this.#evidence, this.holders, this.pods, (lock) => this.presentPods.get(lock) ?? null);
     await this.#ifAllowed('remedies have no command for the workload', this.#readWorkloads());
     const demand = addDemand(this.#evidence.facts, this.#question.client, this.loader, this.losses());
-    await this.#ifAllowed(abandonedLocksUnknownMessage, demand);
+    await this.#ifAllowed(demandUnknownMessage, demand);
     for (const [lock, found] of this.loader.leaseless.found)
       if (this.holders.has(lock))
-        this.stuck.push(...incidentsForStuckDurationlessLock(found, this.#evidence.facts, this.nowMs));
+        this.stuck.push(...durationlessIncidents(found, this.#evidence.facts, this.nowMs));
   }
 
   get sources(): readonly LogLineCounts[] {
@@ -178,7 +155,7 @@ export class ClusterEvidenceReader {
   }
 
   /** The pod that lost the lock or, if that is gone, the present holder's. */
-  candidateOf(loss: LockLoss): CandidatePodWithWorkload | null {
+  candidateOf(loss: LockLoss): PodWithWorkload | null {
     const pod = this.#podOf(loss);
     return pod === undefined ? null : { pod, workload: this.#workloads.get(pod) ?? null };
   }
@@ -205,9 +182,9 @@ export class ClusterEvidenceReader {
     const [reading, loader, { locks }] = [this.reading, this.loader, this];
     const error = await loader.list(reading);
     if (error !== null) throw error;
-    recordApiServerClockSkew(
+    recordClockSkew(
       locks,
-      foundObjectOrNull(await readObjectIfPermitted(reading.client, heartbeatLeaseApiLocation(ownNamespace))),
+      foundOrNull(await readIfPermitted(reading.client, heartbeatLocation(ownNamespace))),
       reading.time(),
     );
     this.nowMs = loader.now().min;
@@ -217,8 +194,7 @@ export class ClusterEvidenceReader {
       );
     for (const history of locks.all()) if (this.#isAsked(history.lock)) this.#addLock(history);
     this.#looksElsewhere = namespace !== null && !(isNamed && this.holders.size > 0);
-    if (this.#looksElsewhere && !loader.unlisted.includes('Lease'))
-      await listLeasesInOtherNamespaces(reading, locks);
+    if (this.#looksElsewhere && !loader.unlisted.includes('Lease')) await listLeasesElsewhere(reading, locks);
     await this.#readFacts();
     await loader.addLeaseless(reading);
     for (const [key, { lock, holders }] of loader.leaseless.found)
@@ -234,8 +210,8 @@ export class ClusterEvidenceReader {
     if (last === null) return;
     this.holders.set(describeLock(lock), record?.holder ?? null);
     this.leasesMs.set(describeLock(lock), record?.leaseDurationMs ?? null);
-    addEvidenceFromLockObject(this.#evidence, lock, last.state, this.nowMs);
-    const broken = incidentForUnparsableLockRecord(lock, last, this.nowMs);
+    addLockEvidence(this.#evidence, lock, last.state, this.nowMs);
+    const broken = brokenRecordIncident(lock, last, this.nowMs);
     // If the Lease of the same name was renewed later, the program has migrated to it, and the broken lock is only left behind.
     const renewedMs = this.locks.get({ ...lock, kind: 'Lease' })?.record?.renewTime?.at ?? 0;
     if (broken !== null && renewedMs <= Date.parse(broken.time) + movedMs) this.stuck.push(broken);
@@ -261,7 +237,7 @@ export class ClusterEvidenceReader {
     const { client, ownNamespace } = this.#question;
     const replicas = await listReplicaPods(client, ownNamespace);
     this.#hasReplicas = replicas.length > 0;
-    await this.logs.readReplicas(replicas.map(summarizePodForLogSearch), this.nowMs);
+    await this.logs.readReplicas(replicas.map(sketchPod), this.nowMs);
   }
 
   /** Reads which candidates lockwarden keeps rejecting. A failure is ignored, because the candidates' logs show that too. */
@@ -271,7 +247,7 @@ export class ClusterEvidenceReader {
       get(client, { ...configMaps, namespace: ownNamespace, name: lockoutsConfigMapName }),
     );
     for (const each of readLockouts(read, this.nowMs))
-      (this.#evidence.lockouts ??= []).push(toObservedCandidateLockout(each, null));
+      (this.#evidence.lockouts ??= []).push(toObservedLockout(each, null));
   }
 
   isLockedOut(lock: string): boolean {
@@ -281,7 +257,7 @@ export class ClusterEvidenceReader {
   /** Null if the lock has no holder. */
   renewedMsOf(lock: string): number | null {
     const { last, record } = this.locks.get(parseLockRef(lock)) ?? {};
-    return last == null || record?.holder == null ? null : serverTimeOfLastRenewal(last.state);
+    return last == null || record?.holder == null ? null : lastRenewalStamp(last.state);
   }
 
   /** The losses that the replicas have stored in a ConfigMap outlive their logs. */
@@ -291,7 +267,7 @@ export class ClusterEvidenceReader {
       fromMs: this.nowMs - sinceAgoMs,
       toMs: this.nowMs,
     });
-    for (const each of observed) addLockLossToEvidence(this.#evidence, each);
+    for (const each of observed) addLossEvidence(this.#evidence, each);
     this.coverage = coverage;
     this.caveats.push(...caveats);
     if (this.#hasReplicas === false && !isFound)
@@ -309,7 +285,7 @@ export class ClusterEvidenceReader {
     const asked = holders.filter(({ lock }) => this.#isAsked(lock));
     await this.loader.pods.find(this.reading, asked);
     const others = holders.filter(({ lock }) => this.#mayInclude(lock));
-    for (const { lock } of await holdersWithPodsInNamespace(this.reading, others, this.loader.pods))
+    for (const { lock } of await holdersInNamespace(this.reading, others, this.loader.pods))
       this.#include(lock);
     this.#includeMentioned();
     await this.#readNamespaces([
@@ -324,12 +300,12 @@ export class ClusterEvidenceReader {
     return [...this.#evidence.losses, ...this.#evidence.acquisitions].flatMap(({ lock, holder, atMs }) =>
       holder === null || isLockNameIncomplete(lock)
         ? []
-        : holderNamedInLogOrEvent(this.locks, { lock, identity: holder, heldMs: atMs }, this.loader.now()),
+        : namedHolderClues(this.locks, { lock, identity: holder, heldMs: atMs }, this.loader.now()),
     );
   }
 
   #notePresentPods(): void {
-    const pods = new GuessedPodNameVerifier(this.#evidence);
+    const pods = new KnownPods(this.#evidence);
     const renewals = new Map(this.loader.holders().map(({ lock, heldMs }) => [describeLock(lock), heldMs]));
     for (const [lock, holder] of this.holders)
       this.presentPods.set(lock, pods.ofHolder({ lock, holder, atMs: renewals.get(lock) ?? this.nowMs }));
@@ -358,10 +334,8 @@ export class ClusterEvidenceReader {
    */
   #includeMentioned(): void {
     if (!this.#looksElsewhere) return;
-    const { losses, acquisitions, facts } = evidenceWithPodNamesCorrected(
-      evidenceWithLockNamesCompleted(this.#evidence),
-    );
-    for (const { lock, pod } of [...losses, ...acquisitions, ...facts.filter(isFailedRequestOrWaitingFact)])
+    const { losses, acquisitions, facts } = withPodsCorrected(withLocksCompleted(this.#evidence));
+    for (const { lock, pod } of [...losses, ...acquisitions, ...facts.filter(isCandidateFact)])
       if (!isLockNameIncomplete(lock) && pod?.startsWith(`${this.#question.namespace ?? ''}/`) === true)
         this.#include(parseLockRef(lock));
   }
@@ -380,9 +354,9 @@ export class ClusterEvidenceReader {
   }
 
   losses(): readonly LockLoss[] {
-    return mergeDuplicateLockLosses(
-      evidenceWithPodNamesCorrected(evidenceWithLockNamesCompleted(this.#evidence)),
-    ).filter(({ lock }) => this.covers(lock));
+    return mergeLosses(withPodsCorrected(withLocksCompleted(this.#evidence))).filter(({ lock }) =>
+      this.covers(lock),
+    );
   }
 
   #losers(): readonly string[] {

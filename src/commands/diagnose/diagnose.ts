@@ -6,14 +6,14 @@ import { unknownLockName, type PartialLockName } from '../../features/diagnosis/
 import { usageError } from '../../runtime/errors.ts';
 import { kubeconfigOf, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { buildDiagnosisReport, type DiagnosisReport } from './report.ts';
-import { formatAsJsonOrYaml } from '../../text/print/data.ts';
+import { formatData } from '../../text/print/data.ts';
 import { supportsColour } from '../../text/print/terminal.ts';
 import { formatRfc3339Seconds } from '../../text/print/words.ts';
-import { reportTimeCoverageAsJson } from '../../features/summary/coverage.ts';
+import { coverageAsJson } from '../../features/summary/coverage.ts';
 import { processIo, type CommandIo } from '../cli/io.ts';
 import { parseLockArgument } from '../cli/lock-name.ts';
 import { ProgressLine } from '../cli/progress.ts';
-import { auditLogSourceWithProgress } from '../output/audit-logs.ts';
+import { auditSourceOf } from '../output/audit-logs.ts';
 import { renderDiagnosisReport } from './diagnosis-text.ts';
 import { parseSince } from '../cli/review-io.ts';
 import { diagnoseNeedsCluster } from './sources.ts';
@@ -50,7 +50,7 @@ export async function runDiagnoseCommand(
   const report = await buildDiagnosisReport({
     scope: { ...asked, namespace: namespace ?? unknownLockName.namespace },
     logs: options.log,
-    audit: auditLogSourceWithProgress(options.auditLog, io),
+    audit: auditSourceOf(options.auditLog, io),
     cluster: client && { client, namespace },
     ownNamespace,
     sinceAgoMs,
@@ -65,7 +65,7 @@ export async function runDiagnoseCommand(
           { name: options.lock ?? null, namespace, isWide: output === 'wide' },
           supportsColour(io.stdout, io.env),
         )
-      : formatAsJsonOrYaml(dataOf(report), output),
+      : formatData(dataOf(report), output),
   );
   return 0;
 }
@@ -110,7 +110,7 @@ function dataOf({
       last: new Date(toMs).toISOString(),
     })),
     sources,
-    coverage: coverage && reportTimeCoverageAsJson(coverage),
+    coverage: coverage && coverageAsJson(coverage),
     limits: caveats,
   };
 }

@@ -7,18 +7,10 @@ import type { DiagnosisReport } from './report.ts';
 import { createTextStyler } from '../../text/print/terminal.ts';
 import { printable } from '../../text/print/text.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
-import {
-  describeReportTimeCoverage,
-  isWholePeriodCovered,
-  type ReportTimeCoverage,
-} from '../../features/summary/coverage.ts';
-import { formatFirstFindingsPerCode } from '../output/finding-text.ts';
-import {
-  formatLockLossesByCause,
-  describeLockLossCounts,
-  formatTimeOfLockLoss,
-} from '../output/incident-text.ts';
-import { concurrentPodWritesParagraphs, concurrentPodWritesHeadline } from './work-text.ts';
+import { describeCoverage, isFullyCovered, type TimeCoverage } from '../../features/summary/coverage.ts';
+import { formatFirstFindings } from '../output/finding-text.ts';
+import { formatIncidents, describeLossCounts, formatLossTime } from '../output/incident-text.ts';
+import { workParagraphs, workHeadline } from './work-text.ts';
 
 /** LIMIT: this many lines of a list are enough to see a pattern. `-o json` has all. */
 const linesMax = 10;
@@ -39,16 +31,16 @@ export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, col
   const remedied = lastRemedies(incidents);
   const stepped = isWide ? remedied : remedied.slice(-1);
   const hasTwoLeaders = work?.concurrent.some(({ isTwoLeaders }) => isTwoLeaders) === true;
-  const ofWork = concurrentPodWritesParagraphs(work, colour);
+  const ofWork = workParagraphs(work, colour);
   // Shared identities come first, because the long advice for other incidents would bury them.
   const { shared = [], lost = [] } = Object.groupBy(incidents, ({ cause }) =>
     cause === 'SharedIdentity' ? 'shared' : 'lost',
   );
-  const ofIncidents = [shared, lost].flatMap((each) => formatLockLossesByCause(each, colour, stepped));
+  const ofIncidents = [shared, lost].flatMap((each) => formatIncidents(each, colour, stepped));
   const paragraphs = [
     withProblems(firstLine({ ...report, incidents }, asked), findings, isAnswered),
     ...(hasTwoLeaders ? [...ofWork, ...ofIncidents] : [...ofIncidents, ...ofWork]),
-    formatFirstFindingsPerCode(findings, createTextStyler(colour)).join('\n'),
+    formatFirstFindings(findings, createTextStyler(colour)).join('\n'),
     listOf(
       // An unread log might show a candidate that fails to take a seemingly abandoned lock, so the heading then promises less.
       caveats.length === 0
@@ -123,11 +115,11 @@ function firstLine(
   const place = namespace === null ? '' : ` in ${namespace}`;
   const scope = `${place}${sinceMs === null ? '' : ` since ${formatRfc3339Seconds(sinceMs)}`}`;
   const failed = otherFailures.reduce((sum, { count }) => sum + count, 0);
-  const atOnce = concurrentPodWritesHeadline(work?.concurrent ?? [], scope);
+  const atOnce = workHeadline(work?.concurrent ?? [], scope);
   if (atOnce !== '')
-    return `${atOnce}${hasFault(incidents) ? ` ${describeLockLossCounts(incidents)}.` : ''} Times are UTC.`;
+    return `${atOnce}${hasFault(incidents) ? ` ${describeLossCounts(incidents)}.` : ''} Times are UTC.`;
   if (hasFault(incidents))
-    return `${describeLockLossCounts(incidents)}${scope}.${incidents.some(({ time }) => formatTimeOfLockLoss(time) !== null) ? ' Times are UTC.' : ''}`;
+    return `${describeLossCounts(incidents)}${scope}.${incidents.some(({ time }) => formatLossTime(time) !== null) ? ' Times are UTC.' : ''}`;
   if (failed > 0)
     return `${countWithNoun(failed, 'request')} for a lock failed${scope}, but no leader is known to be lost. Times are UTC.`;
   const lock = `lock${name === null ? '' : ` called ${printable(name)}`}`;
@@ -136,17 +128,17 @@ function firstLine(
   if (hasLock === 'unknown' && incidents.length === 0)
     return `No ${lock} was found${place}, but not every kind of lock could be listed.`;
   const but = work?.writes === 0 ? ', but the audit log does not show which pods worked' : '';
-  const hasGaps = coverage !== null && !isWholePeriodCovered(coverage);
+  const hasGaps = coverage !== null && !isFullyCovered(coverage);
   const isPartly = sinceMs !== null && hasGaps;
   const doubt = but === '' && (hasGaps || caveats.length > 0) ? ', as far as is known' : '';
-  return `${describeLockLossCounts(incidents)}${scope}${isPartly ? ', as far as that time was seen' : doubt}${but}.${incidents.length === 0 ? '' : ' Times are UTC.'}`;
+  return `${describeLossCounts(incidents)}${scope}${isPartly ? ', as far as that time was seen' : doubt}${but}.${incidents.length === 0 ? '' : ' Times are UTC.'}`;
 }
 
 /** Without lockwarden, a cluster keeps only scattered records, so incidents may be missing. */
-function seenLines(coverage: ReportTimeCoverage): readonly string[] {
+function seenLines(coverage: TimeCoverage): readonly string[] {
   const { seen, fromMs, toMs } = coverage;
   return seen.length > 0 || fromMs >= toMs
-    ? describeReportTimeCoverage(coverage)
+    ? describeCoverage(coverage)
     : [
         `Seen: only single records from ${formatRfc3339Seconds(fromMs)} to ${formatRfc3339Seconds(toMs)}, so there may be more incidents.`,
       ];
@@ -161,14 +153,14 @@ function nextStep({ findings, otherFailures, waiting, coverage, caveats, hasLock
   if (hasLock === 'unknown') return 'ask for the missing permissions, or try again.';
   if (hasLock === null)
     return 'if you expected an incident, check the lock’s name and -n, and that the logs cover that time.';
-  const isSeen = caveats.length === 0 && (coverage === null || isWholePeriodCovered(coverage));
+  const isSeen = caveats.length === 0 && (coverage === null || isFullyCovered(coverage));
   return isSeen
     ? 'if you expected an incident, give the logs of that time with --log or --audit-log.'
     : 'to see what is not known, give the logs of that time with --log or --audit-log.';
 }
 
 function failuresText({ lock, count, first, last, message }: OtherFailures): string {
-  const [from, to] = [formatTimeOfLockLoss(first), formatTimeOfLockLoss(last)];
+  const [from, to] = [formatLossTime(first), formatLossTime(last)];
   const when = from === null || to === null ? '' : count === 1 ? ` at ${to}` : ` from ${from} to ${to}`;
   return `${describePartlyNamedLock(lock)}: ${count}${when}${count === 1 ? '' : ', the last'} with: ${message}`;
 }

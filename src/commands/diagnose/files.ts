@@ -1,33 +1,26 @@
 /** Reads the evidence for `lockwarden diagnose` from the log files and audit logs that the user names. */
 import { createReadStream } from 'node:fs';
 import { parseLockRef, describeLock, hasRecordInAnnotation } from '../../core/lock.ts';
-import type { ConsecutiveLockWritesByClient } from '../../features/diagnosis/audited-locks.ts';
-import { isFailedRequestOrWaitingFact, type DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
+import type { WriterRun } from '../../features/diagnosis/audited-locks.ts';
+import { isCandidateFact, type DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
 import { isLockNameIncomplete, type PartialLockName } from '../../features/diagnosis/lock-names.ts';
-import { ConcurrentPodWritesDetector } from '../../features/diagnosis/work/overlaps.ts';
+import { OverlapDetector } from '../../features/diagnosis/work/overlaps.ts';
 import type { AuditEvent } from '../../inspect/audit-logs/audit-check.ts';
-import {
-  extractLockWritesFromAuditEvent,
-  lockKindOfObjectRef,
-} from '../../inspect/audit-logs/audit-event.ts';
-import {
-  lockWriteAndPodDeletionFilter,
-  lockAndControllerWriteFilter,
-  filterFieldsOfAuditRequest,
-} from '../../inspect/audit-logs/audit-filters.ts';
-import { AuditLogLockHistories } from '../../inspect/audit-logs/audit-history.ts';
+import { auditedWritesOf, targetKindOf } from '../../inspect/audit-logs/audit-event.ts';
+import { lockEventFilter, diagnosisFilter, filterFieldsOf } from '../../inspect/audit-logs/audit-filters.ts';
+import { AuditHistories } from '../../inspect/audit-logs/audit-history.ts';
 import type { AuditRequestFields } from '../../inspect/audit-logs/audit-line.ts';
 import { readAuditLogs, unusableLogError, type AuditLogSource } from '../../inspect/audit-logs/audit-log.ts';
-import { PolicyTestRequestDetector } from '../../inspect/audit-logs/audit-tests.ts';
-import { AuditLogPodRequestReader } from '../../inspect/audit-logs/audit-pods.ts';
-import { caveatsOfUnreadableInput, describeDamagedAuditEvents } from '../../inspect/past-writes/caveats.ts';
-import { AuditLogDiagnosisCollector } from '../../inspect/audit-logs/incident-audit.ts';
-import { displayNameOfInputFile, streamLogAsUtf8 } from '../../text/input/files.ts';
+import { PolicyTestRequests } from '../../inspect/audit-logs/audit-tests.ts';
+import { PodRequestReader } from '../../inspect/audit-logs/audit-pods.ts';
+import { inputCaveats, describeDamagedEvents } from '../../inspect/past-writes/caveats.ts';
+import { IncidentAudit } from '../../inspect/audit-logs/incident-audit.ts';
+import { inputFileName, streamLogAsUtf8 } from '../../text/input/files.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import type { TimePeriod } from '../../features/summary/coverage.ts';
 import { readLogAsEvidence, type LogLineCounts } from '../../inspect/logs/log-evidence.ts';
 
-interface LogFileDiagnosisOptions {
+interface FilesQuestion {
   readonly logs: readonly string[];
   readonly audit: AuditLogSource;
   readonly ownNamespace: string;
@@ -36,13 +29,13 @@ interface LogFileDiagnosisOptions {
   readonly isWanted: (lock: string) => boolean;
 }
 
-export interface LogFileReadResult {
+export interface FilesReading {
   readonly sources: LogLineCounts[];
   readonly seen: TimePeriod[];
-  readonly writers: ConsecutiveLockWritesByClient[];
+  readonly writers: WriterRun[];
   readonly caveats: string[];
   /** Null if no audit log was given. */
-  overlaps: ConcurrentPodWritesDetector | null;
+  overlaps: OverlapDetector | null;
   /** Whether the user asked about the lock, or pods of the diagnosed namespace use it in another one. */
   readonly covers: (lock: string) => boolean;
   /** Warnings that the audit log has none of the requested locks. They are dropped if other evidence confirms the lock's name. */
@@ -50,17 +43,17 @@ export interface LogFileReadResult {
 }
 
 /** @throws LockwardenError if a file cannot be read, or no audit log can be used */
-export async function readEvidenceFromLogFiles(
-  question: LogFileDiagnosisOptions,
+export async function readFileEvidence(
+  question: FilesQuestion,
   evidence: DiagnosisEvidence,
-): Promise<LogFileReadResult> {
+): Promise<FilesReading> {
   const { scope, isWanted } = question;
   const elsewhere = new Set<string>();
   const include = (lock: string): void => {
     const ifHere = (): string => describeLock({ ...parseLockRef(lock), namespace: scope.namespace });
     if (!isLockNameIncomplete(lock) && !isWanted(lock) && isWanted(ifHere())) elsewhere.add(lock);
   };
-  const reading: LogFileReadResult = {
+  const reading: FilesReading = {
     sources: [],
     seen: [],
     writers: [],
@@ -70,7 +63,7 @@ export async function readEvidenceFromLogFiles(
     doubts: [],
   };
   for (const file of new Set(question.logs)) await readOneLog(file, question, evidence, reading);
-  const attempts = evidence.facts.filter(isFailedRequestOrWaitingFact);
+  const attempts = evidence.facts.filter(isCandidateFact);
   for (const { lock, pod } of [...evidence.losses, ...evidence.acquisitions, ...attempts])
     if (pod?.startsWith(`${scope.namespace}/`) === true) include(lock);
   if (question.audit.files.length > 0) await readAudit(question, evidence, reading, include);
@@ -79,9 +72,9 @@ export async function readEvidenceFromLogFiles(
 
 async function readOneLog(
   file: string,
-  { audit, nowMs }: LogFileDiagnosisOptions,
+  { audit, nowMs }: FilesQuestion,
   evidence: DiagnosisEvidence,
-  { sources, seen, caveats }: LogFileReadResult,
+  { sources, seen, caveats }: FilesReading,
 ): Promise<void> {
   const chunks = streamLogAsUtf8(file, file === '-' ? audit.stdin() : createReadStream(file));
   const {
@@ -97,12 +90,12 @@ async function readOneLog(
     nowMs,
   });
   sources.push({
-    name: displayNameOfInputFile(file),
+    name: inputFileName(file),
     lines,
     electionLines: election,
     otherLines: own + signs,
   });
-  const name = `\`${displayNameOfInputFile(file)}\``;
+  const name = `\`${inputFileName(file)}\``;
   if (own + election + signs === 0)
     caveats.push(
       lines === 0
@@ -127,27 +120,27 @@ const withoutReads =
   'the audit log has no read of a lock, as is usual on AKS and GKE, so it misses a candidate that may not read its lock';
 
 async function readAudit(
-  question: LogFileDiagnosisOptions,
+  question: FilesQuestion,
   evidence: DiagnosisEvidence,
-  reading: LogFileReadResult,
+  reading: FilesReading,
   include: (lock: string) => void,
 ): Promise<void> {
   const { audit: source, scope, ownNamespace, isWanted } = question;
-  const history = new AuditLogLockHistories();
-  const audit = new AuditLogDiagnosisCollector(ownNamespace, history);
-  const overlaps = new ConcurrentPodWritesDetector();
-  const pods = new AuditLogPodRequestReader((request, role) => overlaps.add(request, role), history);
-  const tests = new PolicyTestRequestDetector();
+  const history = new AuditHistories();
+  const audit = new IncidentAudit(ownNamespace, history);
+  const overlaps = new OverlapDetector();
+  const pods = new PodRequestReader((request, role) => overlaps.add(request, role), history);
+  const tests = new PolicyTestRequests();
   let events = 0;
   let hidden: string | undefined;
   let reads = 0;
   // Successful reads are only noticed here, because parsing them all would be slow.
   const matches = (request: AuditRequestFields): boolean => {
-    if (request.verb === 'get' && lockKindOfObjectRef(request) !== null) reads += 1;
-    return lockAndControllerWriteFilter.matches(request);
+    if (request.verb === 'get' && targetKindOf(request) !== null) reads += 1;
+    return diagnosisFilter.matches(request);
   };
-  const counts = await readAuditLogs(source, { ...lockAndControllerWriteFilter, matches }, (event) => {
-    if (lockWriteAndPodDeletionFilter.matches(filterFieldsOfAuditRequest(event))) events += 1;
+  const counts = await readAuditLogs(source, { ...diagnosisFilter, matches }, (event) => {
+    if (lockEventFilter.matches(filterFieldsOf(event))) events += 1;
     if (tests.includes(event)) return;
     audit.read(event);
     pods.read(event);
@@ -156,7 +149,7 @@ async function readAudit(
   pods.end();
   reading.overlaps = overlaps;
   if (events === 0 && counts.damaged.count > 0)
-    throw unusableLogError(source.files, describeDamagedAuditEvents(counts));
+    throw unusableLogError(source.files, describeDamagedEvents(counts));
   const { losses, facts } = audit.evidence(counts.span?.toMs);
   for (const loss of losses) evidence.losses.push(loss);
   for (const fact of facts) evidence.facts.push(fact);
@@ -164,7 +157,7 @@ async function readAudit(
   for (const lock of audit.locks.locksUsedFrom(scope.namespace)) include(lock);
   for (const each of writers) if (reading.covers(each.lock)) reading.writers.push(each);
   reading.sources.push({
-    name: source.files.map(displayNameOfInputFile).join(', '),
+    name: source.files.map(inputFileName).join(', '),
     lines: counts.lines,
     electionLines: events,
     otherLines: 0,
@@ -181,7 +174,7 @@ async function readAudit(
       );
   }
   const caveats = [
-    ...caveatsOfUnreadableInput(counts),
+    ...inputCaveats(counts),
     locks.length === 0 && !isNamedHidden && 'the audit log has no request for a lock: check its policy',
     incomplete.length > 0 &&
       `the audit log lacks writes to ${countWithNoun(incomplete.length, 'lock')}, such as ${incomplete[0] ?? ''}, so it may hide incidents: give the logs of all API servers together`,
@@ -194,7 +187,7 @@ async function readAudit(
 
 /** The ConfigMaps and Endpoints that an event writes without showing their content. They may or may not be locks. */
 function hiddenRecordsIn(event: AuditEvent): readonly string[] {
-  const writes = extractLockWritesFromAuditEvent(event);
+  const writes = auditedWritesOf(event);
   if (typeof writes === 'string') return [];
   return writes.flatMap(({ shows, lock }) =>
     shows === 'nothing' && lock !== null && lock.name !== '' && hasRecordInAnnotation(lock.kind)

@@ -1,16 +1,16 @@
 /** Adds the problems that `lockwarden locks` finds to `lockwarden diagnose`, so that a user need not run both commands. */
 import { describeLock, parseLockRef } from '../../core/lock.ts';
-import { isLockwardensOwnLock } from '../../core/neighbours.ts';
-import { findCandidatesByLock, podWithWorkloadAndState } from '../../features/diagnosis/candidates.ts';
+import { isOwnLock } from '../../core/neighbours.ts';
+import { findCandidatesByLock, listedPodOf } from '../../features/diagnosis/candidates.ts';
 import type { DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
 import type { LockLossDiagnosis, LockLossIncident } from '../../features/diagnosis/incident.ts';
-import { describeCompetingWorkloads } from '../../features/diagnosis/rivals.ts';
+import { describeRivals } from '../../features/diagnosis/rivals.ts';
 import type { FindingCode, LockProblem } from '../../inspect/locks/finding-codes.ts';
 import { claimsNobodyStands, findingsOf } from '../../inspect/locks/lock-findings.ts';
-import { unreadDataWarningLines } from '../../inspect/cluster/limits.ts';
-import { readPoliciesFencesAndHolders } from '../../inspect/cluster/read-cluster.ts';
+import { unreadDataLines } from '../../inspect/cluster/limits.ts';
+import { readLockContext } from '../../inspect/cluster/read-cluster.ts';
 import { summarizeLosses } from '../../inspect/cluster/rows/brief-diagnosis.ts';
-import { readEvidenceForLockFindings } from '../../inspect/cluster/rows/read-findings.ts';
+import { readFindingEvidence } from '../../inspect/cluster/rows/read-findings.ts';
 import { problemsOfAllLocks } from '../../inspect/cluster/rows/lock-rows.ts';
 import type { ClusterEvidenceReader } from './cluster.ts';
 
@@ -26,20 +26,20 @@ export async function readLockProblems(
   locks.keepOnly(
     (lock) => (namespace ?? lock.namespace) === lock.namespace || cluster.covers(describeLock(lock)),
   );
-  const context = await readPoliciesFencesAndHolders(reading, loader);
+  const context = await readLockContext(reading, loader);
   const losses = summarizeLosses(evidence, cluster.presentPods, cluster.pods, cluster.nowMs);
-  const findings = await readEvidenceForLockFindings(reading, loader, context.policies, true, losses);
+  const findings = await readFindingEvidence(reading, loader, context.policies, true, losses);
   const seen = { ownNamespace, locks, seenAt, pods: pods.index, arePodsCurrent: true, context, findings };
   // No problem of a lock depends on what is read with the policies, such as fences.
   const ofPolicies = context.limits.filter(({ error }) =>
     context.policies.errors.some((one) => one === error),
   );
-  const reasons = unreadDataWarningLines([...ofPolicies, ...findings.limits]);
+  const reasons = unreadDataLines([...ofPolicies, ...findings.limits]);
   return {
     problems: problemsOfAllLocks(seen).filter(
       ({ lock, code }) =>
         cluster.covers(lock) &&
-        !isLockwardensOwnLock(parseLockRef(lock), ownNamespace) &&
+        !isOwnLock(parseLockRef(lock), ownNamespace) &&
         !(claimsNobodyStands(code) && cluster.isLockedOut(lock)),
     ),
     caveats: reasons.length === 0 ? [] : [`findings may be missing: ${reasons.join('; ')}`],
@@ -47,15 +47,15 @@ export async function readLockProblems(
 }
 
 /** The logs of waiting candidates show cases that `locks` cannot see. */
-export function findWorkloadsSharingOneLock(
+export function findSharedLocks(
   evidence: DiagnosisEvidence,
   cluster: ClusterEvidenceReader | null,
 ): readonly LockProblem[] {
-  const pods = [...(cluster?.pods.values() ?? [])].map(podWithWorkloadAndState);
+  const pods = [...(cluster?.pods.values() ?? [])].map(listedPodOf);
   return [
     ...findCandidatesByLock(evidence, pods, (namespace) => cluster?.hasListed(namespace) === true),
   ].flatMap(([lock, candidates]) =>
-    findingsOf({ 'two-workloads': describeCompetingWorkloads(lock, candidates) }).map((finding) => ({
+    findingsOf({ 'two-workloads': describeRivals(lock, candidates) }).map((finding) => ({
       lock,
       ...finding,
     })),

@@ -25,7 +25,7 @@ export function addDiagnoseCommand(program: CliCommand): void {
     .addHelpText('after', examples)
     .runs(async () => {
       const { runDiagnoseCommand: diagnose } = await import('./diagnose.ts');
-      return (options: DiagnoseOptions) => diagnose(separateLockNameFromLogFiles(options));
+      return (options: DiagnoseOptions) => diagnose(separateLockArgument(options));
     });
 }
 
@@ -33,7 +33,7 @@ export function addDiagnoseCommand(program: CliCommand): void {
  * In `--log a.log lease/orders`, commander mistakes the lock for a second file. Such a word becomes the lock argument if no file has that
  * name.
  */
-export function separateLockNameFromLogFiles(options: DiagnoseOptions): DiagnoseOptions {
+export function separateLockArgument(options: DiagnoseOptions): DiagnoseOptions {
   const isLock = (word: string, index: number): boolean =>
     index > 0 &&
     /^[a-zA-Z0-9]/.test(word) &&

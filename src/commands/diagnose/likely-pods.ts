@@ -4,7 +4,7 @@
  */
 import type { Pod } from '../../kube-client/objects.ts';
 import { containersOf, statusesOf } from '../../kube-client/pod-reports.ts';
-import { workloadKeyFromPodName } from '../../features/diagnosis/abandoned.ts';
+import { guessWorkloadKey } from '../../features/diagnosis/abandoned.ts';
 import { parseOptionalTimestampMs, namespacedPodName } from '../../features/diagnosis/pod-facts.ts';
 
 /** The current or the previous run of a container. Each run has its own log. */
@@ -16,7 +16,7 @@ export interface ContainerRun {
 }
 
 /** The few fields of a pod that decide whether its log is searched. Whole Pods of a large cluster would be too much to keep. */
-export interface PodSummaryForLogSearch {
+export interface PodSketch {
   /** `NAMESPACE/NAME`. */
   readonly key: string;
   readonly namespace: string;
@@ -30,7 +30,7 @@ export interface PodSummaryForLogSearch {
 }
 
 /** Pods are given as `NAMESPACE/NAME`. */
-interface CurrentAndFormerHolderPods {
+interface KnownHolders {
   readonly losers: readonly string[];
   readonly holders: readonly string[];
   readonly lockNamespaces: readonly string[];
@@ -38,7 +38,7 @@ interface CurrentAndFormerHolderPods {
   readonly unclearNamespaces: readonly string[];
 }
 
-export interface LikelyCandidatePod extends PodSummaryForLogSearch {
+export interface LikelyCandidatePod extends PodSketch {
   readonly mayHold: boolean;
   /** Whether any pod of this pod's workload holds a lock, or has lost one. */
   readonly isOfElection: boolean;
@@ -49,7 +49,7 @@ const electionWord = /leader|(?<!s)elect/i;
 const controllerWord =
   /operator|controller|manager|provisioner|scheduler|autoscaler|ingress|injector|\bcsi\b/;
 
-export function summarizePodForLogSearch(pod: Pod): PodSummaryForLogSearch {
+export function sketchPod(pod: Pod): PodSketch {
   const key = namespacedPodName(pod);
   const containers = containersOf(pod);
   const settings = containers.flatMap(({ command = [], args = [], env = [] }) => [
@@ -72,7 +72,7 @@ export function summarizePodForLogSearch(pod: Pod): PodSummaryForLogSearch {
 
 /** Guessed from the name, because the pod that lost a lock may be gone. */
 function workloadOfPod(key: string): string {
-  return workloadKeyFromPodName(key) ?? key;
+  return guessWorkloadKey(key) ?? key;
 }
 
 /** The container runs that have a log. While a container waits for its restart, its current log is only the previous one. */
@@ -97,8 +97,8 @@ const podsOfElection = 3;
  * Pods of one workload mostly log the same, so one pod of each workload comes before a second pod of any. Pods without a log are dropped.
  */
 export function likelyCandidatesFirst(
-  pods: readonly PodSummaryForLogSearch[],
-  known: CurrentAndFormerHolderPods,
+  pods: readonly PodSketch[],
+  known: KnownHolders,
 ): readonly LikelyCandidatePod[] {
   const [losers, holders, near] = [
     new Set(known.losers),
@@ -110,7 +110,7 @@ export function likelyCandidatesFirst(
     new Set(known.holders.map(workloadOfPod)),
   ];
   /** Strongest first; each sign outweighs all later ones together. */
-  const signsOf = (pod: PodSummaryForLogSearch): readonly boolean[] => [
+  const signsOf = (pod: PodSketch): readonly boolean[] => [
     losers.has(pod.key),
     losing.has(pod.workload),
     pod.hasElectionSetting && !holding.has(pod.workload),

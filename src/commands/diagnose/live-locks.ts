@@ -1,23 +1,17 @@
 /** Reads the policies and permissions of locks that have lost a leader, on which the advice of `diagnose` depends. */
 import type { KubeClient } from '../../kube-client/client.ts';
-import type { ObjectApiLocation } from '../../kube-client/paths.ts';
-import { summarizePodProcesses } from '../../kube-client/pod-reports.ts';
+import type { ObjectLocation } from '../../kube-client/paths.ts';
+import { podProcessesOf } from '../../kube-client/pod-reports.ts';
 import { roleBindings } from '../../kube-client/resources.ts';
 import { parseLockRef, type LockRef, type LockState } from '../../core/lock.ts';
-import { legacyLockKindAlsoHeld } from '../../features/failover/dual-lock.ts';
-import { readEarlyReleaseStopReason } from '../../features/failover/stop.ts';
-import { suspensionRoleBindingPlace } from '../../webhook/judge/suspension.ts';
+import { dualLockKindOf } from '../../features/failover/dual-lock.ts';
+import { readReleaseStop } from '../../features/failover/stop.ts';
+import { suspensionPlace } from '../../webhook/judge/suspension.ts';
 import type { LockLoss } from '../../features/diagnosis/evidence.ts';
 import { failoverClusterRoleName } from '../../features/diagnosis/remedy/early-release.ts';
-import type {
-  CurrentLockInCluster,
-  EarlyReleasePrerequisites,
-} from '../../features/diagnosis/remedy/subject.ts';
-import { readObjectIfPermitted } from '../../inspect/cluster/installation.ts';
-import {
-  lacksPermissionToReleaseLocks,
-  readPoliciesCollectingErrors,
-} from '../../inspect/cluster/policies.ts';
+import type { CurrentLockInCluster, ReleaseSetup } from '../../features/diagnosis/remedy/subject.ts';
+import { readIfPermitted } from '../../inspect/cluster/installation.ts';
+import { isReleaseDenied, loadPolicies } from '../../inspect/cluster/policies.ts';
 import { nullOnKubeError } from '../../inspect/cluster/read.ts';
 import type { ClusterEvidenceReader } from './cluster.ts';
 import { forEachConcurrently } from './for-each.ts';
@@ -28,13 +22,13 @@ import { forEachConcurrently } from './for-each.ts';
  */
 const namespacesMax = 100;
 
-export async function readLockSettingsForRemedies(
+export async function readLiveLocks(
   { client, ownNamespace }: { readonly client: KubeClient; readonly ownNamespace: string },
   cluster: ClusterEvidenceReader,
 ): Promise<(loss: LockLoss) => CurrentLockInCluster | null> {
   const lost = cluster.losses().filter(({ lock }) => cluster.holders.has(lock));
   const namespaces = new Set(lost.map(({ lock }) => parseLockRef(lock).namespace));
-  const setups = new Map<string, EarlyReleasePrerequisites | null>();
+  const setups = new Map<string, ReleaseSetup | null>();
   await forEachConcurrently([...namespaces].slice(0, namespacesMax), async (namespace) =>
     setups.set(namespace, await nullOnKubeError(readSetup(client, ownNamespace, namespace))),
   );
@@ -45,13 +39,13 @@ export async function readLockSettingsForRemedies(
     const state = stateOf(lock);
     const setup = setups.get(lock.namespace) ?? null;
     const holder = holderPodIn(cluster, loss);
-    return state && { state, olderKind: legacyLockKindAlsoHeld(lock, stateOf), holder, setup };
+    return state && { state, olderKind: dualLockKindOf(lock, stateOf), holder, setup };
   };
 }
 
 function holderPodIn(cluster: ClusterEvidenceReader, loss: LockLoss): CurrentLockInCluster['holder'] {
   const object = cluster.candidateOf({ ...loss, pod: null, holder: null })?.pod;
-  const report = summarizePodProcesses(object, false);
+  const report = podProcessesOf(object, false);
   if (report === null) return null;
   const pod = { namespace: object?.metadata?.namespace ?? '', name: report.name, uid: report.uid };
   return { pod, report, isSeen: cluster.locks.get(parseLockRef(loss.lock))?.holderPod()?.uid === pod.uid };
@@ -67,22 +61,22 @@ async function readSetup(
   client: KubeClient,
   ownNamespace: string,
   namespace: string,
-): Promise<EarlyReleasePrerequisites | null> {
-  const exists = async (place: ObjectApiLocation<unknown>): Promise<boolean> =>
-    (await readObjectIfPermitted(client, place)).kind === 'found';
+): Promise<ReleaseSetup | null> {
+  const exists = async (place: ObjectLocation<unknown>): Promise<boolean> =>
+    (await readIfPermitted(client, place)).kind === 'found';
   const [policies, isSuspended, hasRoleBinding] = await Promise.all([
-    readPoliciesCollectingErrors({ client, namespace, ownNamespace }, true),
-    exists(suspensionRoleBindingPlace(ownNamespace)),
+    loadPolicies({ client, namespace, ownNamespace }, true),
+    exists(suspensionPlace(ownNamespace)),
     exists({ ...roleBindings, namespace, name: failoverClusterRoleName }),
   ]);
   if (policies.errors.length > 0) return null;
   const obstacle = isSuspended
     ? 'lockwarden is suspended'
-    : await nullOnKubeError(readEarlyReleaseStopReason(client, ownNamespace, namespace));
+    : await nullOnKubeError(readReleaseStop(client, ownNamespace, namespace));
   return {
     policies: policies.store,
     obstacle,
-    lacksPermission: lacksPermissionToReleaseLocks(policies, namespace),
+    lacksPermission: isReleaseDenied(policies, namespace),
     hasRoleBinding,
   };
 }

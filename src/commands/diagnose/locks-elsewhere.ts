@@ -7,18 +7,11 @@ import { nodeLeaseNamespace } from '../../policy/built-in.ts';
 import type { LockHistoryStore } from '../../inspect/locks/lock-store.ts';
 import type { HolderPodLoader } from '../../inspect/cluster/pods/holder-pods.ts';
 import type { HolderPodClues } from '../../inspect/cluster/pods/holder.ts';
-import {
-  forEachListedObject,
-  nullOnKubeError,
-  type ClientAndNamespaces,
-} from '../../inspect/cluster/read.ts';
-import type { BestEffortClusterReader } from '../../inspect/cluster/reading.ts';
+import { forEachListed, nullOnKubeError, type ReadScope } from '../../inspect/cluster/read.ts';
+import type { ClusterReader } from '../../inspect/cluster/reading.ts';
 
 /** If they cannot all be listed, tries those of `kube-system`. */
-export async function listLeasesInOtherNamespaces(
-  reading: BestEffortClusterReader,
-  locks: LockHistoryStore,
-): Promise<void> {
+export async function listLeasesElsewhere(reading: ClusterReader, locks: LockHistoryStore): Promise<void> {
   const { client, clock } = reading;
   const add = ({ namespace, name, object }: WatchedObject<Lease>): void => {
     if (namespace !== reading.namespace)
@@ -26,13 +19,13 @@ export async function listLeasesInOtherNamespaces(
   };
   const consequence = 'locks that these pods hold in other namespaces may be missing';
   const all = { ...leases, fieldSelector: `metadata.namespace!=${nodeLeaseNamespace}` };
-  if ((await reading.attempt(consequence, forEachListedObject(client, all, add))) === null)
-    await nullOnKubeError(forEachListedObject(client, { ...leases, namespace: addOnNamespace }, add));
+  if ((await reading.attempt(consequence, forEachListed(client, all, add))) === null)
+    await nullOnKubeError(forEachListed(client, { ...leases, namespace: addOnNamespace }, add));
 }
 
 /** All pods are listed only if a holder resembles a pod of the diagnosed namespace. */
-export async function holdersWithPodsInNamespace(
-  scope: ClientAndNamespaces,
+export async function holdersInNamespace(
+  scope: ReadScope,
   holders: readonly HolderPodClues[],
   pods: HolderPodLoader,
 ): Promise<readonly HolderPodClues[]> {

@@ -5,19 +5,16 @@ import type { Pod } from '../../kube-client/objects.ts';
 import { collectionPath, type ResourceCollection } from '../../kube-client/paths.ts';
 import type { WatchedObject } from '../../kube-client/resource.ts';
 import { coreEvents, pods } from '../../kube-client/resources.ts';
-import {
-  addEvidenceFromKubernetesEvent,
-  addSharedIdentityFromEvent,
-} from '../../features/diagnosis/event-facts.ts';
+import { addEventEvidence, addSharingEvidence } from '../../features/diagnosis/event-facts.ts';
 import type { DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
 import { lifecycleFactsOfPod, namespacedPodName } from '../../features/diagnosis/pod-facts.ts';
-import { forEachListedObject, resultOrKubeError } from '../../inspect/cluster/read.ts';
-import { summarizePodForLogSearch, type PodSummaryForLogSearch } from './likely-pods.ts';
+import { forEachListed, resultOrKubeError } from '../../inspect/cluster/read.ts';
+import { sketchPod, type PodSketch } from './likely-pods.ts';
 
 /** LIMIT: the timeout for listing all pods. It suffices for tens of thousands, and leaves the rest of a minute for logs. */
 const listMaxMs = 15_000;
 
-export class NamespacePodAndEventReader {
+export class NamespaceReader {
   /** By `NAMESPACE/NAME`. */
   readonly pods = new Map<string, Pod>();
   readonly #client: KubeClient;
@@ -36,7 +33,7 @@ export class NamespacePodAndEventReader {
     const resource = { ...pods, namespace };
     if (!this.#isFirst(resource)) return;
     const staying = new Set<string>();
-    await forEachListedObject(this.#client, resource, ({ uid, object }) => {
+    await forEachListed(this.#client, resource, ({ uid, object }) => {
       this.pods.set(namespacedPodName(object), object);
       this.#evidence.facts.push(...lifecycleFactsOfPod(object, nowMs));
       if (object.metadata?.deletionTimestamp == null) staying.add(uid);
@@ -49,14 +46,12 @@ export class NamespacePodAndEventReader {
   }
 
   /** The pods read so far and, with `isAll`, the unfinished pods of all other namespaces. */
-  async sketchPods(
-    isAll: boolean,
-  ): Promise<{ sketches: readonly PodSummaryForLogSearch[]; caveats: readonly string[] }> {
-    const sketches = [...this.pods.values()].map(summarizePodForLogSearch);
+  async sketchPods(isAll: boolean): Promise<{ sketches: readonly PodSketch[]; caveats: readonly string[] }> {
+    const sketches = [...this.pods.values()].map(sketchPod);
     if (!isAll) return { sketches, caveats: [] };
     const add = (page: readonly WatchedObject<Pod>[]): void => {
       for (const { object } of page)
-        if (!this.pods.has(namespacedPodName(object))) sketches.push(summarizePodForLogSearch(object));
+        if (!this.pods.has(namespacedPodName(object))) sketches.push(sketchPod(object));
     };
     const unfinished = { ...pods, fieldSelector: 'status.phase!=Succeeded,status.phase!=Failed' };
     const error = await resultOrKubeError(
@@ -76,9 +71,9 @@ export class NamespacePodAndEventReader {
   async readEvents(scope: string | null): Promise<void> {
     const resource = { ...coreEvents, namespace: scope };
     if (!this.#isFirst(resource)) return;
-    await forEachListedObject(this.#client, resource, ({ namespace, object }) => {
-      addSharedIdentityFromEvent(this.#evidence, object);
-      addEvidenceFromKubernetesEvent(
+    await forEachListed(this.#client, resource, ({ namespace, object }) => {
+      addSharingEvidence(this.#evidence, object);
+      addEventEvidence(
         this.#evidence,
         object,
         (uid) => uid !== '' && this.#staying.get(namespace)?.has(uid) === false,

@@ -2,7 +2,7 @@
 import { setMaxListeners } from 'node:events';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { KubeError } from '../../kube-client/errors.ts';
-import { emptyDiagnosisEvidence, type DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
+import { emptyEvidence, type DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import { resultOrKubeError } from '../../inspect/cluster/read.ts';
 import {
@@ -12,7 +12,7 @@ import {
 } from '../../inspect/logs/log-evidence.ts';
 import { podLogApiPath } from '../../inspect/logs/pod-logs.ts';
 import { forEachConcurrently } from './for-each.ts';
-import type { ContainerRun, LikelyCandidatePod, PodSummaryForLogSearch } from './likely-pods.ts';
+import type { ContainerRun, LikelyCandidatePod, PodSketch } from './likely-pods.ts';
 
 /**
  * LIMIT: the search reads the logs of at most this many pods, for at most this long. A kubelet takes up to a second per log, and the whole
@@ -42,7 +42,7 @@ interface PodLogSearchOptions {
 }
 
 interface LogRequest {
-  readonly pod: PodSummaryForLogSearch;
+  readonly pod: PodSketch;
   readonly run: ContainerRun;
   readonly nowMs: number;
   readonly signal?: AbortSignal;
@@ -89,7 +89,7 @@ export class PodLogSearch {
   }
 
   /** @throws KubeError if RBAC denies reading logs */
-  async readReplicas(replicas: readonly PodSummaryForLogSearch[], nowMs: number): Promise<void> {
+  async readReplicas(replicas: readonly PodSketch[], nowMs: number): Promise<void> {
     for (const { key } of replicas) this.#replicas.add(key);
     await forEachConcurrently(replicas, (pod) =>
       this.#eachRun(pod, (run) => this.#readEnd({ pod, run, nowMs }, {})),
@@ -115,7 +115,7 @@ export class PodLogSearch {
   }
 
   /** @throws KubeError if RBAC denies reading logs, or the search's time is up */
-  async #eachRun(pod: PodSummaryForLogSearch, read: (run: ContainerRun) => Promise<unknown>): Promise<void> {
+  async #eachRun(pod: PodSketch, read: (run: ContainerRun) => Promise<unknown>): Promise<void> {
     for (const run of pod.runs) {
       const error = await resultOrKubeError(read(run));
       if (!(error instanceof KubeError)) continue;
@@ -145,7 +145,7 @@ export class PodLogSearch {
 
   /** A standby logs which lock it waits for only when it starts. All other lines from the start are too old. */
   async #readBeginning(request: LogRequest): Promise<void> {
-    const old = emptyDiagnosisEvidence();
+    const old = emptyEvidence();
     const counts = await this.#read(old, request, { limitBytes: String(beginningBytes) });
     const standing = old.facts.filter(({ kind }) => kind === 'stands');
     this.#evidence.facts.push(...standing);

@@ -1,7 +1,7 @@
 /** Builds the report of `lockwarden diagnose` from log files, a cluster or both. */
 import type { KubeClient } from '../../kube-client/client.ts';
-import type { ConsecutiveLockWritesByClient } from '../../features/diagnosis/audited-locks.ts';
-import { emptyDiagnosisEvidence, type DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
+import type { WriterRun } from '../../features/diagnosis/audited-locks.ts';
+import { emptyEvidence, type DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
 import {
   diagnoseLockLosses,
   type LockLossDiagnosis,
@@ -14,34 +14,31 @@ import {
   unknownLockName,
   type PartialLockName,
 } from '../../features/diagnosis/lock-names.ts';
+import { belongsToLockout, lockoutIncidents } from '../../features/diagnosis/lockouts.ts';
+import type { RemedyLookups } from '../../features/diagnosis/remedy/remedy.ts';
+import { isUndated } from '../../features/diagnosis/timing.ts';
+import { findWaitingCandidates, type WaitingCandidate } from '../../features/diagnosis/waiting.ts';
 import {
-  didRequestsFailInCandidateLockout,
-  incidentsForLockedOutCandidates,
-} from '../../features/diagnosis/lockouts.ts';
-import type { ClusterLookupsForRemedy } from '../../features/diagnosis/remedy/remedy.ts';
-import { isPlaceholderLogTimestamp } from '../../features/diagnosis/timing.ts';
-import { findCandidatesWaitingForLocks, type WaitingCandidate } from '../../features/diagnosis/waiting.ts';
-import {
-  computeReportTimeCoverage,
-  smallestPeriodContainingAll,
+  timeCoverageOf,
+  spanningPeriodOf,
   subtractPeriods,
-  type ReportTimeCoverage,
+  type TimeCoverage,
   type TimePeriod,
 } from '../../features/summary/coverage.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import type { AuditLogSource } from '../../inspect/audit-logs/audit-log.ts';
-import { BestEffortClusterReader } from '../../inspect/cluster/reading.ts';
+import { ClusterReader } from '../../inspect/cluster/reading.ts';
 import type { LockProblem } from '../../inspect/locks/finding-codes.ts';
 import type { LogLineCounts } from '../../inspect/logs/log-evidence.ts';
-import { ClusterEvidenceReader, type ClusterDiagnosisOptions } from './cluster.ts';
-import { readEvidenceFromLogFiles, type LogFileReadResult } from './files.ts';
-import { readLockProblems, findWorkloadsSharingOneLock, withoutRepeats } from './findings.ts';
-import { readLockSettingsForRemedies } from './live-locks.ts';
-import { buildSplitBrainWritesReport, type SplitBrainWritesReport } from './work.ts';
+import { ClusterEvidenceReader, type ClusterQuestion } from './cluster.ts';
+import { readFileEvidence, type FilesReading } from './files.ts';
+import { readLockProblems, findSharedLocks, withoutRepeats } from './findings.ts';
+import { readLiveLocks } from './live-locks.ts';
+import { buildWorkReport, type WorkReport } from './work.ts';
 
-interface DiagnoseCommandOptions {
+interface DiagnosisQuestion {
   /** A part that is `?` matches everything. */
   readonly scope: PartialLockName;
   readonly logs: readonly string[];
@@ -61,11 +58,11 @@ export interface DiagnosisReport extends LockLossDiagnosis {
   readonly findings: readonly LockProblem[];
   readonly sources: readonly LogLineCounts[];
   readonly waiting: readonly WaitingCandidate[];
-  readonly writers: readonly ConsecutiveLockWritesByClient[];
+  readonly writers: readonly WriterRun[];
   /** Null if no audit log was given. */
-  readonly work: SplitBrainWritesReport | null;
+  readonly work: WorkReport | null;
   /** Null if no source has timestamps. */
-  readonly coverage: ReportTimeCoverage | null;
+  readonly coverage: TimeCoverage | null;
   readonly caveats: readonly string[];
   /**
    * Whether the cluster has a lock that the user asked about. `unknown`: none was found, but a kind of lock could not be listed. Null: no
@@ -81,7 +78,7 @@ const usualSinceMs = 86_400_000;
  * If the user named one lock, evidence that names none counts only if log files were given: those were chosen for that lock, whereas any
  * pod of a cluster may have some other election.
  */
-function isAskedAbout(lock: string, { scope, logs }: DiagnoseCommandOptions): boolean {
+function isAskedAbout(lock: string, { scope, logs }: DiagnosisQuestion): boolean {
   return (
     mayBeSameLock(formatPartialLockName(scope), lock) &&
     (logs.length > 0 || isLockNameIncomplete(scope.name) || !isLockNameIncomplete(lock))
@@ -89,10 +86,10 @@ function isAskedAbout(lock: string, { scope, logs }: DiagnoseCommandOptions): bo
 }
 
 /** @throws LockwardenError if no file can be used; KubeError if no kind of lock can be listed */
-export async function buildDiagnosisReport(question: DiagnoseCommandOptions): Promise<DiagnosisReport> {
+export async function buildDiagnosisReport(question: DiagnosisQuestion): Promise<DiagnosisReport> {
   const { scope, logs, ownNamespace, clock } = question;
   const isWanted = (lock: string): boolean => isAskedAbout(lock, question);
-  const evidence = emptyDiagnosisEvidence();
+  const evidence = emptyEvidence();
   const files = await readFilesInto(evidence, question, isWanted);
   const inFiles = question.cluster && [...new Set(evidence.losses.map(({ lock }) => lock))];
   const sinceAgoMs = question.sinceAgoMs ?? (question.cluster && usualSinceMs);
@@ -104,14 +101,14 @@ export async function buildDiagnosisReport(question: DiagnoseCommandOptions): Pr
   const site = { ...(await siteOf(question, cluster)), ...restraintsOf(files, present?.problems) };
   const { incidents: lost, abandoned, otherFailures } = diagnoseLockLosses(evidence, fromMs, site);
   const renewedMsOf = (lock: string) => cluster?.renewedMsOf(lock) ?? null;
-  const lockouts = incidentsForLockedOutCandidates(evidence, lost, renewedMsOf);
+  const lockouts = lockoutIncidents(evidence, lost, renewedMsOf);
   const incidents = withStuck([...lost, ...lockouts], cluster?.stuck ?? [], fromMs);
   const isShown = ({ lock }: { readonly lock: string }): boolean =>
     files.covers(lock) || cluster?.covers(lock) === true;
   const hidden = incidents.filter((each) => !isShown(each));
   const work =
     files.overlaps &&
-    buildSplitBrainWritesReport(files.overlaps, {
+    buildWorkReport(files.overlaps, {
       scope,
       isWanted: files.covers,
       ownNamespace,
@@ -130,18 +127,14 @@ export async function buildDiagnosisReport(question: DiagnoseCommandOptions): Pr
     incidents: incidents.filter(isShown),
     abandoned: abandoned.filter((each) => isShown(each) && isSince(each, fromMs) && mayExist(each, cluster)),
     findings: withoutRepeats(
-      [...findWorkloadsSharingOneLock(evidence, cluster).filter(isShown), ...(present?.problems ?? [])],
+      [...findSharedLocks(evidence, cluster).filter(isShown), ...(present?.problems ?? [])],
       { incidents, abandoned },
     ),
-    otherFailures: otherFailures.filter(
-      (each) => isShown(each) && !didRequestsFailInCandidateLockout(each, lockouts),
-    ),
+    otherFailures: otherFailures.filter((each) => isShown(each) && !belongsToLockout(each, lockouts)),
     // Without log files, a candidate counts as waiting for the lock only if its container still runs now.
-    waiting: findCandidatesWaitingForLocks(
-      evidence,
-      logs.length > 0 ? fromMs : nowMs,
-      cluster?.holders,
-    ).filter(isShown),
+    waiting: findWaitingCandidates(evidence, logs.length > 0 ? fromMs : nowMs, cluster?.holders).filter(
+      isShown,
+    ),
     work,
     sources: [...files.sources, ...(cluster?.sources ?? [])],
     writers: files.writers.filter(({ toMs }) => toMs >= fromMs),
@@ -160,11 +153,11 @@ export async function buildDiagnosisReport(question: DiagnoseCommandOptions): Pr
 
 async function readFilesInto(
   evidence: DiagnosisEvidence,
-  question: DiagnoseCommandOptions,
+  question: DiagnosisQuestion,
   isWanted: (lock: string) => boolean,
-): Promise<LogFileReadResult> {
+): Promise<FilesReading> {
   const { audit, clock } = question;
-  const files = await readEvidenceFromLogFiles({ ...question, nowMs: clock.wallMs(), isWanted }, evidence);
+  const files = await readFileEvidence({ ...question, nowMs: clock.wallMs(), isWanted }, evidence);
   const isUsable =
     audit.files.length > 0 || files.sources.some((each) => each.electionLines + each.otherLines > 0);
   if (!isUsable && question.cluster === null)
@@ -174,13 +167,13 @@ async function readFilesInto(
 
 async function readClusterInto(
   evidence: DiagnosisEvidence,
-  { cluster: asked, scope, clock, ownNamespace, progress }: DiagnoseCommandOptions,
-  wanted: Pick<ClusterDiagnosisOptions, 'isWanted' | 'sinceAgoMs'>,
+  { cluster: asked, scope, clock, ownNamespace, progress }: DiagnosisQuestion,
+  wanted: Pick<ClusterQuestion, 'isWanted' | 'sinceAgoMs'>,
 ): Promise<ClusterEvidenceReader | null> {
   if (asked === null) return null;
   const place = { ...asked, clock, ownNamespace };
   const question = { ...place, ...wanted, isNamed: !isLockNameIncomplete(scope.name) };
-  const cluster = new ClusterEvidenceReader(question, await BestEffortClusterReader.begin(place), evidence);
+  const cluster = new ClusterEvidenceReader(question, await ClusterReader.begin(place), evidence);
   progress?.begin(() => cluster.logs.progress);
   await cluster.read().finally(() => progress?.end());
   return cluster;
@@ -189,16 +182,16 @@ async function readClusterInto(
 /** Without `period`, the result spans all covered periods. */
 function coverageWith(
   ofFiles: readonly TimePeriod[],
-  ofCluster: ReportTimeCoverage | null,
+  ofCluster: TimeCoverage | null,
   period: TimePeriod | null,
-): ReportTimeCoverage | null {
+): TimeCoverage | null {
   const seen = [...ofFiles, ...(ofCluster?.seen ?? [])];
   // Where no log file fills a gap, keep the known reason why the cluster's records are missing.
   const unseen = (ofCluster?.gaps ?? []).flatMap((gap) =>
     gap.cause === 'NoRecord' ? [] : subtractPeriods([gap], ofFiles).map((part) => ({ ...gap, ...part })),
   );
-  const asked = period ?? smallestPeriodContainingAll(seen);
-  return asked && computeReportTimeCoverage(asked, [...seen, ...unseen], unseen);
+  const asked = period ?? spanningPeriodOf(seen);
+  return asked && timeCoverageOf(asked, [...seen, ...unseen], unseen);
 }
 
 /**
@@ -220,23 +213,22 @@ function otherLocksIn(
 }
 
 async function siteOf(
-  { ownNamespace, cluster: asked }: DiagnoseCommandOptions,
+  { ownNamespace, cluster: asked }: DiagnosisQuestion,
   cluster: ClusterEvidenceReader | null,
-): Promise<ClusterLookupsForRemedy> {
+): Promise<RemedyLookups> {
   return {
     ownNamespace,
     candidateOf: (loss) => cluster?.candidateOf(loss) ?? null,
     leaseMsOf: (lock) => cluster?.leasesMs.get(lock) ?? null,
-    ...(asked &&
-      cluster && { liveLockOf: await readLockSettingsForRemedies({ ...asked, ownNamespace }, cluster) }),
+    ...(asked && cluster && { liveLockOf: await readLiveLocks({ ...asked, ownNamespace }, cluster) }),
   };
 }
 
 /** Detects when the usual advice for a lost lock would not help: the former leader kept writing, or the election is off. */
 function restraintsOf(
-  { overlaps }: LogFileReadResult,
+  { overlaps }: FilesReading,
   problems: readonly LockProblem[] = [],
-): Pick<ClusterLookupsForRemedy, 'hasWorkedOn' | 'isElectionOff'> {
+): Pick<RemedyLookups, 'hasWorkedOn' | 'isElectionOff'> {
   return {
     hasWorkedOn: (loss) => overlaps?.hasWorkedOn(loss) ?? false,
     isElectionOff: (lock) => problems.some((each) => each.lock === lock && each.code === 'no-election'),
@@ -297,5 +289,5 @@ function isSince(
   sinceMs: number,
 ): boolean {
   const lastMs = Date.parse(ledAgain ?? failedUntil ?? time);
-  return lastMs >= sinceMs || isPlaceholderLogTimestamp(lastMs) || (ongoing && cause === 'NoCandidate');
+  return lastMs >= sinceMs || isUndated(lastMs) || (ongoing && cause === 'NoCandidate');
 }

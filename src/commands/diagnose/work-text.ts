@@ -1,18 +1,15 @@
 /** Formats the part of `lockwarden diagnose` that says whether two pods led at once. */
-import type { ConcurrentPodWritesReport } from '../../features/diagnosis/work/concurrent-work.ts';
-import type { SplitBrainWritesReport } from './work.ts';
+import type { OverlapReport } from '../../features/diagnosis/work/concurrent-work.ts';
+import type { WorkReport } from './work.ts';
 import { createTextStyler } from '../../text/print/terminal.ts';
 import { printable } from '../../text/print/text.ts';
-import { countWithNoun, formatRfc3339Seconds, joinAsEnglishList } from '../../text/print/words.ts';
+import { countWithNoun, formatRfc3339Seconds, joinWords } from '../../text/print/words.ts';
 
 /** LIMIT: this many cases of pods that worked at once, and of resource types, are enough to see a pattern. `-o json` has all. */
 const [paragraphsMax, resourcesMax] = [10, 5];
 
 /** Empty if there are no cases. */
-export function concurrentPodWritesHeadline(
-  cases: readonly ConcurrentPodWritesReport[],
-  scope: string,
-): string {
+export function workHeadline(cases: readonly OverlapReport[], scope: string): string {
   const certain = cases.filter(({ isTwoLeaders }) => isTwoLeaders).length;
   const fenced = cases.filter(({ isFenced }) => isFenced).length;
   const others = cases.length - certain - fenced;
@@ -23,21 +20,15 @@ export function concurrentPodWritesHeadline(
     fenced > 0 && `${countWithNoun(fenced, 'case')} that a fence stopped`,
     others > 0 && `${countWithNoun(others, 'case')} that may be on purpose`,
   ].filter((each) => each !== false);
-  return cases.length === 0 ? '' : `Two pods worked at once${scope}: ${joinAsEnglishList(parts)}.`;
+  return cases.length === 0 ? '' : `Two pods worked at once${scope}: ${joinWords(parts)}.`;
 }
 
 /** Certain split brains come first. Without any case, says which writes were compared. */
-export function concurrentPodWritesParagraphs(
-  work: SplitBrainWritesReport | null,
-  colour: boolean,
-): readonly string[] {
+export function workParagraphs(work: WorkReport | null, colour: boolean): readonly string[] {
   if (work === null || work.writes === 0) return [];
   const { concurrent, writes, resources } = work;
   const more = resources.length - resourcesMax;
-  const named = joinAsEnglishList([
-    ...resources.slice(0, resourcesMax),
-    ...(more > 0 ? [`${more} more`] : []),
-  ]);
+  const named = joinWords([...resources.slice(0, resourcesMax), ...(more > 0 ? [`${more} more`] : [])]);
   if (concurrent.length === 0)
     return [
       `No pods were seen to write in turn, or after losing a lock. Compared: ${countWithNoun(writes, 'write')} to ${printable(named)}. An audit log shows no work outside the Kubernetes API.`,
@@ -50,7 +41,7 @@ export function concurrentPodWritesParagraphs(
   ];
 }
 
-function paragraphOf(work: ConcurrentPodWritesReport, colour: boolean): string {
+function paragraphOf(work: OverlapReport, colour: boolean): string {
   const { cause, isTwoLeaders, isFenced, user, locks, first, last, evidence, advice } = work;
   const period = [...new Set([first, last].map((time) => formatRfc3339Seconds(Date.parse(time))))].join(
     ' to ',
@@ -60,6 +51,6 @@ function paragraphOf(work: ConcurrentPodWritesReport, colour: boolean): string {
     ...evidence.map((each) => `- ${each}`),
     `${cause === 'Unknown' ? 'To find out' : 'To change'}: ${advice}`,
   ];
-  const title = `${createTextStyler(colour)(isTwoLeaders ? 'red' : 'yellow', cause)}: ${printable(joinAsEnglishList(locks) || user)}`;
+  const title = `${createTextStyler(colour)(isTwoLeaders ? 'red' : 'yellow', cause)}: ${printable(joinWords(locks) || user)}`;
   return [title, ...lines.map((line) => `  ${printable(line)}`)].join('\n');
 }

@@ -1,26 +1,20 @@
 /** Reports from an audit log whether two pods of one workload were writing at once, and what the log lacks for that answer. */
 import { serviceAccountOf } from '../../core/identity.ts';
 import { isLockNameIncomplete, type PartialLockName } from '../../features/diagnosis/lock-names.ts';
-import {
-  describeConcurrentPodWrites,
-  type ConcurrentPodWritesReport,
-} from '../../features/diagnosis/work/concurrent-work.ts';
-import type {
-  ConcurrentPodWritesDetector,
-  UserWritesInAuditLog,
-} from '../../features/diagnosis/work/overlaps.ts';
+import { describeOverlap, type OverlapReport } from '../../features/diagnosis/work/concurrent-work.ts';
+import type { OverlapDetector, UserWrites } from '../../features/diagnosis/work/overlaps.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import { unknownRequester } from '../../inspect/locks/seen-write.ts';
 
-interface SplitBrainReportOptions {
+interface WorkQuestion {
   readonly scope: PartialLockName;
   readonly isWanted: (lock: string) => boolean;
   readonly ownNamespace: string;
   readonly sinceMs: number;
 }
 
-export interface SplitBrainWritesReport {
-  readonly concurrent: readonly ConcurrentPodWritesReport[];
+export interface WorkReport {
+  readonly concurrent: readonly OverlapReport[];
   /** How many writes were compared: all by the pods in question, except those to locks. */
   readonly writes: number;
   readonly resources: readonly string[];
@@ -30,10 +24,7 @@ export interface SplitBrainWritesReport {
 const auditRule =
   '{level: Metadata, userGroups: ["system:serviceaccounts"], verbs: [create, update, patch, delete]}';
 
-export function buildSplitBrainWritesReport(
-  overlaps: ConcurrentPodWritesDetector,
-  question: SplitBrainReportOptions,
-): SplitBrainWritesReport {
+export function buildWorkReport(overlaps: OverlapDetector, question: WorkQuestion): WorkReport {
   const all = [...overlaps.writers.values()];
   const writers = all.filter((writer) => isAskedAbout(writer, question));
   const users = new Set(writers.map(({ user }) => user));
@@ -56,7 +47,7 @@ export function buildSplitBrainWritesReport(
       'the audit log has too many writes to compare all of them: give only the lines of one ServiceAccount, or a shorter log',
   ];
   return {
-    concurrent: recent.map((overlap) => describeConcurrentPodWrites(overlap, hasLeases)),
+    concurrent: recent.map((overlap) => describeOverlap(overlap, hasLeases)),
     writes,
     resources: [...new Set(writers.flatMap(({ resources }) => [...resources.keys()]))].sort(),
     caveats: caveats.filter((each) => each !== false),
@@ -64,21 +55,15 @@ export function buildSplitBrainWritesReport(
 }
 
 /** lockwarden's own ServiceAccount never is, because its replicas all write its ConfigMaps by design. */
-function isAskedAbout(
-  { user, locks }: UserWritesInAuditLog,
-  { scope, isWanted, ownNamespace }: SplitBrainReportOptions,
-): boolean {
+function isAskedAbout({ user, locks }: UserWrites, { scope, isWanted, ownNamespace }: WorkQuestion): boolean {
   const account = serviceAccountOf({ ...unknownRequester, username: user });
   if (account?.namespace === ownNamespace && account.name === 'lockwarden') return false;
   const isInScope = isLockNameIncomplete(scope.namespace) || account?.namespace === scope.namespace;
   return locks.some(isWanted) || (account !== null && isInScope && isLockNameIncomplete(scope.name));
 }
 
-function unseenWork(
-  writers: readonly UserWritesInAuditLog[],
-  allWrites: number,
-): readonly (string | false)[] {
-  const usersIn = ([first, ...more]: readonly UserWritesInAuditLog[]): string =>
+function unseenWork(writers: readonly UserWrites[], allWrites: number): readonly (string | false)[] {
+  const usersIn = ([first, ...more]: readonly UserWrites[]): string =>
     `${first?.user ?? 'these pods'}${more.length === 0 ? '' : ` and ${countWithNoun(more.length, 'other user')}`}`;
   const unnamed = writers.filter(({ hasPodNames }) => !hasPodNames);
   const idle = writers.filter(({ hasPodNames, writes }) => hasPodNames && writes === 0);

@@ -5,44 +5,40 @@
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import { listWithoutPaging } from '../../kube-client/list.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
-import type { LockRef, LockRecordWithHolderUser } from '../../core/lock.ts';
+import type { LockRef, RecordWithRequester } from '../../core/lock.ts';
 import { describeFence, lockFenceResource } from '../../features/fences/api.ts';
-import { describeFenceProtectionGap, findFenceProtectionGaps } from '../../features/fences/gaps.ts';
+import { describeFenceGap, findFenceGaps } from '../../features/fences/gaps.ts';
 import { installedFences } from '../../features/fences/installed.ts';
 import { fencePolicyNamePrefix } from '../../features/fences/objects.ts';
 import { readServedResources } from '../../features/fences/served.ts';
-import { notReadyReasonsWithoutPolicy } from '../../features/fences/status.ts';
-import { lintOverriddenValuesForLock } from '../../features/lint/combinations.ts';
-import { mayRejectTakeoverOfExpiredLock, checkHolderCanBeReelected } from '../../features/lint/lock-out.ts';
+import { unwrittenReasons } from '../../features/fences/status.ts';
+import { lintOverrides } from '../../features/lint/combinations.ts';
+import { mayLockOut, checkReelection } from '../../features/lint/lock-out.ts';
 import { describeLintRemark } from '../../features/lint/policy-remarks.ts';
-import { lintExemptUserAndGroupNames } from '../../features/lint/subjects.ts';
+import { lintExemptNames } from '../../features/lint/subjects.ts';
 import { textAt } from '../../core/locks/json.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
-import { describeWhyPolicyNotInForce } from '../../features/policy-conditions/status.ts';
+import { whyNotInForce } from '../../features/policy-conditions/status.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import {
   readAdmissionPolicies,
-  readLeaseInfoForFenceCheck,
-  findMissingFenceNamespaces,
+  readFenceLeases,
+  findMissingNamespaces,
 } from '../../inspect/cluster/fences.ts';
-import {
-  impersonationUnknownMessage,
-  canFencedAccountImpersonate,
-} from '../../inspect/cluster/impersonation.ts';
-import type { FetchedLockWithHolder } from '../../inspect/cluster/one-lock.ts';
+import { impersonationUnknownMessage, canImpersonate } from '../../inspect/cluster/impersonation.ts';
+import type { FetchedLock } from '../../inspect/cluster/one-lock.ts';
 import { realPoliciesIn } from '../../inspect/cluster/policies.ts';
 
 /** Each problem is a clause of a sentence. `holding` is null if nobody holds the lock. */
-export function policyProblemsOfLock(
+export function policyFaultsOf(
   store: PolicyStore,
   lock: LockRef,
-  holding: LockRecordWithHolderUser | null,
+  holding: RecordWithRequester | null,
 ): readonly string[] {
   const effective = store.effectiveFor(lock);
-  const isRestricted = effective !== null && mayRejectTakeoverOfExpiredLock(effective.settings);
-  const reelection =
-    isRestricted && holding !== null ? checkHolderCanBeReelected(lock, holding, effective) : null;
+  const isRestricted = effective !== null && mayLockOut(effective.settings);
+  const reelection = isRestricted && holding !== null ? checkReelection(lock, holding, effective) : null;
   return [
     ...(reelection?.kind === 'refused' ? [reelection.why] : []),
     ...policiesNotInForce(store, lock),
@@ -50,7 +46,7 @@ export function policyProblemsOfLock(
   ];
 }
 
-interface FencedLock extends Pick<FetchedLockWithHolder, 'memory' | 'now'> {
+interface FencedLock extends Pick<FetchedLock, 'memory' | 'now'> {
   readonly effective: EffectivePolicy | null;
 }
 
@@ -58,7 +54,7 @@ const unsafeRelease =
   'if the program impersonates, `ReleaseSilent` lets two leaders write at once: it releases the lock of a leader that may still run (use `Release`, which needs a proof of death)';
 
 /** `fenced` is null if the lock has no installed fence. @throws KubeError */
-export async function readFenceProblemsOfLock(
+export async function readFenceFaults(
   client: KubeClient,
   lock: LockRef,
   fenced: FencedLock | null,
@@ -78,7 +74,7 @@ function policiesNotInForce(store: PolicyStore, lock: LockRef): readonly string[
   const faults = realPoliciesIn(store)
     .filter(({ inForce }) => inForce?.scope.lockRank(lock, labels) !== null)
     .flatMap((policy) => {
-      const why = describeWhyPolicyNotInForce(policy);
+      const why = whyNotInForce(policy);
       return why === null ? [] : `${describePolicy(policy.ref)}: ${why}`;
     });
   const more =
@@ -91,7 +87,7 @@ function policyWarnings(store: PolicyStore, effective: EffectivePolicy): readonl
   return effective.policies
     .flatMap((ref) => store.get(ref)?.inForce ?? [])
     .flatMap((policy) =>
-      [...lintOverriddenValuesForLock(policy, effective), ...lintExemptUserAndGroupNames(policy)].map(
+      [...lintOverrides(policy, effective), ...lintExemptNames(policy)].map(
         (remark) => `${describePolicy(policy.ref)}: ${describeLintRemark(remark)}`,
       ),
     );
@@ -107,7 +103,7 @@ async function unwrittenFences(client: KubeClient, { namespace, name }: LockRef)
     .filter(({ spec }) => textAt(spec, 'lock') === name)
     .flatMap(({ metadata, status }) =>
       (status?.conditions ?? [])
-        .filter(({ reason }) => notReadyReasonsWithoutPolicy.includes(reason))
+        .filter(({ reason }) => unwrittenReasons.includes(reason))
         .map(({ message }) => `${describeFence({ namespace, name: metadata?.name ?? '' })}: ${message}`),
     )
     .slice(0, policiesMax);
@@ -127,9 +123,9 @@ async function fenceFaults(client: KubeClient, lock: LockRef, found: FencedLock)
   const fences = installedFences(policies, bindings);
   const [served, leases, namespaces, impersonation] = await Promise.all([
     readServedResources(client, fences),
-    readLeaseInfoForFenceCheck(client, lock, found),
-    findMissingFenceNamespaces(client, fences),
-    Promise.all(fences.map((fence) => canFencedAccountImpersonate(client, fence))),
+    readFenceLeases(client, lock, found),
+    findMissingNamespaces(client, fences),
+    Promise.all(fences.map((fence) => canImpersonate(client, fence))),
   ]);
   const facts = { ...leases, ...namespaces, served, fences: installedFences(policies, ofNamespace) };
   const releasesSilent = found.effective?.deadHolder.action === 'ReleaseSilent';
@@ -143,9 +139,7 @@ async function fenceFaults(client: KubeClient, lock: LockRef, found: FencedLock)
     ),
     ...fences.flatMap((fence, index) => {
       const mayImpersonate = impersonation[index] ?? null;
-      const gaps = findFenceProtectionGaps(fence, { ...facts, mayImpersonate }).map(
-        describeFenceProtectionGap,
-      );
+      const gaps = findFenceGaps(fence, { ...facts, mayImpersonate }).map(describeFenceGap);
       const unread = mayImpersonate === null ? [impersonationUnknownMessage] : [];
       const isUnsafe = releasesSilent && fence.enforcement === 'Deny' && mayImpersonate !== false;
       return [...gaps, ...unread, ...(isUnsafe ? [unsafeRelease] : [])].map(

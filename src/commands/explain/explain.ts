@@ -1,9 +1,9 @@
 /** `lockwarden explain`: shows the settings of a lock, which policy each comes from, and whether a takeover would be rejected now. */
 import { withKubeClient } from '../../inspect/cluster/connect.ts';
 import { readLockExplanation } from './read-explanation.ts';
-import { terminalWidthOrDefault } from '../../text/print/terminal.ts';
+import { terminalWidth } from '../../text/print/terminal.ts';
 import { processIo, type CommandIo } from '../cli/io.ts';
-import { parseLockAndLoadKubeconfig, type LockArgumentOptions } from '../cli/lock-name.ts';
+import { locateLock, type LockArgumentOptions } from '../cli/lock-name.ts';
 import { renderExplanation, type OutputFormat } from './render.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
@@ -17,16 +17,12 @@ export async function runExplainCommand(
   options: ExplainOptions,
   io: CommandIo = processIo(),
 ): Promise<number> {
-  const { lock, config } = parseLockAndLoadKubeconfig(options);
+  const { lock, config } = locateLock(options);
   const ownNamespace = await ownNamespaceOf(options, options.lockwardenNamespace);
   return withKubeClient(config, async (client) => {
     const scope = { client, clock: io.clock, namespace: lock.namespace, ownNamespace };
     io.stdout.write(
-      renderExplanation(
-        await readLockExplanation(scope, lock),
-        options.output,
-        terminalWidthOrDefault(io.stdout),
-      ),
+      renderExplanation(await readLockExplanation(scope, lock), options.output, terminalWidth(io.stdout)),
     );
     return 0;
   });

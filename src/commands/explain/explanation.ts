@@ -3,62 +3,47 @@ import { decide } from '../../core/decide.ts';
 import { emptyDecisionFacts } from '../../core/facts.ts';
 import { describeLock, hasRecordInAnnotation, type LockRef, type Requester } from '../../core/lock.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
-import { deadHolderPodReportsOf, type DurationlessLock } from '../../core/locks/durationless-holders.ts';
+import { deadHolderReportsOf, type DurationlessLock } from '../../core/locks/durationless-holders.ts';
 import { releaseCommandLine } from '../../core/message.ts';
-import {
-  podCompletedLeavingLockHeld,
-  holderAcquireAndRenewTimesOf,
-  type HolderProcessState,
-} from '../../core/process.ts';
-import { compatibleEnforcementProfile, type Enforcement, type ViolationReason } from '../../core/reasons.ts';
-import { overrideSettingsAndFloors, floorAndOwnSettings, type Settings } from '../../core/settings.ts';
+import { isHeldOnPurpose, tenancyOf, type HolderProcessState } from '../../core/process.ts';
+import { compatibleProfile, type Enforcement, type ViolationReason } from '../../core/reasons.ts';
+import { overrideSettings, floorAndOwnSettings, type Settings } from '../../core/settings.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 import type { Interval } from '../../core/time.ts';
 import type { FailoverForecast } from '../../features/failover/outlook.ts';
-import {
-  describeProtectionGap,
-  type ProtectionGapDescription,
-  type ProtectionGap,
-} from '../../features/protection/gaps.ts';
-import type {
-  Protection,
-  ProtectionState,
-  ProtectionWhileWebhookIsDown,
-} from '../../features/protection/protection.ts';
+import { describeGap, type GapDescription, type ProtectionGap } from '../../features/protection/gaps.ts';
+import type { Protection, ProtectionState, OutageProtection } from '../../features/protection/protection.ts';
 import { suspendedSettings } from '../../webhook/judge/suspension.ts';
 import { simulatedPodRequester, simulatedTakeoverWrite } from '../../features/protection/thefts.ts';
 import { isExcludedNamespace } from '../../policy/built-in.ts';
 import type { EffectivePolicy, PolicyFieldName } from '../../policy/effective.ts';
-import { describeRequiredSetting, actualEnforcementOfRule } from '../../features/lint/needs.ts';
+import { describeRequiredSetting, actualEnforcementOf } from '../../features/lint/needs.ts';
 import {
   describeServiceAccounts,
   describeDurationBounds,
   describeCandidates,
-  describeDeadHolderSettings,
+  describeDeadHolder,
   joinOrNone,
   formatMsAsSeconds,
 } from '../../features/lint/values.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
-import type { SingleValuedPolicyField } from '../../policy/policy.ts';
-import { hasApacheCamelLabel } from '../../inspect/locks/client-form.ts';
-import { policyYamlForApacheCamelLock } from '../../inspect/locks/exception.ts';
+import type { SingleValuedField } from '../../policy/policy.ts';
+import { hasCamelLabel } from '../../inspect/locks/client-form.ts';
+import { camelPolicyYaml } from '../../inspect/locks/exception.ts';
 import type { LockFinding } from '../../inspect/locks/finding-codes.ts';
 import type { ClusterProblem } from '../../inspect/cluster/causes.ts';
-import { describeUnreadData, unreadDataWarningLines, type UnreadData } from '../../inspect/cluster/limits.ts';
+import { describeUnreadData, unreadDataLines, type UnreadData } from '../../inspect/cluster/limits.ts';
 import type { LockWithHolderProcess } from '../../inspect/cluster/one-lock.ts';
 import type { HolderPod } from '../../inspect/cluster/pods/pod-index.ts';
-import {
-  durationlessLockHoldersOf,
-  type DurationlessLockHolders,
-} from '../../inspect/cluster/rows/lock-rows.ts';
+import { durationlessHoldersOf, type DurationlessHolders } from '../../inspect/cluster/rows/lock-rows.ts';
 
-export interface SettingValueWithSource {
+export interface ExplainedValue {
   readonly name: string;
   readonly value: string;
   readonly from: string;
 }
 
-export interface RuleEnforcementWithSource {
+export interface ExplainedRule {
   readonly reason: ViolationReason;
   /** Milder than configured if the rule lacks the setting in `needs`. */
   readonly enforcement: Enforcement;
@@ -78,9 +63,9 @@ interface ExplainedTakeover {
   readonly onlyIf: readonly string[];
 }
 
-type ExplainedProtectionGap = ProtectionGap & ProtectionGapDescription;
+type ExplainedGap = ProtectionGap & GapDescription;
 
-interface ExplainedLeaseless extends DurationlessLockHolders {
+interface ExplainedLeaseless extends DurationlessHolders {
   /** The holders whose pods have ended. */
   readonly abandoned: readonly { readonly evidence: string; readonly remedy: string }[];
 }
@@ -107,8 +92,8 @@ export interface LockExplanation {
   readonly policies: readonly string[];
   /** False if some policies could not be read. `guarded`, `policies`, `values` and `rules` then reflect only the others. */
   readonly arePoliciesKnown: boolean;
-  readonly values: readonly SettingValueWithSource[];
-  readonly rules: readonly RuleEnforcementWithSource[];
+  readonly values: readonly ExplainedValue[];
+  readonly rules: readonly ExplainedRule[];
   readonly conflicts: readonly string[];
   /** Null if the lock is excluded, or the result is not known. */
   readonly takeover: ExplainedTakeover | null;
@@ -121,7 +106,7 @@ export interface LockExplanation {
   /** As `lockwarden locks` reports them, except those that need a costly search of the cluster. */
   readonly findings: readonly LockFinding[];
   /** The thefts that would not be rejected now, grouped by the reason. */
-  readonly gaps: readonly ExplainedProtectionGap[];
+  readonly gaps: readonly ExplainedGap[];
   /** For a fully protected lock, the writers that could still take it, such as exempt users. */
   readonly exception: string | null;
   readonly holderProcess: HolderProcessState;
@@ -129,9 +114,9 @@ export interface LockExplanation {
   readonly ifHolderDies: FailoverForecast | null;
   readonly releaseCommand: string;
   /** What protects the lock while the webhook is down. `Unknown` if that could not be read. */
-  readonly whileDown: ProtectionWhileWebhookIsDown['by'] | 'Unknown';
+  readonly whileDown: OutageProtection['by'] | 'Unknown';
   /** Why a theft would pass while lockwarden is down. Null if it would be rejected. */
-  readonly gapWhileDown: ExplainedProtectionGap | null;
+  readonly gapWhileDown: ExplainedGap | null;
   /** Null if the user may not read fences. */
   readonly fences: readonly string[] | null;
   /** Problems of the configuration, such as weak fences, or policies that are not in force. */
@@ -173,7 +158,7 @@ export interface ExplanationInputs extends LockWithHolderProcess, Pick<LockExpla
 
 /**
  * For a holder's pod that is known only by its name, and not from the token that acquired the lock. SOURCE: the rule that lets another
- * client act as such a holder is `requesterMayBeRealHolder` in src/core/found-pod.ts.
+ * client act as such a holder is `mayBeRealHolder` in src/core/found-pod.ts.
  */
 const ofFoundPod =
   'the holder’s pod is known only by its name, so until the next change of holder, a client without a pod may act as the holder if it uses the same field manager';
@@ -181,7 +166,7 @@ const ofFoundPod =
 const ofMissingRecord = `this holds only if its program writes the annotation ${leaderAnnotation}`;
 const ofMissingDuration = 'it has no duration now, and this holds only if its next holder writes one';
 
-export const builtInDefaultsSourceLabel = 'built-in defaults';
+export const defaultsSource = 'built-in defaults';
 
 export function lockExplanationOf(subject: ExplanationInputs): LockExplanation {
   const { lock, state, effective, cause, limits } = subject;
@@ -194,13 +179,13 @@ export function lockExplanationOf(subject: ExplanationInputs): LockExplanation {
     exists: state !== null,
     hasRecord: state !== null && state.reading.kind !== 'none',
     leaseless: leaseless && {
-      ...durationlessLockHoldersOf(leaseless),
-      abandoned: deadHolderPodReportsOf(leaseless).map(({ evidence, remedy }) => ({ evidence, remedy })),
+      ...durationlessHoldersOf(leaseless),
+      abandoned: deadHolderReportsOf(leaseless).map(({ evidence, remedy }) => ({ evidence, remedy })),
     },
     holder,
     pod: subject.pod,
-    isTakenByDesign: lock.kind === 'Lease' && hasApacheCamelLabel(object),
-    neededPolicy: policyYamlForApacheCamelLock(lock, object, effective, account),
+    isTakenByDesign: lock.kind === 'Lease' && hasCamelLabel(object),
+    neededPolicy: camelPolicyYaml(lock, object, effective, account),
     unreadable: state?.reading.kind === 'unreadable' ? state.reading.why : null,
     whileDown: subject.whileDown,
     gapWhileDown: gapWhileDown && explainGap(gapWhileDown),
@@ -209,7 +194,7 @@ export function lockExplanationOf(subject: ExplanationInputs): LockExplanation {
     faults: [...subject.faults, ...(effective === null ? [] : idleValuesOf(effective, lock))],
     ifHolderDies: subject.ifHolderDies,
     releaseCommand: releaseCommandLine(lock),
-    limit: unreadDataWarningLines(limits).join('; ') || null,
+    limit: unreadDataLines(limits).join('; ') || null,
     limits: limits.map(describeUnreadData),
     guarded: effective !== null,
     isInstalled: subject.isInstalled,
@@ -245,8 +230,8 @@ function exceptionOf({ lock, state, effective, holderPod }: ExplanationInputs): 
   return exceptions.length === 0 ? null : exceptions.join('; and ');
 }
 
-function explainGap(gap: ProtectionGap): ExplainedProtectionGap {
-  return { ...gap, ...describeProtectionGap(gap) };
+function explainGap(gap: ProtectionGap): ExplainedGap {
+  return { ...gap, ...describeGap(gap) };
 }
 
 const unjudged: readonly ProtectionGap['cause'][] = ['Suspended', 'NotCalled', 'NotSent'];
@@ -257,10 +242,10 @@ function valuesOf({
   failurePolicy,
   deadHolder,
   sources,
-}: EffectivePolicy): SettingValueWithSource[] {
+}: EffectivePolicy): ExplainedValue[] {
   const { leaseDurationMs, candidates, exempt, conditions, note } = settings;
   // The list of rules shows `profile` and `enforcement`.
-  const values: Record<Exclude<SingleValuedPolicyField, 'profile' | 'enforcement'> | 'conditions', string> = {
+  const values: Record<Exclude<SingleValuedField, 'profile' | 'enforcement'> | 'conditions', string> = {
     tolerance: formatMsAsSeconds(settings.toleranceMs),
     leaseDuration: describeDurationBounds(leaseDurationMs),
     candidates: describeCandidates(candidates),
@@ -269,24 +254,24 @@ function valuesOf({
     conditions: joinOrNone(conditions.map(({ name }) => name)),
     inspectRenewals: renewals,
     failurePolicy,
-    deadHolder: describeDeadHolderSettings(deadHolder),
+    deadHolder: describeDeadHolder(deadHolder),
     message: note === '' ? 'none' : note,
   };
   return Object.entries(values).map(([field, value]) => ({
     name: field === 'inspectRenewals' ? 'renewals' : field,
     value,
-    from: sources.get(field as PolicyFieldName) ?? builtInDefaultsSourceLabel,
+    from: sources.get(field as PolicyFieldName) ?? defaultsSource,
   }));
 }
 
-function rulesOf(effective: EffectivePolicy, { kind }: LockRef): readonly RuleEnforcementWithSource[] {
+function rulesOf(effective: EffectivePolicy, { kind }: LockRef): readonly ExplainedRule[] {
   const { settings, sources, changedBy } = effective;
   return (Object.keys(settings.enforcement) as ViolationReason[]).map((reason) => {
-    const { enforcement, need } = actualEnforcementOfRule(reason, effective, kind);
+    const { enforcement, need } = actualEnforcementOf(reason, effective, kind);
     return {
       reason,
       enforcement,
-      from: sources.get(`rules[${reason}]`) ?? changedBy?.get(reason) ?? builtInDefaultsSourceLabel,
+      from: sources.get(`rules[${reason}]`) ?? changedBy?.get(reason) ?? defaultsSource,
       ...(need && { needs: need.setting }),
     };
   });
@@ -296,11 +281,11 @@ function rulesOf(effective: EffectivePolicy, { kind }: LockRef): readonly RuleEn
 function idleValuesOf(effective: EffectivePolicy, { kind, namespace }: LockRef): readonly string[] {
   const { settings, sources } = effective;
   const rules = (Object.keys(settings.enforcement) as ViolationReason[]).flatMap((reason) => {
-    const { need } = actualEnforcementOfRule(reason, effective, kind);
+    const { need } = actualEnforcementOf(reason, effective, kind);
     const isByProfile =
       need?.isMinor !== true &&
       settings.enforcement[reason] === 'Deny' &&
-      compatibleEnforcementProfile[reason] !== 'Deny';
+      compatibleProfile[reason] !== 'Deny';
     const source = sources.get(`rules[${reason}]`) ?? (isByProfile ? sources.get('profile') : undefined);
     return source === undefined || need === null ? [] : `${source}: ${describeRequiredSetting(reason, need)}`;
   });
@@ -341,7 +326,7 @@ function takeoverOf(subject: ExplanationInputs, configured: Settings): Explained
   const write = simulatedTakeoverWrite({ lock, memory, now }, thief);
   const bindings = { ...emptyDecisionFacts.bindings, holderPod, takenBy: holderPod, holderProcess };
   const facts = { ...emptyDecisionFacts, serverNow: now, tombstone, bindings };
-  const { outcome, violations } = decide(write, facts, overrideSettingsAndFloors(settings, noRequirements));
+  const { outcome, violations } = decide(write, facts, overrideSettings(settings, noRequirements));
   const warns = violations[0]?.enforcement === 'Warn';
   const isFree = lockRecordOf(write.before)?.holder == null;
   return {
@@ -357,9 +342,8 @@ function processForTakeover({
   holderProcess,
   holderReport = null,
 }: ExplanationInputs): HolderProcessState {
-  const tenancy = state && holderAcquireAndRenewTimesOf(state);
-  const isLeftHeld =
-    tenancy !== null && holderReport !== null && podCompletedLeavingLockHeld(holderReport, tenancy);
+  const tenancy = state && tenancyOf(state);
+  const isLeftHeld = tenancy !== null && holderReport !== null && isHeldOnPurpose(holderReport, tenancy);
   return isLeftHeld && holderProcess === 'ended' ? 'unknown' : holderProcess;
 }
 

@@ -3,23 +3,20 @@ import { KubeError } from '../../kube-client/errors.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { LockLoader } from '../../inspect/cluster/lock-loader.ts';
 import { lookUpHolderProcess } from '../../inspect/cluster/one-lock.ts';
-import { abandonedLocksUnknownMessage } from '../../inspect/cluster/pods/workload-facts.ts';
-import { throwIfPolicyReadFailed } from '../../inspect/cluster/policies.ts';
-import { completeSnapshotWithHealth, readSnapshotLockDetails } from '../../inspect/cluster/read-cluster.ts';
-import { isNamespaceMissing, type ClientAndNamespaces } from '../../inspect/cluster/read.ts';
-import { BestEffortClusterReader } from '../../inspect/cluster/reading.ts';
+import { demandUnknownMessage } from '../../inspect/cluster/pods/workload-facts.ts';
+import { requirePolicies } from '../../inspect/cluster/policies.ts';
+import { completeSnapshot, readLockDetails } from '../../inspect/cluster/read-cluster.ts';
+import { isNamespaceMissing, type ReadScope } from '../../inspect/cluster/read.ts';
+import { ClusterReader } from '../../inspect/cluster/reading.ts';
 import { hasLeaderlessLock } from '../../inspect/cluster/rows/read-findings.ts';
-import { readFenceProblemsOfLock } from './cluster-faults.ts';
+import { readFenceFaults } from './cluster-faults.ts';
 import { lockExplanationOf, type LockExplanation } from './explanation.ts';
 import { explanationInputsIn } from './subject.ts';
 import { readHolderDetails } from '../../inspect/cluster/holder-details.ts';
 
 /** @throws KubeError if the lock cannot be read, its namespace does not exist, or a request for policies fails */
-export async function readLockExplanation(
-  scope: ClientAndNamespaces,
-  lock: LockRef,
-): Promise<LockExplanation> {
-  const reading = await BestEffortClusterReader.begin({ ...scope, namespace: lock.namespace });
+export async function readLockExplanation(scope: ReadScope, lock: LockRef): Promise<LockExplanation> {
+  const reading = await ClusterReader.begin({ ...scope, namespace: lock.namespace });
   const { client } = reading;
   const loader = new LockLoader(reading);
   await loader.get(reading, lock);
@@ -27,9 +24,9 @@ export async function readLockExplanation(
     throw new KubeError('not-found', `the namespace \`${lock.namespace}\` does not exist`);
   // A leaderless lock counts as abandoned if its workload holds another lock instead, so list the other locks too.
   if (hasLeaderlessLock(reading, loader))
-    await reading.attempt(abandonedLocksUnknownMessage, loader.listKind(reading, lock.kind));
-  const parts = await readSnapshotLockDetails(reading, loader, { only: lock });
-  const { store } = throwIfPolicyReadFailed(parts.context.policies);
+    await reading.attempt(demandUnknownMessage, loader.listKind(reading, lock.kind));
+  const parts = await readLockDetails(reading, loader, { only: lock });
+  const { store } = requirePolicies(parts.context.policies);
 
   const found = await lookUpHolderProcess(client, loader.locks, lock, reading.clock.monotonicMs());
   const effective = store.effectiveFor(lock);
@@ -37,13 +34,13 @@ export async function readLockExplanation(
   const hasFences = parts.context.fences?.has(describeLock(lock)) === true;
   const fenceFaults = await reading.attempt(
     'whether its fences work is not known',
-    readFenceProblemsOfLock(client, lock, hasFences ? { ...found, now: loader.now(), effective } : null),
+    readFenceFaults(client, lock, hasFences ? { ...found, now: loader.now(), effective } : null),
   );
   const context = {
     ...parts.context,
     holderDetails: new Map([[describeLock(lock), details]]),
     limits: [...parts.context.limits, ...reading.takeLimits()],
   };
-  const snapshot = await completeSnapshotWithHealth(reading, loader, { ...parts, context });
+  const snapshot = await completeSnapshot(reading, loader, { ...parts, context });
   return lockExplanationOf(explanationInputsIn(snapshot, lock, found, fenceFaults ?? []));
 }

@@ -5,35 +5,35 @@ import { quoteUntrustedText, releaseCommandLine as commandFor } from '../../core
 import { describeFailoverForecast } from '../../features/failover/outlook.ts';
 import {
   protectionStates,
-  outageProtectionDescriptions,
+  outageProtections,
   type ProtectionState,
 } from '../../features/protection/protection.ts';
-import { listAddOnLocksCommand, isAddOnLock } from '../../policy/add-ons.ts';
+import { addOnLocksCommand, isAddOnLock } from '../../policy/add-ons.ts';
 import { isExcludedNamespace } from '../../policy/built-in.ts';
-import { formatAsJsonOrYaml, type DataFormat } from '../../text/print/data.ts';
+import { formatData, type DataFormat } from '../../text/print/data.ts';
 import { Table, type Column } from '../../text/print/table.ts';
 import { printable } from '../../text/print/text.ts';
 import { capitalised } from '../../text/print/words.ts';
-import { apacheCamelTakeoverExplanation } from '../../inspect/locks/exception.ts';
-import { findingNeedsAttention, type FindingCode } from '../../inspect/locks/finding-codes.ts';
-import { isPodGuessedAcrossNamespaces } from '../../inspect/cluster/pods/pod-index.ts';
+import { camelExplanation } from '../../inspect/locks/exception.ts';
+import { needsAttention, type FindingCode } from '../../inspect/locks/finding-codes.ts';
+import { isGuessedElsewhere } from '../../inspect/cluster/pods/pod-index.ts';
 import { isAbandonedLock } from '../../inspect/cluster/rows/lock-rows.ts';
 import {
-  builtInDefaultsSourceLabel,
-  type RuleEnforcementWithSource,
-  type SettingValueWithSource,
+  defaultsSource,
+  type ExplainedRule,
+  type ExplainedValue,
   type LockExplanation,
 } from './explanation.ts';
 
 export type OutputFormat = 'table' | 'wide' | DataFormat;
 
-const valueColumns: readonly Column<SettingValueWithSource>[] = [
+const valueColumns: readonly Column<ExplainedValue>[] = [
   ['SETTING', ({ name }) => name],
   ['VALUE', ({ value }) => value],
   ['FROM', ({ from }) => from],
 ];
 
-const ruleColumns: readonly Column<RuleEnforcementWithSource>[] = [
+const ruleColumns: readonly Column<ExplainedRule>[] = [
   ['RULE', ({ reason }) => reason],
   ['ENFORCEMENT', ({ enforcement }) => enforcement],
   ['FROM', ({ from }) => from],
@@ -45,7 +45,7 @@ export function renderExplanation(
   format: OutputFormat,
   width = Infinity,
 ): string {
-  if (format !== 'table' && format !== 'wide') return formatAsJsonOrYaml(explanation, format);
+  if (format !== 'table' && format !== 'wide') return formatData(explanation, format);
   const { lock, guarded, isInstalled, policies, arePoliciesKnown, conflicts, limit } = explanation;
   const warnings = [
     ...findingSentences(explanation),
@@ -62,7 +62,7 @@ export function renderExplanation(
         ? [
             holderSentence(explanation),
             ...warnings,
-            `To see a policy that covers only add-ons: ${listAddOnLocksCommand}`,
+            `To see a policy that covers only add-ons: ${addOnLocksCommand}`,
           ]
         : [...warnings, 'To see which locks a policy can cover, read docs/policies.md.'];
     return [verdict, ...lines, ''].join('\n');
@@ -158,7 +158,7 @@ function policySentences({ policies, arePoliciesKnown }: LockExplanation): reado
 
 function policyLines({ neededPolicy }: LockExplanation): readonly string[] {
   if (neededPolicy === null) return [];
-  const advice = `${apacheCamelTakeoverExplanation}, and lockwarden rejects that unless the holder is proven to have ended. To allow it, give this policy to \`kubectl apply -f -\`:`;
+  const advice = `${camelExplanation}, and lockwarden rejects that unless the holder is proven to have ended. To allow it, give this policy to \`kubectl apply -f -\`:`;
   return [advice, '', neededPolicy];
 }
 
@@ -169,7 +169,7 @@ function policyLines({ neededPolicy }: LockExplanation): readonly string[] {
 const namedRulesMax = 3;
 
 function changedSettings({ values, rules }: LockExplanation): readonly string[] {
-  const changed = rules.filter(({ from }) => from !== builtInDefaultsSourceLabel);
+  const changed = rules.filter(({ from }) => from !== defaultsSource);
   const groups = Map.groupBy(changed, ({ enforcement, from }) => `${enforcement} ${from}`);
   const ofRules = [...groups.values()].flatMap((all) => {
     const named = all.map(({ reason: name, enforcement: value, from }) => ({ name, value, from }));
@@ -178,7 +178,7 @@ function changedSettings({ values, rules }: LockExplanation): readonly string[] 
       .slice(0, 1)
       .map((row) => ({ ...row, name: `${row.name} and ${all.length - 1} other rules` }));
   });
-  const rows = [...values.filter(({ from }) => from !== builtInDefaultsSourceLabel), ...ofRules];
+  const rows = [...values.filter(({ from }) => from !== defaultsSource), ...ofRules];
   return rows.length === 0 ? [] : [new Table(valueColumns, { textMax: Infinity }).print(rows)];
 }
 
@@ -189,7 +189,7 @@ function allSettings({ values, rules }: LockExplanation, width: number): readonl
 }
 
 /** If all rules have one source, it is named above the table instead of in a column. */
-function ruleTable(rules: readonly RuleEnforcementWithSource[], width: number): string {
+function ruleTable(rules: readonly ExplainedRule[], width: number): string {
   const [source, ...others] = new Set(rules.map(({ from }) => from));
   const options = { textMax: Infinity, fit: { width, shorten: ['FROM'] } };
   if (others.length > 0) return new Table(ruleColumns, options).print(rules);
@@ -236,7 +236,7 @@ function outageSentences({ whileDown, gapWhileDown: gap, gaps }: LockExplanation
     gap === null || isReported
       ? ''
       : `${whileDown === 'Switch' ? ', but' : ', because'} ${gap.why} (${gap.remedy})`;
-  return [`While lockwarden is down, ${outageProtectionDescriptions[whileDown]}${why}.`];
+  return [`While lockwarden is down, ${outageProtections[whileDown]}${why}.`];
 }
 
 function nextSentence(explanation: LockExplanation): string {
@@ -247,7 +247,7 @@ function nextSentence(explanation: LockExplanation): string {
   if (gaps[0]?.cause === 'Untimed') return 'No setting can protect it, because its record promises no time.';
   const isOpened = gaps[0]?.ways.includes('Take') === true && ['Exempt', 'MildRule'].includes(gaps[0].cause);
   if (isTakenByDesign && isOpened)
-    return `Leave it like this: ${apacheCamelTakeoverExplanation}, and stricter settings would reject that.`;
+    return `Leave it like this: ${camelExplanation}, and stricter settings would reject that.`;
   const { namespace } = parseLockRef(lock);
   if (gaps[0]?.cause === 'MildRule' && isExcludedNamespace(namespace))
     return 'Before you enforce rules in this namespace, read policies/control-plane-guard/README.md.';
@@ -257,7 +257,7 @@ function nextSentence(explanation: LockExplanation): string {
   if (explanation.holder === null && explanation.takeover?.outcome === 'Deny')
     return `It is kept for its last holder until that lease expires. If the holder is dead: ${commandFor(parseLockRef(lock), { force: true })}`;
   if (faults.length + conflicts.length > 0) return 'Correct what the warnings above name.';
-  if (explanation.findings.some(({ code }) => findingNeedsAttention(code)))
+  if (explanation.findings.some(({ code }) => needsAttention(code)))
     return `To see the remedies: lockwarden locks -n ${namespace}`;
   if (isAbandonedLock(explanation))
     return `To see whether a pod fails to take it: lockwarden diagnose -n ${namespace}`;
@@ -269,7 +269,7 @@ function holderSentence({ lock, exists, holder, pod, unreadable }: LockExplanati
   if (unreadable !== null)
     return `Its record cannot be read (${unreadable}), so nobody can tell who holds it.`;
   if (holder === null) return 'Nobody holds it.';
-  if (pod?.state === 'runs' && isPodGuessedAcrossNamespaces(pod, parseLockRef(lock).namespace))
+  if (pod?.state === 'runs' && isGuessedElsewhere(pod, parseLockRef(lock).namespace))
     return `It is held by ${quoteUntrustedText(holder)}, perhaps in the pod ${pod.namespace}/${pod.name}: that is a guess from names.`;
   const isNews =
     pod?.state === 'runs' && (pod.namespace !== parseLockRef(lock).namespace || !holder.startsWith(pod.name));

@@ -1,28 +1,24 @@
 /** Picks from a snapshot of the cluster what `lockwarden explain` needs about one lock. Pure. */
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
+import { findBlockingFailure, describeFailure, worstFailureOf } from '../../webhook/replica/tasks.ts';
 import {
-  findFailureBlockingCallsOrProof,
-  describeFailure,
-  worstFailureOf,
-} from '../../webhook/replica/tasks.ts';
-import {
-  protectionWhileWebhookIsDown,
+  protectionWhileDown,
   likeliestThiefOf,
   type Protection,
 } from '../../features/protection/protection.ts';
 import { theftMethodsFor } from '../../features/protection/thefts.ts';
-import { assessCluster, worstProblemAffectingAllLocks } from '../../inspect/cluster/assessment.ts';
+import { assessCluster, worstGeneralProblem } from '../../inspect/cluster/assessment.ts';
 import type { LockWithHolderProcess } from '../../inspect/cluster/one-lock.ts';
 import {
-  isEnforcementStateKnown,
-  predictFailoverIfHolderDies,
-  lockProtectionInSnapshot,
-  theftSimulationInputsFor,
+  isEnforcementKnown,
+  failoverIn,
+  protectionIn,
+  theftTargetIn,
 } from '../../inspect/cluster/rows/claims.ts';
-import { lockRowOf, findingsToPrintForLock } from '../../inspect/cluster/rows/lock-rows.ts';
-import { unreadDataOfSnapshot, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
-import { policyProblemsOfLock } from './cluster-faults.ts';
+import { lockRowOf, shownFindingsOf } from '../../inspect/cluster/rows/lock-rows.ts';
+import { unreadDataOf, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
+import { policyFaultsOf } from './cluster-faults.ts';
 import type { ExplanationInputs } from './explanation.ts';
 
 export function explanationInputsIn(
@@ -35,15 +31,15 @@ export function explanationInputsIn(
   const { store, errors } = context.policies;
   const key = describeLock(lock);
   const row = lockRowOf(snapshot, lock);
-  const target = theftSimulationInputsFor(snapshot, lock);
-  const protection = lockProtectionInSnapshot(snapshot, lock);
+  const target = theftTargetIn(snapshot, lock);
+  const protection = protectionIn(snapshot, lock);
   // The API server does not call the webhook for a ConfigMap or Endpoints object without a leader annotation, whatever the policies say.
   const effective = found.state?.reading.kind === 'none' ? null : store.effectiveFor(lock);
   const account = context.accounts.get(key) ?? null;
   const record = lockRecordOf(found.state);
   const fences = context.fences && (context.fences.get(key) ?? []);
   const failure = own.obstacle?.isUnprovable
-    ? findFailureBlockingCallsOrProof(own.failures, 'proof')
+    ? findBlockingFailure(own.failures, 'proof')
     : worstFailureOf(own.failures);
   const { causes, lockedOut } = assessCluster(snapshot, row === null ? [] : [row]);
   const isRegisteredKnown = own.obstacle === null || snapshot.objects.configuration.kind !== 'unread';
@@ -54,12 +50,12 @@ export function explanationInputsIn(
     now: target.now,
     object: snapshot.locks.get(lock)?.last?.object,
     pod: row?.pod ?? null,
-    findings: row === null ? [] : findingsToPrintForLock(row),
+    findings: row === null ? [] : shownFindingsOf(row),
     leaseless: context.leaseless.get(key) ?? null,
     account,
     effective,
     arePoliciesKnown: errors.length === 0,
-    isJudgeKnown: isEnforcementStateKnown(snapshot),
+    isJudgeKnown: isEnforcementKnown(snapshot),
     isInstalled:
       own.obstacle?.kind === 'NotInstalled' || own.obstacle?.kind === 'TurnedOff'
         ? false
@@ -68,18 +64,18 @@ export function explanationInputsIn(
       ? failure && { failure: `a replica ${describeFailure(failure)}` }
       : { protection }),
     ...(effective && { thief: likeliestThiefOf(target, effective.settings) }),
-    cause: worstProblemAffectingAllLocks(causes),
-    ifHolderDies: predictFailoverIfHolderDies(snapshot, lock),
+    cause: worstGeneralProblem(causes),
+    ifHolderDies: failoverIn(snapshot, lock),
     fences,
     faults: [
       ...lockedOut.filter((each) => each.lock === key).map(({ message }) => `it has no leader: ${message}`),
-      ...policyProblemsOfLock(store, lock, record?.holder == null ? null : { record, requester: account }),
+      ...policyFaultsOf(store, lock, record?.holder == null ? null : { record, requester: account }),
       ...(fences?.length && own.state === 'Suspended'
         ? ['while lockwarden is suspended, only fences that were applied by hand reject anything']
         : []),
       ...fenceFaults,
     ],
-    limits: unreadDataOfSnapshot(snapshot),
+    limits: unreadDataOf(snapshot),
   };
 }
 
@@ -89,12 +85,12 @@ function whileDownIn(
   protection: Protection | null,
 ): Pick<ExplanationInputs, 'whileDown' | 'gapWhileDown'> {
   const { own, context } = snapshot;
-  const target = theftSimulationInputsFor(snapshot, lock);
+  const target = theftTargetIn(snapshot, lock);
   if (target.memory.stored?.state.reading.kind === 'none')
     return { whileDown: 'Nothing', gapWhileDown: protection?.gaps[0] ?? null };
   if (own.doubt?.kind === 'Denied' || own.doubt?.kind === 'ReadFailed' || own.state === 'Elsewhere')
     return { whileDown: 'Unknown' };
-  const { by, gap } = protectionWhileWebhookIsDown(
+  const { by, gap } = protectionWhileDown(
     own.installation,
     target,
     context.policies.store.effectiveFor(lock)?.settings ?? null,

@@ -4,12 +4,8 @@
  */
 import { fstatSync } from 'node:fs';
 import { KubeError } from '../../kube-client/errors.ts';
-import {
-  leaseWatchAnchorObjects,
-  hasLeaseWatchAnchorPolicy,
-  fenceCommandAnchorPolicyName,
-} from '../../webhook/registration/anchors.ts';
-import { fencePolicyAndBindings } from '../../features/fences/objects.ts';
+import { anchorObjects, hasAnchor, fenceAnchorName } from '../../webhook/registration/anchors.ts';
+import { fenceObjects } from '../../features/fences/objects.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
 import { printable } from '../../text/print/text.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
@@ -30,7 +26,7 @@ const timeoutMs = 3_000;
 
 const withoutClock =
   'once its lock has expired, a fence that is applied by hand still rejects deletions, scaling, evictions and the removal of finalizers, until a pod takes the lock or you run `lockwarden release`. With components/fences, a replica ends that within 30 s';
-const keepAnchor = `the output includes ${fenceCommandAnchorPolicyName}. Keep it when you delete the fence, or API servers may stop watching Leases until they restart`;
+const keepAnchor = `the output includes ${fenceAnchorName}. Keep it when you delete the fence, or API servers may stop watching Leases until they restart`;
 
 /** @throws LockwardenError `UsageInvalid` if a fence is invalid, or if there is none */
 export async function runFenceCommand(
@@ -43,11 +39,11 @@ export async function runFenceCommand(
   // Piped output omits the anchor if the cluster has one, because the pipe may end in `kubectl delete`. A file always includes it, because
   // it may be applied to any cluster.
   const anchored = isPiped ? await serverWithAnchor(options) : null;
-  const anchor = anchored === null ? leaseWatchAnchorObjects('Validating', fenceCommandAnchorPolicyName) : [];
+  const anchor = anchored === null ? anchorObjects('Validating', fenceAnchorName) : [];
   const aboutAnchor =
     anchored === null ? keepAnchor : `the anchor is left out, because ${printable(anchored)} has one`;
   for (const note of [withoutClock, aboutAnchor]) io.stderr.write(`lockwarden: ${note}\n`);
-  io.stdout.write(print([...anchor, ...fences.flatMap(fencePolicyAndBindings)]));
+  io.stdout.write(print([...anchor, ...fences.flatMap(fenceObjects)]));
   return 0;
 }
 
@@ -62,9 +58,7 @@ async function serverWithAnchor(flags: KubeconfigFlags): Promise<string | null> 
   try {
     return await withKubeClient(kubeconfigOf(flags), async (client) => {
       const found = await readAdmissionPolicies(client, { timeoutMs });
-      return found !== null && hasLeaseWatchAnchorPolicy(found.policies, found.bindings)
-        ? client.server
-        : null;
+      return found !== null && hasAnchor(found.policies, found.bindings) ? client.server : null;
     });
   } catch (error) {
     // An unreachable cluster is an error only if the user has named it.

@@ -1,13 +1,13 @@
 /** Reads and validates LockFence manifests. */
 import { usageError } from '../../runtime/errors.ts';
-import { lockFenceKindDefinition, type LockFence } from '../../features/fences/api.ts';
+import { lockFenceKind, type LockFence } from '../../features/fences/api.ts';
 import { readFences } from '../../features/fences/parse.ts';
 import type { StandardInput } from '../../text/input/files.ts';
 import { readManifests, type SourceFile } from '../../text/input/manifests.ts';
 import { textAt } from '../../core/locks/json.ts';
-import { apiGroup, clusterLockPolicyKindDefinition, lockPolicyKindDefinition } from '../../policy/api.ts';
+import { apiGroup, clusterPolicyDefinition, lockPolicyDefinition } from '../../policy/api.ts';
 import { printable } from '../../text/print/text.ts';
-import { readPolicyFilesAndFolders } from '../cli/policy-files.ts';
+import { readPolicyFiles } from '../cli/policy-files.ts';
 
 /**
  * Skips objects of other kinds.
@@ -18,7 +18,7 @@ export async function readFencesFromFiles(
   names: readonly string[],
   stdin: StandardInput,
 ): Promise<readonly LockFence[]> {
-  const files = await readPolicyFilesAndFolders(names, stdin);
+  const files = await readPolicyFiles(names, stdin);
   const fences = files.flatMap(fencesIn);
   if (fences.length === 0) throw usageError('there is no LockFence in these files');
   return fences;
@@ -38,12 +38,7 @@ function fencesIn(file: SourceFile): readonly LockFence[] {
   });
 }
 
-const ownKinds = [
-  lockFenceKindDefinition.kind,
-  lockPolicyKindDefinition.kind,
-  clusterLockPolicyKindDefinition.kind,
-  'LockTest',
-];
+const ownKinds = [lockFenceKind.kind, lockPolicyDefinition.kind, clusterPolicyDefinition.kind, 'LockTest'];
 
 /** Skipping a misspelled LockFence would let a former leader's writes pass. */
 function rejectUnknownKinds(file: SourceFile): void {

@@ -3,15 +3,11 @@
  * standby.
  */
 import { describeLock } from '../../core/lock.ts';
-import { identityContainsPodName } from '../../core/pod-names.ts';
-import { workloadPodNamePattern } from '../../features/fences/pods.ts';
+import { containsPodName } from '../../core/pod-names.ts';
+import { podNamePattern } from '../../features/fences/pods.ts';
 import type { CandidatePodWrite } from '../../features/fences/suggest.ts';
-import { mayBeLeaderOnlyWrite } from '../../features/diagnosis/work/overlaps.ts';
-import type {
-  PodRequestInAuditLog,
-  LeadershipTermOfPod,
-  PodElectionRole,
-} from '../../features/diagnosis/work/role.ts';
+import { mayBeLeaderWork } from '../../features/diagnosis/work/overlaps.ts';
+import type { PodRequest, PodTerm, PodElectionRole } from '../../features/diagnosis/work/role.ts';
 import type { PodBoundToToken } from '../../features/history/event.ts';
 import { leaseExpiryToleranceMs } from '../../features/history/term.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
@@ -30,7 +26,7 @@ export interface CurrentElectionState {
 }
 
 interface LockWrite {
-  readonly term: LeadershipTermOfPod;
+  readonly term: PodTerm;
   readonly atMs: number;
 }
 
@@ -44,7 +40,7 @@ interface Seen extends Omit<CandidatePodWrite, 'role'> {
 /** LIMIT: this many groups of writes take about 30 MiB, and are enough for a thousand pods that each write a hundred resources. */
 const keptMax = 100_000;
 
-export class CandidatePodWriteCollector {
+export class PodWriteCollector {
   readonly #election: CurrentElectionState;
   readonly #lock: string;
   readonly #candidates: RegExp;
@@ -60,10 +56,10 @@ export class CandidatePodWriteCollector {
   constructor(election: CurrentElectionState) {
     this.#election = election;
     this.#lock = describeLock({ kind: 'Lease', namespace: election.namespace, name: election.lock });
-    this.#candidates = new RegExp(workloadPodNamePattern(election.workload));
+    this.#candidates = new RegExp(podNamePattern(election.workload));
   }
 
-  add(request: PodRequestInAuditLog, role: () => PodElectionRole): void {
+  add(request: PodRequest, role: () => PodElectionRole): void {
     const { pod } = request;
     this.events += 1;
     if (pod === null) return;
@@ -71,7 +67,7 @@ export class CandidatePodWriteCollector {
     // A fence never rejects the ServiceAccount's other pods, such as a Job's, or requests that impersonate another user.
     if (!this.#candidates.test(pod.name) || request.impersonated !== null) return;
     if (request.lock === this.#lock) this.#addForLock(pod, request, role);
-    else if (request.isWrite && mayBeLeaderOnlyWrite(request.target)) this.#addWrite(pod, request, role);
+    else if (request.isWrite && mayBeLeaderWork(request.target)) this.#addWrite(pod, request, role);
   }
 
   /** Without writes to the lock in the audit log, a former holder cannot be told from a standby. */
@@ -86,7 +82,7 @@ export class CandidatePodWriteCollector {
     });
   }
 
-  #addForLock(pod: PodBoundToToken, request: PodRequestInAuditLog, role: () => PodElectionRole): void {
+  #addForLock(pod: PodBoundToToken, request: PodRequest, role: () => PodElectionRole): void {
     const { verb, isWrite, isDryRun, result, arrivedMs: atMs } = request;
     if (verb === 'get' && !this.#firstReadsMs.has(pod.name))
       setInLruMap(this.#firstReadsMs, pod.name, atMs, keptMax);
@@ -97,7 +93,7 @@ export class CandidatePodWriteCollector {
     setInLruMap(this.#renewals, pod.id, { term, atMs }, keptMax);
   }
 
-  #addWrite(pod: PodBoundToToken, request: PodRequestInAuditLog, roleOf: () => PodElectionRole): void {
+  #addWrite(pod: PodBoundToToken, request: PodRequest, roleOf: () => PodElectionRole): void {
     const { apiGroup, resource, namespace } = request.target;
     const inNamespace = namespace === this.#election.namespace ? 'own namespace' : 'other namespace';
     const place = namespace === '' ? 'cluster' : inNamespace;
@@ -114,7 +110,7 @@ export class CandidatePodWriteCollector {
    */
   #roleOf(
     pod: PodBoundToToken,
-    { target, arrivedMs }: PodRequestInAuditLog,
+    { target, arrivedMs }: PodRequest,
     { own }: PodElectionRole,
   ): CandidatePodWrite['role'] {
     const renewal = this.#renewals.get(pod.id);
@@ -124,7 +120,7 @@ export class CandidatePodWriteCollector {
     if (term !== undefined && arrivedMs <= term.endedMs) return 'holder';
     // A former holder's write to an object named after its own pod counts as a standby's, so that the fence still lets it remove its leader
     // label.
-    return identityContainsPodName(target.name, pod.name) ? 'standby' : 'former holder';
+    return containsPodName(target.name, pod.name) ? 'standby' : 'former holder';
   }
 
   /** The role before the audit log's first write to the lock. Null if that cannot be told. */
@@ -144,7 +140,7 @@ export class CandidatePodWriteCollector {
   }
 }
 
-function outcomeOf({ result, isDryRun }: PodRequestInAuditLog): CandidatePodWrite['outcome'] {
+function outcomeOf({ result, isDryRun }: PodRequest): CandidatePodWrite['outcome'] {
   if (isDryRun) return 'attempt';
   if (result === 'succeeded') return 'stored';
   return result === 'conflict' ? 'conflict' : 'attempt';

@@ -11,51 +11,44 @@ import { KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
 import { quoteUntrustedText } from '../../core/message.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { usageError } from '../../runtime/errors.ts';
-import { hasLeaseWatchAnchorPolicy } from '../../webhook/registration/anchors.ts';
+import { hasAnchor } from '../../webhook/registration/anchors.ts';
 import { describeFence, fenceWorkloadOf, type LockFence } from '../../features/fences/api.ts';
 import { fenceRejectionSuffix } from '../../features/fences/expressions.ts';
-import {
-  describeFenceProtectionGap,
-  findFenceProtectionGaps,
-  type FenceProtectionGap,
-} from '../../features/fences/gaps.ts';
+import { describeFenceGap, findFenceGaps, type FenceGap } from '../../features/fences/gaps.ts';
 import { installedFences } from '../../features/fences/installed.ts';
-import { fenceAdmissionPolicyNameOf } from '../../features/fences/objects.ts';
+import { fencePolicyName } from '../../features/fences/objects.ts';
 import {
-  workloadHolderIdentityPattern,
-  identityStartsWithPodName,
-  workloadPodNamePattern,
-  madeUpSiblingPodName,
+  holderIdentityPattern,
+  startsWithPodName,
+  podNamePattern,
+  madeUpSiblingOf,
 } from '../../features/fences/pods.ts';
 import { readServedResources, type ServedResources } from '../../features/fences/served.ts';
 import {
   readAdmissionPolicies,
-  readLeaseInfoForFenceCheck,
-  findMissingFenceNamespaces,
+  readFenceLeases,
+  findMissingNamespaces,
 } from '../../inspect/cluster/fences.ts';
+import { impersonationUnknownMessage, canImpersonate } from '../../inspect/cluster/impersonation.ts';
+import { fetchLock } from '../../inspect/cluster/one-lock.ts';
+import { trialTargetsOf, type TrialTarget } from './protected-object.ts';
 import {
-  impersonationUnknownMessage,
-  canFencedAccountImpersonate,
-} from '../../inspect/cluster/impersonation.ts';
-import { fetchLockWithHolder } from '../../inspect/cluster/one-lock.ts';
-import { fencedResourcesToDryRun, type FencedResourceToDryRun } from './protected-object.ts';
-import {
-  installedFenceCoversWrites,
-  didFenceAllowAllNonHolders,
-  didFenceSeeStaleLease,
+  coversFence,
+  allowedAllOthers,
+  sawStaleLease,
   fencedLeaseOf,
-  type FenceDryRunOutcome,
+  type TrialOutcome,
   type FencedLease,
 } from './stale-view.ts';
 
-export interface FenceDryRunWrite extends FenceDryRunOutcome {
+export interface FenceTrial extends TrialOutcome {
   readonly fence: LockFence;
   readonly server: string;
-  readonly target: FencedResourceToDryRun;
+  readonly target: TrialTarget;
   readonly pod: string;
 }
 
-export interface FenceVerificationOptions {
+export interface ProofOptions {
   readonly admin: KubeClient;
   readonly servers: readonly string[];
   readonly configFor: (server: string) => KubeConfig;
@@ -67,7 +60,7 @@ export interface FenceVerificationOptions {
 
 /** What is known about a fence before any dry run. */
 interface Survey {
-  readonly gaps: readonly FenceProtectionGap[];
+  readonly gaps: readonly FenceGap[];
   readonly notes: readonly string[];
   /** Whether the fence is installed as given, so that every API server must reject or warn about the writes of non-holders. */
   readonly mustAnswer: boolean;
@@ -77,7 +70,7 @@ interface Survey {
 interface Plan extends Survey {
   readonly lease: FencedLease;
   readonly pods: readonly string[];
-  readonly targets: readonly FencedResourceToDryRun[];
+  readonly targets: readonly TrialTarget[];
 }
 
 /**
@@ -87,12 +80,9 @@ interface Plan extends Survey {
 const catchUpMs = 2_000;
 
 /** @throws KubeError, or LockwardenError if there is no holder or no object to test the fence with */
-export async function verifyFenceWithDryRuns(
-  fence: LockFence,
-  scope: FenceVerificationOptions,
-): Promise<FenceVerificationResult> {
+export async function proveFence(fence: LockFence, scope: ProofOptions): Promise<FenceProof> {
   const plan = await prepare(fence, scope);
-  const [all, staleServers]: [FenceDryRunWrite[], string[]] = [[], []];
+  const [all, staleServers]: [FenceTrial[], string[]] = [[], []];
   for (const server of scope.servers) {
     const { trials, isStale } = await tryServer(fence, plan, scope, server);
     all.push(...trials);
@@ -106,14 +96,13 @@ export async function verifyFenceWithDryRuns(
 async function tryServer(
   fence: LockFence,
   plan: Plan,
-  { admin, configFor, sleep }: FenceVerificationOptions,
+  { admin, configFor, sleep }: ProofOptions,
   server: string,
-): Promise<{ readonly trials: readonly FenceDryRunWrite[]; readonly isStale: boolean }> {
+): Promise<{ readonly trials: readonly FenceTrial[]; readonly isStale: boolean }> {
   const { lease, mustAnswer, gaps } = plan;
   const rejectsSome = gaps.every(({ kind }) => !openingGaps.includes(kind));
-  const seemsStale = (trials: readonly FenceDryRunWrite[], { isLive }: FencedLease): boolean =>
-    mustAnswer &&
-    (didFenceSeeStaleLease(trials, lease) || (rejectsSome && isLive && didFenceAllowAllNonHolders(trials)));
+  const seemsStale = (trials: readonly FenceTrial[], { isLive }: FencedLease): boolean =>
+    mustAnswer && (sawStaleLease(trials, lease) || (rejectsSome && isLive && allowedAllOthers(trials)));
   const first = await tryAll(fence, plan, configFor(server), server);
   if (!seemsStale(first, lease)) return { trials: first, isStale: false };
   await sleep(catchUpMs);
@@ -124,15 +113,15 @@ async function tryServer(
 }
 
 /** These make a fence allow every write, so passing dry runs are no sign of an outdated API server. */
-const openingGaps: readonly FenceProtectionGap['kind'][] = ['HolderNotRecognised', 'LongWorkloadName'];
+const openingGaps: readonly FenceGap['kind'][] = ['HolderNotRecognised', 'LongWorkloadName'];
 
 async function tryAll(
   fence: LockFence,
   plan: Plan,
   config: KubeConfig,
   server: string,
-): Promise<readonly FenceDryRunWrite[]> {
-  const trials: FenceDryRunWrite[] = [];
+): Promise<readonly FenceTrial[]> {
+  const trials: FenceTrial[] = [];
   for (const target of plan.targets)
     for (const outcome of await tryTarget(fence, plan, config, target))
       trials.push({ fence, server, target, ...outcome });
@@ -147,16 +136,15 @@ async function tryTarget(
   fence: LockFence,
   { lease, pods }: Plan,
   config: KubeConfig,
-  { findWrite }: FencedResourceToDryRun,
-): Promise<readonly (FenceDryRunOutcome & Pick<FenceDryRunWrite, 'pod'>)[]> {
+  { findWrite }: TrialTarget,
+): Promise<readonly (TrialOutcome & Pick<FenceTrial, 'pod'>)[]> {
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     const write = await findWrite();
     if (write === null) break;
     const outcomes = [];
     for (const pod of pods) {
       const outcome = await tryWrite(config, fence, pod, write);
-      if (outcome !== null)
-        outcomes.push({ pod, holds: identityStartsWithPodName(pod, lease.holder), ...outcome });
+      if (outcome !== null) outcomes.push({ pod, holds: startsWithPodName(pod, lease.holder), ...outcome });
     }
     if (outcomes.length === pods.length) return outcomes;
     if (write.method === 'POST') break;
@@ -168,21 +156,21 @@ async function tryTarget(
  * Drops the dry runs that RBAC denied, unless there are no others. That is no fault of the fence: a controller may be allowed to create a
  * resource but not to patch it.
  */
-function withoutForbidden(trials: readonly FenceDryRunWrite[]): readonly FenceDryRunWrite[] {
+function withoutForbidden(trials: readonly FenceTrial[]): readonly FenceTrial[] {
   const allowed = trials.filter(({ result }) => result !== 'forbidden');
   return allowed.length > 0 ? allowed : trials;
 }
 
-export interface FenceVerificationResult {
+export interface FenceProof {
   readonly fence: LockFence;
   readonly isProven: boolean;
   /** Whether every resource of the fence was tested. */
   readonly isComplete: boolean;
   /** Whether the ServiceAccount may evade the fence by impersonation, which no dry run tests. Null if not known. */
   readonly mayImpersonate: boolean | null;
-  readonly trials: readonly FenceDryRunWrite[];
+  readonly trials: readonly FenceTrial[];
   readonly notes: readonly string[];
-  readonly gaps: readonly FenceProtectionGap[];
+  readonly gaps: readonly FenceGap[];
   /** Those that evaluate the fence against an outdated copy of the Lease. */
   readonly staleServers: readonly string[];
 }
@@ -190,9 +178,9 @@ export interface FenceVerificationResult {
 function proofOf(
   fence: LockFence,
   plan: Plan,
-  all: readonly FenceDryRunWrite[],
+  all: readonly FenceTrial[],
   { servers, staleServers }: Readonly<Record<'servers' | 'staleServers', readonly string[]>>,
-): FenceVerificationResult {
+): FenceProof {
   const tried = withoutForbidden(all);
   const hasRejected = (server: string): boolean =>
     tried.some((each) => each.server === server && each.result === 'refused');
@@ -200,9 +188,9 @@ function proofOf(
   const isProven =
     !hasFault &&
     staleServers.length === 0 &&
-    tried.every((trial) => isExpectedDryRunResult(trial) && trial.result !== 'warned') &&
+    tried.every((trial) => isExpectedResult(trial) && trial.result !== 'warned') &&
     servers.every(hasRejected);
-  const resourcesOf = (some: readonly FencedResourceToDryRun[]): string =>
+  const resourcesOf = (some: readonly TrialTarget[]): string =>
     [...new Set(some.map(({ resource }) => resource))].join(', ');
   const missing = resourcesOf(
     plan.targets.filter(
@@ -217,7 +205,7 @@ function proofOf(
         `the fence is applied, but the API server at ${server} does not use the present state of lease/${fence.lock}`,
     ),
     ...plan.notes,
-    ...plan.gaps.map(describeFenceProtectionGap),
+    ...plan.gaps.map(describeFenceGap),
     ...(missing === '' ? [] : [`not tried, because no object was found: ${missing}`]),
     ...(forbidden === '' ? [] : [`not tried, because the candidates may not patch them: ${forbidden}`]),
     ...(tried.some(({ result }) => result === 'warned') ? [warningNote(fence)] : []),
@@ -233,7 +221,7 @@ function warningNote({ enforcement = 'Deny' }: LockFence): string {
     : `the file says ${enforcement}, but the fence in the cluster still warns`;
 }
 
-async function prepare(fence: LockFence, scope: FenceVerificationOptions): Promise<Plan> {
+async function prepare(fence: LockFence, scope: ProofOptions): Promise<Plan> {
   const [{ admin }, { lock, namespace }] = [scope, fence];
   const lease = await readLease(fence, admin).catch(nullOnErrorKind('not-found'));
   const served = await readServedResources(admin, [fence]);
@@ -243,12 +231,12 @@ async function prepare(fence: LockFence, scope: FenceVerificationOptions): Promi
     throw new KubeError('not-found', unproven(fence, why, known));
   }
   const pods = await podsOf(fence, admin);
-  const holderPod = pods.find((pod) => identityStartsWithPodName(pod, lease.holder));
+  const holderPod = pods.find((pod) => startsWithPodName(pod, lease.holder));
   if (holderPod === undefined) throw usageError(unproven(fence, whyNoHolder(fence, lease, known), known));
-  const targets = fencedResourcesToDryRun(admin, fence, served);
+  const targets = trialTargetsOf(admin, fence, served);
   if (pods.length > 1) return { ...known, lease, pods, targets };
   // Make up a second pod to test with. Impersonation needs only a name, and the next rollout will have a second pod too.
-  const standby = madeUpSiblingPodName(holderPod);
+  const standby = madeUpSiblingOf(holderPod);
   const notes = [
     ...known.notes,
     `the workload has one pod, so the other write was tried as ${standby}, which does not exist`,
@@ -260,7 +248,7 @@ function whyNoHolder(fence: LockFence, { holder, isLive }: FencedLease, { gaps }
   const held = `lease/${fence.lock} is held by`;
   if (holder === '') return `${held} nobody, so it rejects nobody`;
   const wasCandidate =
-    new RegExp(workloadHolderIdentityPattern(fenceWorkloadOf(fence))).test(holder) &&
+    new RegExp(holderIdentityPattern(fenceWorkloadOf(fence))).test(holder) &&
     gaps.every(({ kind }) => !openingGaps.includes(kind));
   if (!wasCandidate) return `${held} ${quoteUntrustedText(holder)}, which is not one of its pods`;
   const effect = isLive ? '\n  until that lease expires, the fence applies to the other pods' : '';
@@ -279,22 +267,22 @@ async function readLease({ namespace, lock: name }: LockFence, admin: KubeClient
 async function survey(
   fence: LockFence,
   served: ServedResources,
-  { admin: client, clock, ownNamespace, configFor }: FenceVerificationOptions,
+  { admin: client, clock, ownNamespace, configFor }: ProofOptions,
 ): Promise<Survey> {
   const { namespace, name } = fence;
   const lock = { kind: 'Lease', namespace, name: fence.lock } as const;
-  const leases = await readLeaseInfoForFenceCheck(
+  const leases = await readFenceLeases(
     client,
     lock,
-    await fetchLockWithHolder({ client, clock, namespace, ownNamespace }, lock),
+    await fetchLock({ client, clock, namespace, ownNamespace }, lock),
   );
-  const namespaces = await findMissingFenceNamespaces(client, [fence]);
-  const mayImpersonate = await canFencedAccountImpersonate(client, fence, configFor(client.server));
+  const namespaces = await findMissingNamespaces(client, [fence]);
+  const mayImpersonate = await canImpersonate(client, fence, configFor(client.server));
   const admission = await readAdmissionPolicies(client);
   const { policies = [], bindings = [] } = admission ?? {};
   const fences = installedFences(policies, bindings).filter((each) => each.namespace === namespace);
   const installed = fences.find((each) => each.name === name && each.lock === fence.lock);
-  const mustAnswer = installed !== undefined && installedFenceCoversWrites(installed, fence);
+  const mustAnswer = installed !== undefined && coversFence(installed, fence);
   const identities = mustAnswer ? installed.identities : undefined;
   const enforced = { ...fence, identities, expiredRenewal: installed?.expiredRenewal };
   const notes = [
@@ -302,9 +290,9 @@ async function survey(
     ...namespaces.unread,
     ...(mayImpersonate === null ? [impersonationUnknownMessage] : []),
     ...(admission === null ? [unreadPolicies] : []),
-    ...(installed === undefined || hasLeaseWatchAnchorPolicy(policies, bindings) ? [] : [missingAnchor]),
+    ...(installed === undefined || hasAnchor(policies, bindings) ? [] : [missingAnchor]),
   ];
-  const gaps = findFenceProtectionGaps(enforced, {
+  const gaps = findFenceGaps(enforced, {
     ...leases,
     ...namespaces,
     served,
@@ -320,14 +308,12 @@ const missingAnchor =
   'the cluster has no anchor, so deleting this fence can freeze the API servers’ view of Leases (`lockwarden fence FILE | kubectl apply -f -` adds one)';
 
 function unproven(fence: LockFence, why: string, { gaps }: Survey): string {
-  return [`${describeFence(fence)} cannot be proven: ${why}`, ...gaps.map(describeFenceProtectionGap)].join(
-    '\n  ',
-  );
+  return [`${describeFence(fence)} cannot be proven: ${why}`, ...gaps.map(describeFenceGap)].join('\n  ');
 }
 
 async function podsOf(fence: LockFence, admin: KubeClient): Promise<readonly string[]> {
   const pods = await listWithoutPaging(admin, { ...podResource, namespace: fence.namespace });
-  const isCandidate = new RegExp(workloadPodNamePattern(fenceWorkloadOf(fence)));
+  const isCandidate = new RegExp(podNamePattern(fenceWorkloadOf(fence)));
   return pods
     .filter((pod) => pod.spec?.serviceAccountName === fence.candidates.serviceAccount)
     .map((pod) => pod.metadata?.name ?? '')
@@ -340,7 +326,7 @@ async function tryWrite(
   fence: LockFence,
   pod: string,
   write: KubeRequest,
-): Promise<Pick<FenceDryRunWrite, 'result' | 'why'> | null> {
+): Promise<Pick<FenceTrial, 'result' | 'why'> | null> {
   const { namespace, candidates } = fence;
   const client = createKubeClient(config, {
     impersonate: {
@@ -368,12 +354,11 @@ async function tryWrite(
 
 /** A message from another fence proves nothing about this one. */
 function isSaidBy(fence: LockFence, message: string): boolean {
-  const [, policy = fenceAdmissionPolicyNameOf(fence)] =
-    /ValidatingAdmissionPolicy '([^']+)'/.exec(message) ?? [];
-  return message.includes(fenceRejectionSuffix) && policy === fenceAdmissionPolicyNameOf(fence);
+  const [, policy = fencePolicyName(fence)] = /ValidatingAdmissionPolicy '([^']+)'/.exec(message) ?? [];
+  return message.includes(fenceRejectionSuffix) && policy === fencePolicyName(fence);
 }
 
-export function isExpectedDryRunResult({ fence, holds, result }: FenceDryRunWrite): boolean {
+export function isExpectedResult({ fence, holds, result }: FenceTrial): boolean {
   if (holds) return result === 'passes';
   return result === 'refused' || (result === 'warned' && fence.enforcement === 'Warn');
 }

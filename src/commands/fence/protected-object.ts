@@ -4,15 +4,15 @@ import type { KubeObject } from '../../kube-client/objects.ts';
 import { listWithoutPaging } from '../../kube-client/list.ts';
 import type { KubeClient, KubeRequest } from '../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
-import type { FencedResourceRule, LockFence } from '../../features/fences/api.ts';
+import type { FenceEntry, LockFence } from '../../features/fences/api.ts';
 import {
-  kubectlResourceNameOf,
+  kubectlResourceName,
   resourcesProtectedBy,
   type ProtectedResource,
 } from '../../features/fences/resources.ts';
 import type { ServedResources } from '../../features/fences/served.ts';
 
-export interface FencedResourceToDryRun {
+export interface TrialTarget {
   /** Such as `deployments.apps`. */
   readonly resource: string;
   /** Patches an existing object, or else creates an empty one. Null if neither is possible. */
@@ -20,16 +20,16 @@ export interface FencedResourceToDryRun {
 }
 
 /** A `*` skips resources that store nothing, such as SubjectAccessReviews. */
-export function fencedResourcesToDryRun(
+export function trialTargetsOf(
   client: KubeClient,
   fence: LockFence,
   served: ServedResources,
-): readonly FencedResourceToDryRun[] {
+): readonly TrialTarget[] {
   return fence.writes.flatMap((entry) =>
     resourcesProtectedBy(entry, served)
       .filter((each) => isPatchable(each) || !entry.resources.includes('*'))
       .map((each) => ({
-        resource: kubectlResourceNameOf(each.apiGroup, each.name),
+        resource: kubectlResourceName(each.apiGroup, each.name),
         findWrite: () => findWrite(client, each, entry, fence.namespace),
       })),
   );
@@ -42,7 +42,7 @@ function isPatchable({ verbs }: ProtectedResource): boolean {
 async function findWrite(
   client: KubeClient,
   resource: ProtectedResource,
-  entry: FencedResourceRule,
+  entry: FenceEntry,
   own: string,
 ): Promise<KubeRequest | null> {
   const path = isPatchable(resource) ? await findObject(client, resource, entry, own) : null;
@@ -68,7 +68,7 @@ async function findWrite(
 async function findObject(
   client: KubeClient,
   resource: ProtectedResource,
-  { namespaces, objects = {} }: FencedResourceRule,
+  { namespaces, objects = {} }: FenceEntry,
   own: string,
 ): Promise<string | null> {
   const isNamespace = resource.apiGroup === '' && resource.name === 'namespaces';

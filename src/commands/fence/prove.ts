@@ -6,16 +6,16 @@ import { describeFence } from '../../features/fences/api.ts';
 import type { KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { findOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
 import {
-  isExpectedDryRunResult,
-  verifyFenceWithDryRuns,
-  type FenceVerificationResult,
-  type FenceVerificationOptions,
-  type FenceDryRunWrite,
+  isExpectedResult,
+  proveFence,
+  type FenceProof,
+  type ProofOptions,
+  type FenceTrial,
 } from './proof.ts';
 import { Table, type Column } from '../../text/print/table.ts';
-import { terminalWidthOrDefault } from '../../text/print/terminal.ts';
+import { terminalWidth } from '../../text/print/terminal.ts';
 import { printable } from '../../text/print/text.ts';
-import { defaultLockwardenNamespace } from '../cli/command.ts';
+import { defaultOwnNamespace } from '../cli/command.ts';
 import { processIo, type CommandIo } from '../cli/io.ts';
 import { joinParagraphs } from '../output/report-text.ts';
 import { readFencesFromFiles } from './files.ts';
@@ -38,14 +38,13 @@ export async function runFenceProveCommand(
   const admin = createKubeClient(loadKubeconfig(source));
   try {
     const servers = options.server.length === 0 ? [admin.server] : options.server;
-    const configFor: FenceVerificationOptions['configFor'] = (server) =>
-      loadKubeconfig({ ...source, server });
-    const ownNamespace = (await findOwnNamespace(admin)) ?? defaultLockwardenNamespace;
+    const configFor: ProofOptions['configFor'] = (server) => loadKubeconfig({ ...source, server });
+    const ownNamespace = (await findOwnNamespace(admin)) ?? defaultOwnNamespace;
     const scope = { admin, servers, configFor, ownNamespace, clock: io.clock, sleep: io.sleep };
-    const proofs: FenceVerificationResult[] = [];
-    for (const fence of fences) proofs.push(await verifyFenceWithDryRuns(fence, scope));
+    const proofs: FenceProof[] = [];
+    for (const fence of fences) proofs.push(await proveFence(fence, scope));
     const trials = proofs.flatMap((proof) => proof.trials);
-    const table = tableOf(fences.length > 1, servers.length > 1, terminalWidthOrDefault(io.stdout));
+    const table = tableOf(fences.length > 1, servers.length > 1, terminalWidth(io.stdout));
     const verdicts = proofs.flatMap(linesOf).map((line) => printable(line));
     io.stdout.write(joinParagraphs([verdicts.join('\n'), table.print(trials), nextStep(proofs)]));
     return proofs.every(({ isProven }) => isProven) ? 0 : 3;
@@ -61,7 +60,7 @@ function linesOf({
   mayImpersonate,
   notes,
   trials,
-}: FenceVerificationResult): readonly string[] {
+}: FenceProof): readonly string[] {
   const failed = trials.filter(({ result }) => result === 'failed' || result === 'forbidden');
   // All dry runs of a fence usually fail for the same reason.
   const reasons = [...new Set([...notes, ...failed.map(({ why }) => why)])];
@@ -70,7 +69,7 @@ function linesOf({
   return [verdict, ...reasons.map((note) => `  ${note}`)];
 }
 
-function nextStep(proofs: readonly FenceVerificationResult[]): string {
+function nextStep(proofs: readonly FenceProof[]): string {
   const open = proofs.filter(({ isProven }) => !isProven);
   if (open.length === 0) return afterProof(proofs);
   if (open.some(({ staleServers }) => staleServers.length > 0)) return frozenView;
@@ -86,7 +85,7 @@ function nextStep(proofs: readonly FenceVerificationResult[]): string {
     : 'Next: correct what is listed above, and prove it again.';
 }
 
-function afterProof(proofs: readonly FenceVerificationResult[]): string {
+function afterProof(proofs: readonly FenceProof[]): string {
   if (proofs.some(({ mayImpersonate }) => mayImpersonate !== false))
     return 'Next: find out whether the program impersonates, as Flux does for its tenants. Do not rely on the fence for such writes.';
   return proofs.every(({ isComplete }) => isComplete)
@@ -103,14 +102,14 @@ const frozenView = [
   'Until then, set `enforcement: Warn`, because the fence can reject the next leader.',
 ].join('\n');
 
-function onlyWarns({ gaps, trials }: FenceVerificationResult): boolean {
+function onlyWarns({ gaps, trials }: FenceProof): boolean {
   return (
     !gaps.some(({ isFault }) => isFault) &&
     trials.every(({ holds, result }) => result === (holds ? 'passes' : 'warned'))
   );
 }
 
-function beforeDeny({ fence: { namespace, candidates } }: FenceVerificationResult): string {
+function beforeDeny({ fence: { namespace, candidates } }: FenceProof): string {
   const logs = `kubectl logs -n ${namespace} $pod --all-containers --prefix`;
   return [
     'Next: see whom it would reject. Go through a rollout and a failover, and search the logs for the warnings:',
@@ -123,20 +122,17 @@ function beforeDeny({ fence: { namespace, candidates } }: FenceVerificationResul
   ].join('\n');
 }
 
-function tableOf(hasFences: boolean, hasServers: boolean, width: number): Table<FenceDryRunWrite> {
-  const fence: Column<FenceDryRunWrite> = [
-    'FENCE',
-    (trial) => `${trial.fence.namespace}/${trial.fence.name}`,
-  ];
-  const server: Column<FenceDryRunWrite> = ['API SERVER', (trial) => trial.server.replace('https://', '')];
-  const columns: readonly Column<FenceDryRunWrite>[] = [
+function tableOf(hasFences: boolean, hasServers: boolean, width: number): Table<FenceTrial> {
+  const fence: Column<FenceTrial> = ['FENCE', (trial) => `${trial.fence.namespace}/${trial.fence.name}`];
+  const server: Column<FenceTrial> = ['API SERVER', (trial) => trial.server.replace('https://', '')];
+  const columns: readonly Column<FenceTrial>[] = [
     ...(hasFences ? [fence] : []),
     ...(hasServers ? [server] : []),
     ['RESOURCE', ({ target }) => target.resource],
     ['POD', ({ pod }) => pod],
     ['LEADS', ({ holds }) => (holds ? 'yes' : 'no')],
     ['WRITE', ({ result }) => (result === 'refused' ? 'rejected' : result)],
-    ['CORRECT', (trial) => (isExpectedDryRunResult(trial) ? 'yes' : 'no')],
+    ['CORRECT', (trial) => (isExpectedResult(trial) ? 'yes' : 'no')],
   ];
   return new Table(columns, { fit: { width, shorten: ['FENCE', 'RESOURCE', 'POD'] } });
 }

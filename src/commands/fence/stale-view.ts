@@ -2,16 +2,13 @@
  * Tells from dry runs whether an API server evaluates a fence against an outdated copy of the Lease (docs/limits.md#a-frozen-view). Pure.
  */
 import type { Lease } from '../../kube-client/objects.ts';
-import { serverTimestampResolutionMs } from '../../core/time.ts';
-import { isQuotedRenewTimeStale } from '../../webhook/registration/stale-view.ts';
+import { stampResolutionMs } from '../../core/time.ts';
+import { isQuoteStale } from '../../webhook/registration/stale-view.ts';
 import type { LockFence } from '../../features/fences/api.ts';
-import {
-  holderClockAheadMarginSeconds,
-  renewTimeInRejectionMessage,
-} from '../../features/fences/expressions.ts';
-import { fencePolicyAndBindings } from '../../features/fences/objects.ts';
+import { fenceMarginSeconds, quotedRenewTime } from '../../features/fences/expressions.ts';
+import { fenceObjects } from '../../features/fences/objects.ts';
 
-export interface FenceDryRunOutcome {
+export interface TrialOutcome {
   /** Whether the impersonated pod holds the lock. */
   readonly holds: boolean;
   /** `refused`: the fence rejected the write. `forbidden`: RBAC does not let the candidates patch the object. */
@@ -29,32 +26,28 @@ export interface FencedLease {
 
 export function fencedLeaseOf({ spec }: Lease, dateMs: number | null): FencedLease {
   const renewTime = spec?.renewTime ?? '';
-  const liveMs = (Number(spec?.leaseDurationSeconds) - holderClockAheadMarginSeconds) * 1_000;
-  const isLive = dateMs !== null && dateMs + serverTimestampResolutionMs < Date.parse(renewTime) + liveMs;
+  const liveMs = (Number(spec?.leaseDurationSeconds) - fenceMarginSeconds) * 1_000;
+  const isLive = dateMs !== null && dateMs + stampResolutionMs < Date.parse(renewTime) + liveMs;
   return { holder: spec?.holderIdentity ?? '', renewTime, isLive };
 }
 
 /** Whether `installed` would reject or warn about all writes of `fence`. */
-export function installedFenceCoversWrites(installed: LockFence, fence: LockFence): boolean {
+export function coversFence(installed: LockFence, fence: LockFence): boolean {
   const entriesOf = (of: LockFence): readonly string[] =>
-    of.writes.map((entry) =>
-      JSON.stringify(fencePolicyAndBindings({ ...of, enforcement: 'Deny', writes: [entry] })),
-    );
+    of.writes.map((entry) => JSON.stringify(fenceObjects({ ...of, enforcement: 'Deny', writes: [entry] })));
   const entries = entriesOf(installed);
   return installed.enforcement !== 'Audit' && entriesOf(fence).every((entry) => entries.includes(entry));
 }
 
 /** Whether the fence used an earlier holder or renewal than the Lease had before the dry runs. */
-export function didFenceSeeStaleLease(outcomes: readonly FenceDryRunOutcome[], before: FencedLease): boolean {
+export function sawStaleLease(outcomes: readonly TrialOutcome[], before: FencedLease): boolean {
   return outcomes
     .filter(({ result }) => result === 'refused' || result === 'warned')
-    .some(
-      ({ holds, why }) => holds || isQuotedRenewTimeStale(renewTimeInRejectionMessage(why), before.renewTime),
-    );
+    .some(({ holds, why }) => holds || isQuoteStale(quotedRenewTime(why), before.renewTime));
 }
 
 /** A fence does this if its copy of the Lease is missing, free or expired. */
-export function didFenceAllowAllNonHolders(outcomes: readonly FenceDryRunOutcome[]): boolean {
+export function allowedAllOthers(outcomes: readonly TrialOutcome[]): boolean {
   const results = outcomes.filter(({ holds, result }) => !holds && result !== 'forbidden');
   return results.length > 0 && results.every(({ result }) => result === 'passes');
 }

@@ -1,14 +1,14 @@
 /** `lockwarden fence suggest`: prints a LockFence for a lock's holder, based on its writes in an audit log or on its permissions. */
 import { auditFilterForUser } from '../../inspect/audit-logs/audit-filters.ts';
 import { readAuditLogs, unusableLogError } from '../../inspect/audit-logs/audit-log.ts';
-import { describeDamagedAuditEvents } from '../../inspect/past-writes/caveats.ts';
+import { describeDamagedEvents } from '../../inspect/past-writes/caveats.ts';
 import { withKubeClient } from '../../inspect/cluster/connect.ts';
 import { suggestFence, type AuditEventReader } from './suggestion.ts';
-import { formatAsJsonOrYaml } from '../../text/print/data.ts';
+import { formatData } from '../../text/print/data.ts';
 import { printable } from '../../text/print/text.ts';
-import { parseLockAndLoadKubeconfig, type LockArgumentOptions } from '../cli/lock-name.ts';
+import { locateLock, type LockArgumentOptions } from '../cli/lock-name.ts';
 import { processIo, type CommandIo } from '../cli/io.ts';
-import { auditLogSourceWithProgress } from '../output/audit-logs.ts';
+import { auditSourceOf } from '../output/audit-logs.ts';
 
 interface FenceSuggestOptions extends LockArgumentOptions {
   /** A file, or `-` for standard input. */
@@ -20,23 +20,19 @@ export async function runFenceSuggestCommand(
   options: FenceSuggestOptions,
   io: CommandIo = processIo(),
 ): Promise<number> {
-  const { lock, config } = parseLockAndLoadKubeconfig(options);
+  const { lock, config } = locateLock(options);
   const readEvents = options.auditLog === undefined ? null : readerOf(options.auditLog, io);
   return withKubeClient(config, async (client) => {
     const { fence, notes } = await suggestFence(client, config, lock, readEvents);
     for (const note of notes) io.stderr.write(`lockwarden: ${printable(note)}\n`);
-    io.stdout.write(formatAsJsonOrYaml(fence, 'yaml'));
+    io.stdout.write(formatData(fence, 'yaml'));
     return 0;
   });
 }
 
 function readerOf(file: string, io: CommandIo): AuditEventReader {
   return async (user, onEvent) => {
-    const counts = await readAuditLogs(
-      auditLogSourceWithProgress([file], io),
-      auditFilterForUser(user),
-      onEvent,
-    );
-    if (counts.damaged.count > 0) throw unusableLogError([file], describeDamagedAuditEvents(counts));
+    const counts = await readAuditLogs(auditSourceOf([file], io), auditFilterForUser(user), onEvent);
+    if (counts.damaged.count > 0) throw unusableLogError([file], describeDamagedEvents(counts));
   };
 }

@@ -14,28 +14,25 @@ import type { KubeClient } from '../../kube-client/client.ts';
 import { resolveHolderPod } from '../../core/holder-pod.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { usageError } from '../../runtime/errors.ts';
-import { lockFenceKindDefinition, type LockFenceObject } from '../../features/fences/api.ts';
-import { describeFenceProtectionGap, impersonationProtectionGapOf } from '../../features/fences/gaps.ts';
+import { lockFenceKind, type LockFenceObject } from '../../features/fences/api.ts';
+import { describeFenceGap, impersonationGapOf } from '../../features/fences/gaps.ts';
 import type { FencedServiceAccount } from '../../features/fences/impersonation.ts';
 import { quoteUntrustedText } from '../../core/message.ts';
 import {
-  workloadHolderIdentityPattern,
-  identityStartsWithPodName,
+  holderIdentityPattern,
+  startsWithPodName,
   podNameLengthMax,
   workloadNameLengthMax,
-  possibleWorkloadNamesOfPod,
+  possibleWorkloadsOf,
 } from '../../features/fences/pods.ts';
-import { suggestFenceFromObservedWrites } from '../../features/fences/suggest.ts';
+import { fenceForWrites } from '../../features/fences/suggest.ts';
 import type { FenceProposal } from '../../features/fences/suggested-entries.ts';
 import { apiVersion } from '../../policy/api.ts';
 import { printable } from '../../text/print/text.ts';
-import { AuditLogPodRequestReader } from '../../inspect/audit-logs/audit-pods.ts';
-import {
-  impersonationUnknownMessage,
-  canFencedAccountImpersonate,
-} from '../../inspect/cluster/impersonation.ts';
-import { CandidatePodWriteCollector, type CurrentElectionState } from './pod-writes.ts';
-import { proposeFenceFromRbacRules } from './writable.ts';
+import { PodRequestReader } from '../../inspect/audit-logs/audit-pods.ts';
+import { impersonationUnknownMessage, canImpersonate } from '../../inspect/cluster/impersonation.ts';
+import { PodWriteCollector, type CurrentElectionState } from './pod-writes.ts';
+import { proposeFromRbac } from './writable.ts';
 import type { AuditEvent } from '../../inspect/audit-logs/audit-check.ts';
 
 interface FenceSuggestion {
@@ -66,7 +63,7 @@ export async function suggestFence(
   const user = `system:serviceaccount:${namespace}:${serviceAccount}`;
   const { writes, notes } =
     readEvents === null
-      ? await proposeFenceFromRbacRules(client, config, user, namespace)
+      ? await proposeFromRbac(client, config, user, namespace)
       : await proposalFromLog(readEvents, user, election);
   if (writes.length === 0) {
     const why =
@@ -87,7 +84,7 @@ export async function suggestFence(
   const spec = { lock: name, candidates, writes, enforcement: 'Warn' };
   const gaps = await impersonationNotes(client, config, { namespace, candidates, writes });
   return {
-    fence: { apiVersion, kind: lockFenceKindDefinition.kind, metadata, spec },
+    fence: { apiVersion, kind: lockFenceKind.kind, metadata, spec },
     notes: [...notes, ...gaps, nextStep],
   };
 }
@@ -97,10 +94,10 @@ async function impersonationNotes(
   config: KubeConfig,
   fence: FencedServiceAccount,
 ): Promise<readonly string[]> {
-  const mayImpersonate = await canFencedAccountImpersonate(client, fence, config);
+  const mayImpersonate = await canImpersonate(client, fence, config);
   if (mayImpersonate === false) return [];
   return [
-    `this fence: ${mayImpersonate ? describeFenceProtectionGap(impersonationProtectionGapOf(fence)) : impersonationUnknownMessage}`,
+    `this fence: ${mayImpersonate ? describeFenceGap(impersonationGapOf(fence)) : impersonationUnknownMessage}`,
   ];
 }
 
@@ -115,8 +112,8 @@ async function proposalFromLog(
   user: string,
   election: CurrentElectionState,
 ): Promise<FenceProposal> {
-  const log = new CandidatePodWriteCollector(election);
-  const audit = new AuditLogPodRequestReader((request, standing) => log.add(request, standing));
+  const log = new PodWriteCollector(election);
+  const audit = new PodRequestReader((request, standing) => log.add(request, standing));
   await readEvents(user, (event) => audit.read(event));
   audit.end();
   if (log.eventsOfPods === 0) {
@@ -130,7 +127,7 @@ async function proposalFromLog(
       `${why}. Leave out --audit-log to get a fence from the permissions of the ServiceAccount`,
     );
   }
-  const { writes, notes } = suggestFenceFromObservedWrites(election.namespace, log.writes);
+  const { writes, notes } = fenceForWrites(election.namespace, log.writes);
   return { writes, notes: log.showsHolders ? notes : [...notes, noHolders] };
 }
 
@@ -159,13 +156,13 @@ async function readElection(
   const nameOf = (each: Pod): string => each.metadata?.name ?? '';
   // Prefer the longest matching pod name: the identity `operator-0-backup-0` also begins with the name of the pod `operator-0`.
   const [found] = pods
-    .filter((each) => identityStartsWithPodName(nameOf(each), own.identity))
+    .filter((each) => startsWithPodName(nameOf(each), own.identity))
     .sort((a, b) => nameOf(b).length - nameOf(a).length);
   if (found === undefined) throw unfenceable(lock, whyNoPod(own.identity, namespace, pods));
   const pod = nameOf(found);
-  const [workload] = possibleWorkloadNamesOfPod(pod);
+  const [workload] = possibleWorkloadsOf(pod);
   if (workload === undefined) throw unfenceable(lock, whyNoWorkload(pod));
-  const isOfWorkload = new RegExp(workloadHolderIdentityPattern(workload));
+  const isOfWorkload = new RegExp(holderIdentityPattern(workload));
   if (!isOfWorkload.test(own.identity))
     throw unfenceable(
       lock,
@@ -192,7 +189,7 @@ function whyNoPod(identity: string, namespace: string, pods: readonly Pod[]): st
   const holder = `its holder ${quoteUntrustedText(identity)}`;
   const nodes = pods.map((pod) => pod.spec?.nodeName ?? '').filter((name) => name !== '');
   // A holder's identity may have only the first DNS label of a node's name, because that is often the node's host name.
-  const node = nodes.find((name) => identityStartsWithPodName(name.split('.')[0] ?? name, identity));
+  const node = nodes.find((name) => startsWithPodName(name.split('.')[0] ?? name, identity));
   if (node !== undefined)
     return `${holder} is named after the node \`${node}\`, and a fence recognises only the names of pods`;
   if (resolveHolderPod({ namespace, name: '' }, identity)?.certainty !== 'likely')

@@ -3,16 +3,16 @@ import type { KubeConfig } from '@kubernetes/client-node';
 import { selfSubjectRulesReviews } from '../../kube-client/resources.ts';
 import { create, getApiGroups } from '../../kube-client/requests.ts';
 import { createKubeClient, type KubeClient } from '../../kube-client/client.ts';
-import { isKubeErrorOfKind } from '../../kube-client/errors.ts';
+import { isKubeError } from '../../kube-client/errors.ts';
 import { readServedResources, type ServedResource } from '../../features/fences/served.ts';
 import { certificateWritesCaveat } from '../../features/fences/suggest.ts';
 import {
-  suggestFenceForResources,
+  fenceForResources,
   isBuiltInApiGroup,
   type FenceProposal,
 } from '../../features/fences/suggested-entries.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
-import { joinAsEnglishList } from '../../text/print/words.ts';
+import { joinWords } from '../../text/print/words.ts';
 import { isWriteVerb } from '../../inspect/audit-logs/audit-event.ts';
 
 /** An RBAC rule that allows writes. */
@@ -23,7 +23,7 @@ type Rule = Readonly<Record<'apiGroups' | 'resources', readonly string[]>>;
  *
  * @throws KubeError, or LockwardenError if it may not be impersonated
  */
-export async function proposeFenceFromRbacRules(
+export async function proposeFromRbac(
   client: KubeClient,
   config: KubeConfig,
   user: string,
@@ -35,7 +35,7 @@ export async function proposeFenceFromRbacRules(
   const all = hasWildcard ? [...named, ...(await readGroups(client))] : named;
   const apiGroups = [...new Set(all)].filter((group) => group !== '*' && !isBuiltInApiGroup(group));
   const served = await readServedResources(client, [{ writes: [{ apiGroups, resources: ['*'] }] }]);
-  const { writes, notes } = suggestFenceForResources(
+  const { writes, notes } = fenceForResources(
     apiGroups.flatMap((apiGroup) =>
       [...(served.get(apiGroup)?.values() ?? [])]
         .filter((resource) => isStored(resource) && rules.some((rule) => allows(rule, apiGroup, resource)))
@@ -51,7 +51,7 @@ export async function proposeFenceFromRbacRules(
     hasWildcard &&
       'a role allows writes in every API group, so the custom resources of other programs count too. Remove those that the leader does not write, because a fence slows down every write that it covers',
     missing.length > 0 &&
-      `these API groups are left out, because they are not installed or did not answer: ${joinAsEnglishList(missing)}`,
+      `these API groups are left out, because they are not installed or did not answer: ${joinWords(missing)}`,
   ];
   return { writes, notes: [...caveats.filter((each) => each !== false), ...notes] };
 }
@@ -70,7 +70,7 @@ async function readRules(
       .map(({ apiGroups = [], resources = [] }) => ({ apiGroups, resources }));
     return { rules, isIncomplete: status?.incomplete === true };
   } catch (cause) {
-    if (!isKubeErrorOfKind(cause, 'forbidden')) throw cause;
+    if (!isKubeError(cause, 'forbidden')) throw cause;
     const message = `the permissions of \`${user}\` cannot be read: ${cause.message}. With --audit-log, that is not needed`;
     throw new LockwardenError('PermissionMissing', message, { cause });
   } finally {

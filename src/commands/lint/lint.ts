@@ -1,14 +1,14 @@
 /** `lockwarden lint`: reports mistakes in policies, with file and line. */
 import { usageError } from '../../runtime/errors.ts';
 import { lintFences } from '../../features/fences/lint.ts';
-import { throwUnlessExportOfNoPolicies } from '../../text/input/looks-like.ts';
+import { requireEmptyExport } from '../../text/input/looks-like.ts';
 import { lint as lintFiles } from '../../features/lint/lint.ts';
-import { formatAsJsonOrYaml } from '../../text/print/data.ts';
-import { printable, escapeCiWorkflowCommands } from '../../text/print/text.ts';
+import { formatData } from '../../text/print/data.ts';
+import { printable, escapeCiCommands } from '../../text/print/text.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import { parseFlagChoice } from '../cli/choice.ts';
 import { processIo, type CommandIo } from '../cli/io.ts';
-import { readPolicyFilesAndFolders } from '../cli/policy-files.ts';
+import { readPolicyFiles } from '../cli/policy-files.ts';
 
 interface LintOptions {
   /** Files or folders; `-` is standard input. */
@@ -27,17 +27,17 @@ export async function runLintCommand(options: LintOptions, io: CommandIo = proce
   const format = parseFlagChoice('--output', options.output, ['text', 'json']);
   if (options.files.length === 0)
     throw usageError('there is nothing to check: name files or folders, or `-` for standard input');
-  const files = await readPolicyFilesAndFolders(options.files, io.stdin);
+  const files = await readPolicyFiles(options.files, io.stdin);
   const { policies, findings: inPolicies } = lintFiles(files, options.lockwardenNamespace);
   const { fences, findings: inFences } = lintFences(files);
   const findings = [...inPolicies, ...inFences];
   const errors = findings.filter(({ severity }) => severity === 'error').length;
   const warnings = findings.filter(({ severity }) => severity === 'warning').length;
-  if (policies + fences + errors === 0) throwUnlessExportOfNoPolicies(files);
+  if (policies + fences + errors === 0) requireEmptyExport(files);
 
   if (format === 'json') {
     io.stdout.write(
-      formatAsJsonOrYaml({ findings, files: files.length, policies, fences, errors, warnings }, 'json'),
+      formatData({ findings, files: files.length, policies, fences, errors, warnings }, 'json'),
     );
   } else {
     const andFences = fences === 0 ? '' : ` and ${countWithNoun(fences, 'fence')}`;
@@ -46,7 +46,7 @@ export async function runLintCommand(options: LintOptions, io: CommandIo = proce
     for (const { file, line, column, severity, rule, message, suggestion } of findings) {
       const title = `${file}:${line}:${column}: ${severity}: ${message} [${rule}]`;
       for (const line of [title, `  ${suggestion}`])
-        io.stdout.write(`${escapeCiWorkflowCommands(printable(line))}\n`);
+        io.stdout.write(`${escapeCiCommands(printable(line))}\n`);
     }
   }
   return errors === 0 ? 0 : 1;

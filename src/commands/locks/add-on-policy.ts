@@ -9,7 +9,7 @@ import type { PolicyStore } from '../../policy/store.ts';
 const namesMax = 64;
 
 /** Null if there are no locks. The policies list full names, because a pattern could match a lock of a provider's control plane. */
-export function kubeSystemAddOnPolicyYaml(locks: readonly LockRow[], store: PolicyStore): string | null {
+export function addOnPolicyYaml(locks: readonly LockRow[], store: PolicyStore): string | null {
   const refs = unusedRefs(store);
   const documents = [...Map.groupBy(locks, (_, index) => Math.floor(index / namesMax)).values()].map(
     (some) => {

@@ -1,25 +1,22 @@
 /** Builds the report of `lockwarden locks` from a snapshot of the cluster. Pure. */
 import type { FindingCode } from '../../inspect/locks/finding-codes.ts';
-import { assessCluster, worstProblemAffectingAllLocks } from '../../inspect/cluster/assessment.ts';
+import { assessCluster, worstGeneralProblem } from '../../inspect/cluster/assessment.ts';
 import type { ClusterProblem } from '../../inspect/cluster/causes.ts';
 import type { LockwardenHealth } from '../../inspect/cluster/health.ts';
 import type { UnreadData } from '../../inspect/cluster/limits.ts';
-import {
-  locksWithRejectedCandidatesIn,
-  type LockWithRejectedCandidates,
-} from '../../inspect/cluster/lockouts.ts';
+import { lockedOutLocksIn, type LockedOutLock } from '../../inspect/cluster/lockouts.ts';
 import { policyProblemsIn, type PolicyProblem } from '../../inspect/cluster/policy-problems.ts';
 import type { LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
-import { unreadDataOfSnapshot, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
+import { unreadDataOf, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
 import { unmatchedPoliciesIn, type UnmatchedPolicy } from '../../inspect/cluster/unmatched-policies.ts';
-import { kubeSystemAddOnPolicyYaml } from './add-on-policy.ts';
+import { addOnPolicyYaml } from './add-on-policy.ts';
 
 export interface LockListing {
   readonly rows: readonly LockRow[];
   readonly state: LockwardenHealth['state'];
   /** The worst problem that weakens the protection of all locks. */
   readonly cause: ClusterProblem | null;
-  readonly lockedOut: readonly LockWithRejectedCandidates[];
+  readonly lockedOut: readonly LockedOutLock[];
   readonly unmatchedPolicies: readonly UnmatchedPolicy[];
   readonly policyProblems: readonly PolicyProblem[];
   /** Null means all. */
@@ -48,18 +45,17 @@ export function lockListingOf(snapshot: ClusterSnapshot, namespace: string | nul
   return {
     rows,
     state: own.state,
-    cause: worstProblemAffectingAllLocks(causes),
-    lockedOut: locksWithRejectedCandidatesIn(snapshot, rows, namespace),
+    cause: worstGeneralProblem(causes),
+    lockedOut: lockedOutLocksIn(snapshot, rows, namespace),
     unmatchedPolicies: unmatchedPoliciesIn(snapshot, rows, namespace),
     policyProblems: policyProblemsIn(context.policies, namespace),
     namespace,
     ownNamespace,
-    limits: unreadDataOfSnapshot(snapshot),
+    limits: unreadDataOf(snapshot),
     // Replicas watch all renewals, and report problems in Events.
     needWatch: ['Running', 'Suspended'].includes(own.state) ? [] : unreported(rows),
     blindSpots: rejectsSecondPods ? [...findings.blindSpots, secondPods] : findings.blindSpots,
-    addOnPolicy:
-      errors.length === 0 ? kubeSystemAddOnPolicyYaml(rows.filter(isAddOnLockWithoutPolicy), store) : null,
+    addOnPolicy: errors.length === 0 ? addOnPolicyYaml(rows.filter(isUncoveredAddOn), store) : null,
   };
 }
 
@@ -72,6 +68,6 @@ function unreported(rows: readonly LockRow[]): readonly FindingCode[] {
   return (['shared-identity', 'near-miss'] as const).filter((code) => !reported.has(code));
 }
 
-export function isAddOnLockWithoutPolicy(row: LockRow): boolean {
+export function isUncoveredAddOn(row: LockRow): boolean {
   return row.enforcement === null && row.hasLease && row.isAddOn === true;
 }

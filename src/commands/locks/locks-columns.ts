@@ -1,30 +1,26 @@
 /** The columns of the table that `lockwarden locks` prints. */
 import type { LockRef } from '../../core/lock.ts';
 import { formatTimeSpan } from '../../core/span.ts';
-import { isPodGuessedAcrossNamespaces } from '../../inspect/cluster/pods/pod-index.ts';
-import {
-  problemsOfLockRow,
-  findingsToPrintForLock,
-  type LockRow,
-} from '../../inspect/cluster/rows/lock-rows.ts';
+import { isGuessedElsewhere } from '../../inspect/cluster/pods/pod-index.ts';
+import { rowProblemsOf, shownFindingsOf, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
 import { protectionStates } from '../../features/protection/protection.ts';
 import { clockOffsetCell, durationCell, emptyCell } from '../../text/print/cells.ts';
 import type { Column } from '../../text/print/table.ts';
 import { colourOfFinding } from '../output/finding-text.ts';
 
 /** One update of `--watch`. */
-export type ChangedOrDeletedLockRow = LockRow | (LockRef & { readonly deleted: true });
+export type RowUpdate = LockRow | (LockRef & { readonly deleted: true });
 
 const renewed: Column<LockRow> = ['RENEWED', ageCell];
 const protection: Column<LockRow> = ['PROTECTION', protectionCell];
 const findings: Column<LockRow> = [
   'FINDINGS',
   (row) =>
-    findingsToPrintForLock(row)
+    shownFindingsOf(row)
       .map(({ code }) => code)
       .join(',') || emptyCell,
   // The first problem is the most severe.
-  (row) => problemsOfLockRow(row).map(({ code }) => colourOfFinding(code))[0] ?? null,
+  (row) => rowProblemsOf(row).map(({ code }) => colourOfFinding(code))[0] ?? null,
 ];
 
 /** HOLDER shows the pod if it is known, which says more than the identity and is shorter. */
@@ -48,16 +44,13 @@ const wide: readonly Column<LockRow>[] = [
   findings,
 ];
 
-export function locksTableColumns(
-  isWide: boolean,
-  allNamespaces: boolean,
-): readonly Column<ChangedOrDeletedLockRow>[] {
-  const ofLock = (isWide ? wide : narrow).map(([title, text, style]): Column<ChangedOrDeletedLockRow> => [
+export function locksTableColumns(isWide: boolean, allNamespaces: boolean): readonly Column<RowUpdate>[] {
+  const ofLock = (isWide ? wide : narrow).map(([title, text, style]): Column<RowUpdate> => [
     title,
     (row) => ('deleted' in row ? (title === 'PROTECTION' ? '(deleted)' : '') : text(row)),
     (row) => ('deleted' in row ? null : (style?.(row) ?? null)),
   ]);
-  const namespace: Column<ChangedOrDeletedLockRow> = ['NAMESPACE', (row) => row.namespace];
+  const namespace: Column<RowUpdate> = ['NAMESPACE', (row) => row.namespace];
   return [...(allNamespaces ? [namespace] : []), ['LOCK', lockKindSlashName], ...ofLock];
 }
 
@@ -79,7 +72,7 @@ export function protectionCell({ protection, hasLease }: LockRow): string {
 function podCell({ pod, namespace }: LockRow): string {
   if (pod === null) return emptyCell;
   const name = pod.namespace === namespace ? pod.name : `${pod.namespace}/${pod.name}`;
-  if (isPodGuessedAcrossNamespaces(pod, namespace))
+  if (isGuessedElsewhere(pod, namespace))
     return `${name} (${pod.state === 'gone' ? 'a guess, gone' : 'a guess'})`;
   return { runs: name, gone: `${name} (gone)`, unknown: `${name} (?)` }[pod.state];
 }

@@ -1,47 +1,47 @@
 /** The sentences around the table of `lockwarden locks`. */
 import { describeLock } from '../../core/lock.ts';
-import { describeProtectionGap, protectionGapGroupingKey } from '../../features/protection/gaps.ts';
+import { describeGap, gapKey } from '../../features/protection/gaps.ts';
 import {
   describeProtectionCounts,
   emptyProtectionCounts,
   type ProtectionState,
 } from '../../features/protection/protection.ts';
-import { listAddOnLocksCommand, addOnNamespace, kubeSystemWebhookWarning } from '../../policy/add-ons.ts';
+import { addOnLocksCommand, addOnNamespace, kubeSystemWebhookWarning } from '../../policy/add-ons.ts';
 import { countWithNoun, uncapitalised } from '../../text/print/words.ts';
-import { rejectedCandidatesProblem } from '../../inspect/cluster/causes.ts';
-import { isAbandonedLock, problemsOfLockRow, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
-import { isAddOnLockWithoutPolicy, type LockListing } from './lock-listing.ts';
+import { lockoutProblem } from '../../inspect/cluster/causes.ts';
+import { isAbandonedLock, rowProblemsOf, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
+import { isUncoveredAddOn, type LockListing } from './lock-listing.ts';
 
 /** Such as the Leases of nodes, of the control plane and of lockwarden itself. */
-export function isLockExcludedByDesign(row: LockRow): boolean {
-  return row.arePoliciesKnown && row.enforcement === null && row.hasLease && !isAddOnLockWithoutPolicy(row);
+export function isExcludedByDesign(row: LockRow): boolean {
+  return row.arePoliciesKnown && row.enforcement === null && row.hasLease && !isUncoveredAddOn(row);
 }
 
 /** The policy is long, so it is printed only if the user lists `kube-system`. It is not indented, so that users can copy it. */
-export function excludedAddOnLocksAdvice(
+export function addOnAdvice(
   rows: readonly LockRow[],
   policy: string | null,
   namespace: string | null,
 ): readonly string[] {
   if (policy === null) return [];
   const locks = countWithNoun(
-    rows.filter(isAddOnLockWithoutPolicy).length,
+    rows.filter(isUncoveredAddOn).length,
     'lock of an add-on is',
     'locks of add-ons are',
   );
   const fact = `${locks} excluded, like all of ${addOnNamespace}.`;
-  if (namespace === null) return [`${fact} \`${listAddOnLocksCommand}\` prints a policy.`];
+  if (namespace === null) return [`${fact} \`${addOnLocksCommand}\` prints a policy.`];
   return [fact, kubeSystemWebhookWarning, 'This policy covers no other lock:', '', policy.trimEnd()];
 }
 
-export function locksTableHeadline(listing: LockListing): string {
+export function locksHeadline(listing: LockListing): string {
   const { rows, cause, lockedOut, namespace, limits, policyProblems } = listing;
-  const noLeader = rejectedCandidatesProblem({ lockedOut })?.headline;
+  const noLeader = lockoutProblem({ lockedOut })?.headline;
   if (noLeader != null) return noLeader;
   const locks = `${countWithNoun(rows.length, 'lock')}${namespace === null ? '' : ` of ${namespace}`}`;
   const ofLocks = (some: readonly LockRow[], one: string, many = one): string | null =>
     some.length === 0 ? null : `${some.length} of ${locks} ${some.length === 1 ? one : many}.`;
-  const troubled = rows.filter((row) => problemsOfLockRow(row).length > 0);
+  const troubled = rows.filter((row) => rowProblemsOf(row).length > 0);
   const problems = ofLocks(troubled, 'has a problem', 'have problems');
   const [first] = policyProblems;
   const locksOut =
@@ -60,7 +60,7 @@ export function locksTableHeadline(listing: LockListing): string {
     `No problem was found in ${locks}${limits.length === 0 ? '' : ', but not everything could be checked'}.`;
   const counts = emptyProtectionCounts();
   for (const row of rows)
-    if (row.protection !== null && row.hasLease && !isLockExcludedByDesign(row)) counts[row.protection] += 1;
+    if (row.protection !== null && row.hasLease && !isExcludedByDesign(row)) counts[row.protection] += 1;
   const parts = [
     describeProtectionCounts(counts),
     leaseless.length === 0 ? '' : `${leaseless.length} without a lease`,
@@ -70,7 +70,7 @@ export function locksTableHeadline(listing: LockListing): string {
 
 function canBeStolen(row: LockRow): boolean {
   const isOpen = ![null, 'Enforcing', 'FailingClosed'].includes(row.protection);
-  return isOpen && row.hasLease && !isLockExcludedByDesign(row);
+  return isOpen && row.hasLease && !isExcludedByDesign(row);
 }
 
 /** Explains why the table calls locks protected although the headline reports a cluster-wide problem. Empty if the two agree. */
@@ -99,10 +99,7 @@ function mildRulesOf({ protection, gaps }: LockRow): string | undefined {
   return protection !== null && gaps?.[0]?.cause === 'MildRule' ? mildStates[protection] : undefined;
 }
 
-export function whyLocksCanBeStolenLines(
-  rows: readonly LockRow[],
-  nameOf: (row: LockRow) => string,
-): readonly string[] {
+export function theftLines(rows: readonly LockRow[], nameOf: (row: LockRow) => string): readonly string[] {
   const gaps = rows.flatMap((row) =>
     (row.gaps ?? [])
       // The first theft is the easiest. `lockwarden explain` shows all.
@@ -113,8 +110,8 @@ export function whyLocksCanBeStolenLines(
         const mild = mildRulesOf(row);
         return {
           row,
-          key: mild ?? protectionGapGroupingKey(gap),
-          why: mild ?? describeProtectionGap(gap).why,
+          key: mild ?? gapKey(gap),
+          why: mild ?? describeGap(gap).why,
         };
       }),
   );
@@ -133,14 +130,14 @@ export function policyStep({ policyProblems = [], unmatchedPolicies = [] }: Poli
   return first === undefined ? null : `check ${first.policy}, for the reason above.`;
 }
 
-export function nextStepAdviceForLocks(
+export function locksNextStep(
   listing: Policies & Pick<LockListing, 'rows' | 'state' | 'cause' | 'lockedOut' | 'namespace'>,
 ): string {
   const { rows, state, cause, lockedOut, namespace } = listing;
-  const noLeader = rejectedCandidatesProblem({ lockedOut });
+  const noLeader = lockoutProblem({ lockedOut });
   if (noLeader !== null) return uncapitalised(noLeader.remedy);
   // `untimed` gets no advice, because no setting can protect such a lock.
-  const problems = rows.flatMap(problemsOfLockRow).filter(({ code }) => code !== 'untimed');
+  const problems = rows.flatMap(rowProblemsOf).filter(({ code }) => code !== 'untimed');
   const isBroken = state === 'Down' || state === 'Elsewhere';
   const ofPolicy = policyStep(listing);
   if (!isBroken && ofPolicy !== null && listing.policyProblems?.[0]?.condition === 'LocksOut')
@@ -153,9 +150,9 @@ export function nextStepAdviceForLocks(
   const exposed = rows.find(
     (row) => row.protection !== 'Enforcing' && row.hasLease && row.enforcement !== null,
   );
-  if (exposed === undefined && rows.some(isAddOnLockWithoutPolicy))
+  if (exposed === undefined && rows.some(isUncoveredAddOn))
     return namespace === null
-      ? `\`${listAddOnLocksCommand}\` shows how to protect the add-ons.`
+      ? `\`${addOnLocksCommand}\` shows how to protect the add-ons.`
       : 'to protect the add-ons, give the policy above to `kubectl apply -f -`.';
   if (exposed === undefined) return stepWithoutProblem(rows, namespace);
   return exposed.policies.length === 0 && mildRulesOf(exposed) !== undefined
@@ -167,12 +164,12 @@ function stepWithoutProblem(rows: readonly LockRow[], namespace: string | null):
   if (rows.some(isAbandonedLock))
     return `${diagnoseCommand(namespace)} shows whether a pod fails to take an abandoned lock.`;
   // Every cluster has the Leases of nodes, the control plane and lockwarden.
-  const hasNoLock = namespace === null && rows.every(isLockExcludedByDesign);
-  return hasNoLock ? adviceWhenNoLockFound(namespace) : 'nothing needs to be done.';
+  const hasNoLock = namespace === null && rows.every(isExcludedByDesign);
+  return hasNoLock ? missingLockAdvice(namespace) : 'nothing needs to be done.';
 }
 
 /** A program that may not create its lock reports that only in its own log. */
-export function adviceWhenNoLockFound(namespace: string | null): string {
+export function missingLockAdvice(namespace: string | null): string {
   return `if you miss a lock, ${diagnoseCommand(namespace)} finds the pods that fail to create one.`;
 }
 

@@ -1,46 +1,42 @@
 /** Prints the output of `lockwarden locks` as a table, JSON, YAML or a list of names. */
 import { describeLock } from '../../core/lock.ts';
 import { addOnNamespace, kubeSystemWebhookWarning } from '../../policy/add-ons.ts';
-import { formatAsJsonOrYaml, formatJsonOrYamlStreamItem } from '../../text/print/data.ts';
+import { formatData, formatStreamItem } from '../../text/print/data.ts';
 import { Table } from '../../text/print/table.ts';
 import {
   createTextStyler,
   supportsColour,
-  terminalWidthOrDefault,
+  terminalWidth,
   type TextStyler,
 } from '../../text/print/terminal.ts';
 import { printable } from '../../text/print/text.ts';
 import type { FindingCode } from '../../inspect/locks/finding-codes.ts';
-import { describeUnreadData, unreadDataWarningLines, type UnreadData } from '../../inspect/cluster/limits.ts';
-import {
-  problemsOfLockRow,
-  findingsToPrintForLock,
-  type LockRow,
-} from '../../inspect/cluster/rows/lock-rows.ts';
-import { isCausedByLockwardenOutage } from '../../inspect/cluster/rows/row-findings.ts';
+import { describeUnreadData, unreadDataLines, type UnreadData } from '../../inspect/cluster/limits.ts';
+import { rowProblemsOf, shownFindingsOf, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
+import { isDueToOwnOutage } from '../../inspect/cluster/rows/row-findings.ts';
 import { describeUnmatchedPolicy } from '../../inspect/cluster/unmatched-policies.ts';
 import type { LockListing } from './lock-listing.ts';
 import type { CommandIo } from '../cli/io.ts';
 import {
   forcedReleaseAdvice,
   formatLockFindings,
-  recommendedPolicyYamlLines,
+  findingPolicyLines,
   formatFindingRemedy,
-  fenceAdviceForSplitBrain,
+  splitBrainAdvice,
   colourOfFinding,
-  excludedLocksSummaryLine,
+  excludedLocksLine,
 } from '../output/finding-text.ts';
 import { joinParagraphs } from '../output/report-text.ts';
-import { locksTableColumns, lockKindSlashName, type ChangedOrDeletedLockRow } from './locks-columns.ts';
+import { locksTableColumns, lockKindSlashName, type RowUpdate } from './locks-columns.ts';
 import {
-  excludedAddOnLocksAdvice,
+  addOnAdvice,
   uncertainProtectionNote,
-  locksTableHeadline,
-  whyLocksCanBeStolenLines,
-  isLockExcludedByDesign,
+  locksHeadline,
+  theftLines,
+  isExcludedByDesign,
   durationlessLocksNote,
-  nextStepAdviceForLocks,
-  adviceWhenNoLockFound,
+  locksNextStep,
+  missingLockAdvice,
   policyStep,
 } from './locks-summary.ts';
 
@@ -57,7 +53,7 @@ const ranks: Readonly<Record<LocksPrinterOptions['sortBy'], (row: LockRow) => nu
   age: ({ renewedAgoMs }) => -(renewedAgoMs?.min ?? -1),
   lease: ({ leaseDurationMs }) => leaseDurationMs ?? Number.MAX_VALUE,
   changes: ({ transitions }) => -(transitions ?? -1),
-  findings: (row) => -problemsOfLockRow(row).length,
+  findings: (row) => -rowProblemsOf(row).length,
 };
 
 /** LIMIT: the first few clauses of a policy's condition fit into this length. `-o json` has all. */
@@ -67,7 +63,7 @@ const policyLineMax = 1_024;
 export class LocksPrinter {
   readonly #options: LocksPrinterOptions;
   readonly #io: CommandIo;
-  readonly #table: Table<ChangedOrDeletedLockRow>;
+  readonly #table: Table<RowUpdate>;
   readonly #paint: TextStyler;
   readonly #printedLimits = new Set<string>();
   #printedRows: ReadonlyMap<string, LockRow> = new Map();
@@ -80,7 +76,7 @@ export class LocksPrinter {
     const isWide = options.output === 'wide';
     const fit = isWide
       ? undefined
-      : { width: terminalWidthOrDefault(io.stdout), shorten: ['HOLDER'], omit: ['RENEWED', 'HOLDER'] };
+      : { width: terminalWidth(io.stdout), shorten: ['HOLDER'], omit: ['RENEWED', 'HOLDER'] };
     this.#table = new Table(locksTableColumns(isWide, options.allNamespaces), { colour, fit });
   }
 
@@ -94,7 +90,7 @@ export class LocksPrinter {
       const addOns = policy !== null && { addOns: { policy, caveat: kubeSystemWebhookWarning } };
       const unmatched = unmatchedPolicies.length > 0 && { unmatchedPolicies };
       stdout.write(
-        formatAsJsonOrYaml(
+        formatData(
           {
             locks,
             limits: limits.map(describeUnreadData),
@@ -118,17 +114,16 @@ export class LocksPrinter {
     this.#printedRows = byLock(locks);
     // An empty table can hide a problem: a lock that no candidate is able to take has no row if it was deleted or never created.
     const hasOnlyLockouts = isTable && !isText && lockedOut.length > 0;
-    if (hasOnlyLockouts) stdout.write(`${printable(locksTableHeadline(listing))}\n`);
+    if (hasOnlyLockouts) stdout.write(`${printable(locksHeadline(listing))}\n`);
     else if (locks.length === 0)
       stderr.write(namespace === null ? 'No locks found\n' : `No locks found in ${namespace} namespace.\n`);
     if (isTable && !isText) for (const line of policyLines(listing)) stdout.write(`${line}\n`);
     this.printLimits(limits);
     // Last, so that on a terminal the advice follows the warnings about unread data.
-    if ((isText || hasOnlyLockouts) && !watch)
-      stdout.write(`Next: ${printable(nextStepAdviceForLocks(shown))}\n`);
+    if ((isText || hasOnlyLockouts) && !watch) stdout.write(`Next: ${printable(locksNextStep(shown))}\n`);
     // Without locks, the advice goes to standard error, because scripts take empty output for an empty list, as with kubectl.
     else if (isTable && !watch)
-      stderr.write(`Next: ${policyStep(listing) ?? adviceWhenNoLockFound(namespace)}\n`);
+      stderr.write(`Next: ${policyStep(listing) ?? missingLockAdvice(namespace)}\n`);
   }
 
   printChanges(rows: readonly LockRow[]): void {
@@ -136,7 +131,7 @@ export class LocksPrinter {
     const changed = rows.filter((row) => hasChanged(row, this.#printedRows.get(describeLock(row))));
     const deleted = [...this.#printedRows.values()]
       .filter((row) => !current.has(describeLock(row)))
-      .map(({ kind, namespace, name }): ChangedOrDeletedLockRow => ({
+      .map(({ kind, namespace, name }): RowUpdate => ({
         kind,
         namespace,
         name,
@@ -149,8 +144,7 @@ export class LocksPrinter {
   /** Prints each warning only once. */
   printLimits(limits: readonly UnreadData[]): void {
     const unprinted = limits.filter((each) => !this.#printedLimits.has(describeUnreadData(each)));
-    for (const line of unreadDataWarningLines(unprinted))
-      this.#io.stderr.write(`lockwarden: ${printable(line)}\n`);
+    for (const line of unreadDataLines(unprinted)) this.#io.stderr.write(`lockwarden: ${printable(line)}\n`);
     for (const each of unprinted) this.#printedLimits.add(describeUnreadData(each));
   }
 
@@ -160,17 +154,17 @@ export class LocksPrinter {
   }
 
   /** In a table, the row is followed by a sentence about each new problem. */
-  #format(change: ChangedOrDeletedLockRow): string {
+  #format(change: RowUpdate): string {
     const { output } = this.#options;
-    if (output === 'json' || output === 'yaml') return formatJsonOrYamlStreamItem(change, output);
+    if (output === 'json' || output === 'yaml') return formatStreamItem(change, output);
     if (output === 'name') return `${lockKindSlashName(change)}\n`;
     const known = codesOf(this.#printedRows.get(describeLock(change)));
-    const sentences = ('deleted' in change ? [] : findingsToPrintForLock(change))
+    const sentences = ('deleted' in change ? [] : shownFindingsOf(change))
       .filter(({ code }) => !known.includes(code))
       .flatMap((each) => [
         `  ${this.#paint(colourOfFinding(each.code), each.code)}: ${each.message}`,
         ...formatFindingRemedy(each),
-        ...recommendedPolicyYamlLines([each]),
+        ...findingPolicyLines([each]),
       ]);
     return `${this.#table.print([change])}${sentences.map((line) => `${line}\n`).join('')}`;
   }
@@ -179,31 +173,30 @@ export class LocksPrinter {
     const { rows, state, namespace, needWatch, blindSpots, addOnPolicy } = listing;
     const { output, allNamespaces, watch } = this.#options;
     const nameOf = allNamespaces ? describeLock : lockKindSlashName;
-    const isQuiet = (row: LockRow): boolean =>
-      isLockExcludedByDesign(row) && findingsToPrintForLock(row).length === 0;
+    const isQuiet = (row: LockRow): boolean => isExcludedByDesign(row) && shownFindingsOf(row).length === 0;
     // Excluded locks are summed up in one line, unless the user lists kube-system and so wants to see them.
     const isFolded =
       output !== 'wide' && namespace !== addOnNamespace && (allNamespaces || !rows.every(isQuiet));
-    const named = rows.map((row) => ({ name: nameOf(row), findings: findingsToPrintForLock(row) }));
+    const named = rows.map((row) => ({ name: nameOf(row), findings: shownFindingsOf(row) }));
     // If a holder's pod is gone, candidates must wait until the lease expires, but a person need not.
     const releasable = rows
       .filter((row) => row.lease !== 'expired' && row.leaseless === null && codesOf(row).includes('pod-gone'))
       .map((row) => `${nameOf(row)}: ${forcedReleaseAdvice(row)}`);
-    const gaps = state === 'Running' ? whyLocksCanBeStolenLines(rows, nameOf) : [];
+    const gaps = state === 'Running' ? theftLines(rows, nameOf) : [];
     const notes = [
       uncertainProtectionNote(listing),
       ...policyLines(listing),
       durationlessLocksNote(rows),
-      isFolded ? excludedLocksSummaryLine(rows.filter(isQuiet)) : '',
-      ...(state === 'Running' ? fenceAdviceForSplitBrain(rows.flatMap(findingsToPrintForLock)) : []),
+      isFolded ? excludedLocksLine(rows.filter(isQuiet)) : '',
+      ...(state === 'Running' ? splitBrainAdvice(rows.flatMap(shownFindingsOf)) : []),
       watch || needWatch.length === 0 ? '' : `Not checked without --watch: ${needWatch.join(', ')}.`,
       ...blindSpots.map((each) => `Not checked: ${each}.`),
     ];
     return joinParagraphs([
-      printable(locksTableHeadline(listing)),
+      printable(locksHeadline(listing)),
       this.#table.print(isFolded ? rows.filter((row) => !isQuiet(row)) : rows),
       [...formatLockFindings(named, this.#paint), ...releasable, ...gaps].join('\n'),
-      state === 'Running' ? excludedAddOnLocksAdvice(rows, addOnPolicy, namespace).join('\n') : '',
+      state === 'Running' ? addOnAdvice(rows, addOnPolicy, namespace).join('\n') : '',
       notes.filter((note) => note !== '').join('\n'),
     ]);
   }
@@ -220,7 +213,7 @@ function withoutOutage(row: LockRow, { state, ownNamespace }: LockListing): Lock
   if (state !== 'Down') return row;
   return {
     ...row,
-    findings: row.findings.filter(({ code }) => !isCausedByLockwardenOutage(code, row, ownNamespace)),
+    findings: row.findings.filter(({ code }) => !isDueToOwnOutage(code, row, ownNamespace)),
   };
 }
 

@@ -2,13 +2,13 @@
 import type { KubeClient } from '../../kube-client/client.ts';
 import { contextNamespace } from '../../kube-client/login/kubeconfig.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
-import { findingCodes, findingNeedsAttention, type FindingCode } from '../../inspect/locks/finding-codes.ts';
+import { findingCodes, needsAttention, type FindingCode } from '../../inspect/locks/finding-codes.ts';
 import type { ObservedLockWrite } from '../../inspect/locks/seen-write.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
-import { locksWithRejectedCandidatesIn } from '../../inspect/cluster/lockouts.ts';
+import { lockedOutLocksIn } from '../../inspect/cluster/lockouts.ts';
 import { readClusterSnapshot } from '../../inspect/cluster/read-cluster.ts';
 import { lockRowsOf } from '../../inspect/cluster/rows/lock-rows.ts';
-import { unreadDataOfSnapshot } from '../../inspect/cluster/snapshot.ts';
+import { unreadDataOf } from '../../inspect/cluster/snapshot.ts';
 import { WatchedCluster } from '../../inspect/cluster/watched-cluster.ts';
 import { lockListingOf, type LockListing } from './lock-listing.ts';
 import { parseFlagChoiceList } from '../cli/choice.ts';
@@ -35,7 +35,7 @@ export async function runLocksCommand(
   options: LocksCommandOptions,
   io: CommandIo = processIo(),
 ): Promise<number> {
-  const any = findingCodes.filter(findingNeedsAttention);
+  const any = findingCodes.filter(needsAttention);
   const failOn = parseFlagChoiceList('--fail-on', options.failOn, ['any', ...findingCodes], any);
   const flagged = parseNamespace(options.lockwardenNamespace);
   const config = kubeconfigOf(options);
@@ -86,8 +86,8 @@ async function follow(
       if (event === 'interrupted') return 0;
       const snapshot = await cluster.next();
       const rows = lockRowsOf(snapshot);
-      const lockedOut = locksWithRejectedCandidatesIn(snapshot, rows, namespace);
-      printer.printLimits(unreadDataOfSnapshot(snapshot));
+      const lockedOut = lockedOutLocksIn(snapshot, rows, namespace);
+      printer.printLimits(unreadDataOf(snapshot));
       printer.printChanges(rows);
       if (hasFinding({ rows, lockedOut }, failOn)) return exitCodeForFindings;
     }

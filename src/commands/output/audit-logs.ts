@@ -1,20 +1,17 @@
 /** Prints progress and warnings to standard error while a command reads audit logs. */
 import type { AuditLogSource } from '../../inspect/audit-logs/audit-log.ts';
-import type { AuditLogReadStatistics } from '../../inspect/audit-logs/audit-reader.ts';
+import type { AuditLogCounts } from '../../inspect/audit-logs/audit-reader.ts';
 import {
-  caveatsOfAuditLog,
+  auditLogCaveats,
   describeUncheckedWrites,
-  managedClusterAuditLogAdvice,
+  managedClusterAdvice,
 } from '../../inspect/past-writes/caveats.ts';
 import type { PastWriteChecker } from '../../inspect/past-writes/past-write-checker.ts';
 import { printable } from '../../text/print/text.ts';
 import type { CommandIo } from '../cli/io.ts';
 import { ProgressLine } from '../cli/progress.ts';
 
-export function auditLogSourceWithProgress(
-  files: readonly string[],
-  { stdin, stderr }: CommandIo,
-): AuditLogSource {
+export function auditSourceOf(files: readonly string[], { stdin, stderr }: CommandIo): AuditLogSource {
   return { files, stdin, progress: new ProgressLine(stderr, 'looking at locks') };
 }
 
@@ -22,17 +19,17 @@ export function auditLogSourceWithProgress(
  * Warns early if the log has Leases only at the level Metadata, which is too little to check their writes. It does so only on a terminal,
  * because the final report says the same.
  */
-export function auditLogSourceWarningIfMetadataOnly(files: readonly string[], io: CommandIo): AuditLogSource {
-  const note = `so far, the log has Leases without their objects, which cannot be checked. ${managedClusterAuditLogAdvice}`;
+export function auditSourceWithWarning(files: readonly string[], io: CommandIo): AuditLogSource {
+  const note = `so far, the log has Leases without their objects, which cannot be checked. ${managedClusterAdvice}`;
   const onMetadataOnly = (): void => {
     if (io.stderr.isTTY === true) io.stderr.write(`\nlockwarden: ${note}\n`);
   };
-  return { ...auditLogSourceWithProgress(files, io), onMetadataOnly };
+  return { ...auditSourceOf(files, io), onMetadataOnly };
 }
 
 /** A table already contains the caveats. */
-export function printUncheckedWritesAndCaveats(
-  read: AuditLogReadStatistics,
+export function printAuditCaveats(
+  read: AuditLogCounts,
   history: PastWriteChecker,
   format: string,
   { stderr }: CommandIo,
@@ -40,7 +37,7 @@ export function printUncheckedWritesAndCaveats(
   const isTable = format === 'table' || format === 'wide';
   for (const line of [
     describeUncheckedWrites(read, history),
-    ...(isTable ? [] : caveatsOfAuditLog(read, history)),
+    ...(isTable ? [] : auditLogCaveats(read, history)),
   ])
     if (line !== null) stderr.write(`lockwarden: ${printable(line)}\n`);
 }

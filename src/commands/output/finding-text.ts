@@ -1,7 +1,7 @@
 /** Formats the problems of locks as text. Locks with the same message share a line, and each kind of advice is given once. */
 import {
   findingCodes,
-  findingNeedsAttention,
+  needsAttention,
   type FindingCode,
   type LockFinding,
   type LockProblem,
@@ -9,7 +9,7 @@ import {
 import { parseLockRef, type LockRef } from '../../core/lock.ts';
 import { releaseCommandLine } from '../../core/message.ts';
 import { printable } from '../../text/print/text.ts';
-import type { TextStyler, TerminalTextStyle } from '../../text/print/terminal.ts';
+import type { TextStyler, TextStyle } from '../../text/print/terminal.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 
 /** LIMIT: this many names of locks still fit on a line of the screen. More are only counted. */
@@ -23,7 +23,7 @@ const splitBrainCodes: readonly string[] = [
   'flapping',
 ] satisfies FindingCode[];
 
-export function fenceAdviceForSplitBrain(findings: readonly { readonly code: string }[]): readonly string[] {
+export function splitBrainAdvice(findings: readonly { readonly code: string }[]): readonly string[] {
   return findings.some(({ code }) => splitBrainCodes.includes(code))
     ? [
         '“Protected” means against theft. It does not stop a pod that works without holding the lock: a fence does (docs/fences.md).',
@@ -50,7 +50,7 @@ export function formatLockFindings(
         ? `${group.map(({ name }) => name).join(', ')} ${painted}: ${message}`
         : `${painted} on each of ${countWithNoun(group.length, 'lock')}: ${message}`;
     });
-    return [...lines, ...formatFindingRemedy(found[0]), ...recommendedPolicyYamlLines(found)];
+    return [...lines, ...formatFindingRemedy(found[0]), ...findingPolicyLines(found)];
   });
 }
 
@@ -59,10 +59,7 @@ export function forcedReleaseAdvice(lock: LockRef): string {
 }
 
 /** For reports without a table of locks. The remaining problems are only counted. */
-export function formatFirstFindingsPerCode(
-  problems: readonly LockProblem[],
-  paint: TextStyler,
-): readonly string[] {
+export function formatFirstFindings(problems: readonly LockProblem[], paint: TextStyler): readonly string[] {
   const shown = [...Map.groupBy(problems, ({ code }) => code).values()].flatMap((all) =>
     all.slice(0, namedMax),
   );
@@ -84,21 +81,21 @@ export function formatFindingRemedy(finding: LockFinding | undefined): readonly 
 }
 
 /** The YAML is not indented, so that users can copy it. */
-export function recommendedPolicyYamlLines(findings: readonly LockFinding[]): readonly string[] {
+export function findingPolicyLines(findings: readonly LockFinding[]): readonly string[] {
   const policies = findings.flatMap(({ policy }) => policy ?? []);
   return policies.length === 0 ? [] : ['', policies.join('---\n')];
 }
 
 /** Red if nobody leads or several pods do. */
-export function colourOfFinding(code: FindingCode): TerminalTextStyle {
-  if (!findingNeedsAttention(code)) return 'gray';
+export function colourOfFinding(code: FindingCode): TextStyle {
+  if (!needsAttention(code)) return 'gray';
   return ['expired', 'no-election', 'no-candidate', 'shared-identity', 'two-locks', 'pod-gone'].includes(code)
     ? 'red'
     : 'yellow';
 }
 
 /** Counts them by namespace. Empty if there are none. */
-export function excludedLocksSummaryLine(locks: readonly { readonly namespace: string }[]): string {
+export function excludedLocksLine(locks: readonly { readonly namespace: string }[]): string {
   if (locks.length === 0) return '';
   const groups = [...Map.groupBy(locks, ({ namespace }) => namespace)];
   const places = groups.slice(0, namedMax + 1).map(([namespace, { length }]) => `${length} in ${namespace}`);

@@ -2,8 +2,8 @@
 import { describeLeaderlessTime, type LockLossIncident } from '../../features/diagnosis/incident.ts';
 import { describePartlyNamedLock } from '../../features/diagnosis/lock-names.ts';
 import { slowFailoverWarning } from '../../features/diagnosis/remedy/durations.ts';
-import { isPlaceholderLogTimestamp } from '../../features/diagnosis/timing.ts';
-import { createTextStyler, type TerminalTextStyle } from '../../text/print/terminal.ts';
+import { isUndated } from '../../features/diagnosis/timing.ts';
+import { createTextStyler, type TextStyle } from '../../text/print/terminal.ts';
 import { printable } from '../../text/print/text.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
 
@@ -13,7 +13,7 @@ const linesMax = 8;
 const paragraphsMax = 25;
 
 /** First come the failures, by their latest occurrence, then the voluntary handovers. Those in `stepped` get step-by-step advice. */
-export function formatLockLossesByCause(
+export function formatIncidents(
   incidents: readonly LockLossIncident[],
   colour: boolean,
   stepped: readonly LockLossIncident[] = [],
@@ -34,9 +34,9 @@ export function formatLockLossesByCause(
 }
 
 /** Null if the loss comes from a log without timestamps. */
-export function formatTimeOfLockLoss(time: string): string | null {
+export function formatLossTime(time: string): string | null {
   const ms = Date.parse(time);
-  return isPlaceholderLogTimestamp(ms) ? null : formatRfc3339Seconds(ms);
+  return isUndated(ms) ? null : formatRfc3339Seconds(ms);
 }
 
 function adviceLine({ cause, advice, remedy }: LockLossIncident): string {
@@ -79,7 +79,7 @@ function paragraphOf(
   const last = group.at(-1);
   if (last === undefined) return '';
   const { cause } = last;
-  const style: TerminalTextStyle =
+  const style: TextStyle =
     cause === 'Released' ? 'green' : group.some(({ ongoing }) => ongoing) ? 'red' : 'yellow';
   const count =
     group.length === 1 ? '' : ` (${group.length} ${cause === 'Released' ? 'handovers' : 'incidents'})`;
@@ -91,9 +91,9 @@ function paragraphOf(
       each.lock === subject ? null : describePartlyNamedLock(each.lock),
       describeLeaderlessTime(each),
     ];
-    return `${formatTimeOfLockLoss(each.time) ?? ''}  ${parts.filter((part) => part !== null).join(': ')}`.trim();
+    return `${formatLossTime(each.time) ?? ''}  ${parts.filter((part) => part !== null).join(': ')}`.trim();
   };
-  const since = formatTimeOfLockLoss(group[0]?.time ?? last.time);
+  const since = formatLossTime(group[0]?.time ?? last.time);
   const details =
     cause === 'Released'
       ? []
@@ -120,20 +120,20 @@ function paragraphOf(
 }
 
 /** Empty if no leader was lost. */
-export function lostLeadersReportSection(
+export function lostLeadersSection(
   incidents: readonly LockLossIncident[] = [],
   colour = false,
 ): readonly string[] {
   if (incidents.length === 0) return [];
-  const paragraphs = formatLockLossesByCause(incidents, colour);
+  const paragraphs = formatIncidents(incidents, colour);
   const more =
     paragraphs.length > linesMax
       ? ` The latest ${linesMax} causes follow; \`lockwarden diagnose\` shows all.`
       : '';
-  return [`Leaders were lost: ${describeLockLossCounts(incidents)}.${more}`, ...paragraphs.slice(-linesMax)];
+  return [`Leaders were lost: ${describeLossCounts(incidents)}.${more}`, ...paragraphs.slice(-linesMax)];
 }
 
-export function describeLockLossCounts(incidents: readonly LockLossIncident[]): string {
+export function describeLossCounts(incidents: readonly LockLossIncident[]): string {
   const faults = incidents.filter(({ cause }) => cause !== 'Released');
   const handovers = incidents.length - faults.length;
   const locks = new Set(faults.map(({ lock }) => lock)).size;

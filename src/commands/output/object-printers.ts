@@ -1,5 +1,5 @@
 import type { JsonObject } from '../../core/locks/json.ts';
-import { formatAsJsonOrYaml, formatAsYaml } from '../../text/print/data.ts';
+import { formatData, formatAsYaml } from '../../text/print/data.ts';
 
 /** The output is ready for `kubectl apply -f -`. */
 export const manifestFormatters: Readonly<
@@ -9,5 +9,5 @@ export const manifestFormatters: Readonly<
     objects
       .map((object) => formatAsYaml(object, { lineWidth: 110, aliasDuplicateObjects: false }))
       .join('---\n'),
-  json: (items) => formatAsJsonOrYaml({ apiVersion: 'v1', kind: 'List', items }, 'json'),
+  json: (items) => formatData({ apiVersion: 'v1', kind: 'List', items }, 'json'),
 };

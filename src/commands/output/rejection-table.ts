@@ -1,13 +1,13 @@
 /** Formats logged rejections as a table, JSON, YAML or CSV. */
-import { lockNameInLogRecord } from '../../features/diagnosis/checked-writes.ts';
-import { formatJsonOrYamlStreamItem } from '../../text/print/data.ts';
+import { loggedLockName } from '../../features/diagnosis/checked-writes.ts';
+import { formatStreamItem } from '../../text/print/data.ts';
 import { formatRfc3339Seconds } from '../../text/print/words.ts';
 import { durationCell, emptyCell } from '../../text/print/cells.ts';
 import { Table, type Column, type TableOptions } from '../../text/print/table.ts';
 import type { LoggedViolation } from '../../inspect/logs/entry.ts';
 import { describeOutcome, outcomeColors, describeWriter } from '../../inspect/logs/rejections.ts';
 import { printable } from '../../text/print/text.ts';
-import { createTextStyler, type TerminalTextStyle } from '../../text/print/terminal.ts';
+import { createTextStyler, type TextStyle } from '../../text/print/terminal.ts';
 
 export type RejectionOutputFormat = 'table' | 'wide' | 'json' | 'yaml' | 'csv';
 
@@ -22,7 +22,7 @@ type SizedColumn = readonly [title: string, cell: (rejection: LoggedViolation) =
 /** Each number is the column's fixed width with `--follow`. */
 const table: readonly SizedColumn[] = [
   ['TIME', ({ atMs }) => formatRfc3339Seconds(atMs), 20],
-  ['LOCK', ({ record }) => lockNameInLogRecord(record), 22],
+  ['LOCK', ({ record }) => loggedLockName(record), 22],
   ['HOLDER', ({ record }) => record.holder ?? emptyCell, 24],
   ['WOULD-BE HOLDER', ({ record }) => record.wouldBeHolder ?? emptyCell, 24],
   ['WHO', ({ record }) => describeWriter(record), 16],
@@ -54,7 +54,7 @@ export function rejectionsCsv(rejections: readonly LoggedViolation[]): string {
 export function rejectionTable(rows: readonly LoggedViolation[], { colour, width }: TableLayout): string {
   const print = (columns: readonly SizedColumn[], options: TableOptions): string => {
     const styled = columns.map(([title, cell]): Column<LoggedViolation> =>
-      cell === describeOutcome ? [title, cell, colourOfRejectionOutcome] : [title, cell],
+      cell === describeOutcome ? [title, cell, colourOfOutcome] : [title, cell],
     );
     return new Table(styled, options).print(rows).trimEnd();
   };
@@ -77,27 +77,27 @@ function tight(rows: readonly LoggedViolation[]): readonly SizedColumn[] {
 }
 
 /** The columns have fixed widths, because the header is printed before any row is known. */
-export function rejectionPrinterForFollow(
+export function followPrinter(
   format: RejectionOutputFormat,
   colour: boolean,
 ): { header: string; row: (rejection: LoggedViolation) => string } {
   if (format === 'csv') return { header: csvHeader, row: csvRow };
   if (format === 'json' || format === 'yaml')
-    return { header: '', row: ({ record }) => formatJsonOrYamlStreamItem(record, format) };
+    return { header: '', row: ({ record }) => formatStreamItem(record, format) };
   const paint = createTextStyler(colour);
   const columns = format === 'wide' ? wide : narrow;
   const titles = columns.map(([title, , width]) => title.padEnd(width));
   const row = (rejection: LoggedViolation): string => {
     const cells = columns.map(([, cell, width]) => {
       const text = printable(cell(rejection)).padEnd(width);
-      return cell === describeOutcome ? paint(colourOfRejectionOutcome(rejection), text) : text;
+      return cell === describeOutcome ? paint(colourOfOutcome(rejection), text) : text;
     });
     return `${cells.join('  ').trimEnd()}\n`;
   };
   return { header: `${paint('bold', titles.join('  ').trimEnd())}\n`, row };
 }
 
-export function colourOfRejectionOutcome({ record }: Pick<LoggedViolation, 'record'>): TerminalTextStyle {
+export function colourOfOutcome({ record }: Pick<LoggedViolation, 'record'>): TextStyle {
   return outcomeColors[record.enforcement];
 }
 

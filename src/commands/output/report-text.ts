@@ -17,14 +17,12 @@ interface LogExtent {
   readonly to: number | string | null;
 }
 
-export function describeLogSizeAndPeriod(name: string, { lines, from, to }: LogExtent): string {
+export function describeLogExtent(name: string, { lines, from, to }: LogExtent): string {
   const period =
-    from === null || to === null
-      ? ''
-      : `, from ${formatReportTimeToSeconds(from)} to ${formatReportTimeToSeconds(to)}`;
+    from === null || to === null ? '' : `, from ${formatReportTime(from)} to ${formatReportTime(to)}`;
   return `Seen in ${countWithNoun(lines, 'line')} of ${name}${period}`;
 }
 
-export function formatReportTimeToSeconds(time: number | string): string {
+export function formatReportTime(time: number | string): string {
   return formatRfc3339Seconds(new Date(time).getTime());
 }

@@ -1,40 +1,37 @@
 /** Builds the part of the `lockwarden preflight` report that is about one lock. Pure. */
-import { isSecondPodWithIdentityViolation } from '../../features/diagnosis/shared-identity.ts';
+import { isSecondPodViolation } from '../../features/diagnosis/shared-identity.ts';
 import type { LockRef } from '../../core/lock.ts';
-import { formatDurationInSeconds } from '../../core/message.ts';
+import { formatSeconds } from '../../core/message.ts';
 import type { Settings } from '../../core/settings.ts';
 import type { Interval } from '../../core/time.ts';
-import { describeWhyLockIsExcluded } from '../../policy/built-in.ts';
+import { whyExcluded } from '../../policy/built-in.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
-import type { DetectedElectionClient } from '../../inspect/locks/client-form.ts';
-import {
-  apacheCamelTakeoverExplanation,
-  wouldRejectApacheCamelTakeover,
-} from '../../inspect/locks/exception.ts';
+import type { ElectionClient } from '../../inspect/locks/client-form.ts';
+import { camelExplanation, wouldRejectCamel } from '../../inspect/locks/exception.ts';
 import type { PastWriteCheckerOptions } from '../../inspect/past-writes/past-write-checker.ts';
 import type { LockFinding } from '../../inspect/locks/finding-codes.ts';
 import { electionRiskFindings } from '../../inspect/locks/lock-findings.ts';
 import type { LockHistory } from '../../inspect/locks/lock-history.ts';
-import { printableTruncatedName } from '../../webhook/judge/lock-view.ts';
+import { printableName } from '../../webhook/judge/lock-view.ts';
 import {
-  holderClockSkewWarning,
+  clockSkewWarning,
   leaseTooShortWarning,
   leaseTooLongWarning,
-  renewalAfterExpiryWarning,
+  lateRenewalWarning,
   unreadableLockWarning,
-  missingLeaseTimingWarning,
+  untimedWarning,
 } from '../../inspect/locks/remarks.ts';
 import type { ViolationCounts } from '../../inspect/locks/verdicts.ts';
 
 /** Values that were not observed are null. */
-export interface PreflightLockReport extends LockRef, Readonly<Omit<ViolationCounts, 'add'>> {
+export interface PreflightLock extends LockRef, Readonly<Omit<ViolationCounts, 'add'>> {
   readonly exists: boolean;
   readonly holder: string | null;
   /** Whether lockwarden would check the writes to this lock. */
   readonly guarded: boolean;
   readonly unguardedWhy: string | null;
   readonly policies: readonly string[];
-  readonly client: DetectedElectionClient | null;
+  readonly client: ElectionClient | null;
   readonly agents: readonly string[];
   readonly leaseDurationMs: number | null;
   readonly writes: number;
@@ -55,24 +52,23 @@ export interface PreflightLockReport extends LockRef, Readonly<Omit<ViolationCou
   readonly findings: readonly LockFinding[];
 }
 
-export function buildPreflightLockReport(
+export function preflightLockOf(
   history: LockHistory,
   { store, ownNamespace }: PastWriteCheckerOptions,
-): PreflightLockReport {
+): PreflightLock {
   const { lock, record, renewals, verdicts } = history;
   const effective = store.effectiveFor(lock);
   const needsPolicy =
-    effective !== null &&
-    wouldRejectApacheCamelTakeover(lock, history.lastHeld?.object, effective.settings, null);
+    effective !== null && wouldRejectCamel(lock, history.lastHeld?.object, effective.settings, null);
   return {
     ...lock,
     exists: history.last !== null,
-    holder: record?.holder == null ? null : printableTruncatedName(record.holder),
+    holder: record?.holder == null ? null : printableName(record.holder),
     guarded: effective !== null,
-    unguardedWhy: effective === null ? describeWhyLockIsExcluded(lock, ownNamespace) : null,
+    unguardedWhy: effective === null ? whyExcluded(lock, ownNamespace) : null,
     policies: effective?.policies.map(describePolicy) ?? [],
     client: history.client(),
-    agents: [...history.agents].map(printableTruncatedName),
+    agents: [...history.agents].map(printableName),
     leaseDurationMs: leaseMsOf(history),
     writes: history.writes,
     renewals: renewals.count,
@@ -90,7 +86,7 @@ export function buildPreflightLockReport(
     calls: verdicts.calls,
     offences: verdicts.offences.map((offence) => ({
       ...offence,
-      by: offence.by.map(printableTruncatedName),
+      by: offence.by.map(printableName),
     })),
     needsPolicy,
     remarks: effective === null ? [] : remarksAbout(history, effective.settings, needsPolicy),
@@ -117,19 +113,19 @@ function remarksAbout(history: LockHistory, settings: Settings, needsPolicy: boo
   const record = history.lastHeld?.record ?? null;
   const { asked, renewals } = history.verdicts.calls;
   const client = history.client();
-  const clock = holderClockSkewWarning(history);
+  const clock = clockSkewWarning(history);
   return [
     unreadableLockWarning(history),
-    missingLeaseTimingWarning(record),
+    untimedWarning(record),
     leaseTooShortWarning(record, settings.toleranceMs),
     leaseTooLongWarning(record),
-    renewalAfterExpiryWarning(history.renewals, leaseMsOf(history)),
+    lateRenewalWarning(history.renewals, leaseMsOf(history)),
     clock && withConsequence(clock, history, settings),
     asked > 0 &&
       `${asked} of the first ${renewals} renewals would be sent to lockwarden, because they are not plain`,
-    history.verdicts.offences.some(isSecondPodWithIdentityViolation) &&
+    history.verdicts.offences.some(isSecondPodViolation) &&
       'its policy rejects a second pod with the holder’s identity: that is wanted, and does not count as a denial',
-    needsPolicy && `${apacheCamelTakeoverExplanation}: it would be denied without the policy below`,
+    needsPolicy && `${camelExplanation}: it would be denied without the policy below`,
     client?.name === 'Istio' &&
       settings.enforcement.PrematureTakeover === 'Deny' &&
       `${client.name} takes live locks by rules of its own: it would be denied unless a policy exempts it, as policies/deliberate-stealers does`,
@@ -138,7 +134,7 @@ function remarksAbout(history: LockHistory, settings: Settings, needsPolicy: boo
 
 function withConsequence(clock: string, history: LockHistory, settings: Settings): string {
   if (isNextTakeoverDenied(history, settings)) {
-    const lease = formatDurationInSeconds(leaseMsOf(history) ?? 0);
+    const lease = formatSeconds(leaseMsOf(history) ?? 0);
     return `${clock}, and its lease is only ${lease}: its renewals pass, but its next takeover of a lock would be denied (S1 StaleRenewTime) until that lock has been expired for another ${lease}; set the clock, or the time zone if the client writes local time`;
   }
   if (history.client()?.judgesBy !== 'the recorded time') return `${clock}: lockwarden does not go by it`;

@@ -4,7 +4,7 @@ import type { PreflightReport } from './preflight-report.ts';
 import { apiVersion, type ClusterLockPolicySpec } from '../../policy/api.ts';
 import { formatAsYaml } from '../../text/print/data.ts';
 
-export const recommendedPolicyFileName = 'policy.yaml';
+export const policyFileName = 'policy.yaml';
 
 /** Both are YAML. */
 export function recommendedPolicies(report: PreflightReport): {
@@ -49,5 +49,5 @@ function suiteFor(policies: string, isAuditOnly: boolean): string {
     };
   });
   const lock = { start: { holder: 'leader' } };
-  return formatAsYaml({ apiVersion, kind: 'LockTest', policies: [recommendedPolicyFileName], lock, tests });
+  return formatAsYaml({ apiVersion, kind: 'LockTest', policies: [policyFileName], lock, tests });
 }

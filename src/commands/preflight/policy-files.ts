@@ -4,7 +4,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { usageError } from '../../runtime/errors.ts';
 import type { PreflightReport } from './preflight-report.ts';
-import { recommendedPolicyFileName, recommendedPolicies } from './policies.ts';
+import { policyFileName, recommendedPolicies } from './policies.ts';
 
 const folder = 'lockwarden-policies';
 
@@ -12,17 +12,17 @@ const folder = 'lockwarden-policies';
  * The folder may contain the user's edits. `preflight` also calls this before it watches the cluster, to fail early.
  * @throws LockwardenError
  */
-export function throwIfOutputFolderExists(): void {
+export function requireNewFolder(): void {
   if (!existsSync(folder)) return;
   throw usageError(`the folder \`${folder}\` exists: delete or rename it, or go to another folder`);
 }
 
 /** Resolves to a message that says how to review and apply them. */
-export async function writeRecommendedPolicyFiles(report: PreflightReport): Promise<string> {
-  throwIfOutputFolderExists();
+export async function writePolicyFiles(report: PreflightReport): Promise<string> {
+  requireNewFolder();
   const { policies, suite } = recommendedPolicies(report);
   await mkdir(folder);
-  await writeFile(join(folder, recommendedPolicyFileName), policies);
+  await writeFile(join(folder, policyFileName), policies);
   await writeFile(join(folder, 'suite.locktest.yaml'), suite);
   return `${report.conclusion.sentence}
 
@@ -30,6 +30,6 @@ The recommended policies are in ${folder}. They let every rejected writer pass, 
 So go through them one writer at a time, and keep only those whose writes were right. Then test and apply them:
 
   lockwarden test ${folder}
-  kubectl apply -f ${join(folder, recommendedPolicyFileName)}
+  kubectl apply -f ${join(folder, policyFileName)}
 `;
 }

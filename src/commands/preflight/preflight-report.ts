@@ -4,9 +4,9 @@ import type { Settings } from '../../core/settings.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import type { PastWriteChecker } from '../../inspect/past-writes/past-write-checker.ts';
-import { buildPreflightLockReport, type PreflightLockReport } from './lock-report.ts';
+import { preflightLockOf, type PreflightLock } from './lock-report.ts';
 import { compareLocksByName } from '../../inspect/locks/lock-store.ts';
-import { suggestExceptionPoliciesYaml, suggestStrictPoliciesYaml } from './suggested-policies.ts';
+import { suggestExceptions, suggestStrictPolicies } from './suggested-policies.ts';
 import { countWarnings } from '../../inspect/locks/verdicts.ts';
 import { realPoliciesIn } from '../../inspect/cluster/policies.ts';
 
@@ -48,7 +48,7 @@ export interface PreflightReport {
   /** Warnings about missing or skipped input. */
   readonly limits: readonly string[];
   readonly policies: readonly string[];
-  readonly locks: readonly PreflightLockReport[];
+  readonly locks: readonly PreflightLock[];
   readonly incidents?: readonly LockLossIncident[];
   /** The YAML of exceptions for the clients that would be rejected. Empty if none is needed. */
   readonly suggestedPolicies: string;
@@ -71,7 +71,7 @@ export function preflightReport(
   const { store, ownNamespace } = history.options;
   const locks = [...history.locks.all()]
     .filter(({ lock }) => lock.namespace !== ownNamespace)
-    .map((each) => buildPreflightLockReport(each, history.options))
+    .map((each) => preflightLockOf(each, history.options))
     .sort(deniedFirst);
   const needsRequester = locks.some((lock) => dependsOnRequester(store.effectiveFor(lock)?.settings));
   const policies = realPoliciesIn(store).filter(({ inForce }) => inForce !== null);
@@ -81,8 +81,8 @@ export function preflightReport(
     limits: source.kind === 'watch' && needsRequester ? [...caveats, requesterUnknown] : caveats,
     policies: policies.map(({ ref }) => describePolicy(ref)),
     locks,
-    suggestedPolicies: suggestExceptionPoliciesYaml(locks),
-    strictPolicies: suggestStrictPoliciesYaml(locks),
+    suggestedPolicies: suggestExceptions(locks),
+    strictPolicies: suggestStrictPolicies(locks),
   };
 }
 
@@ -95,12 +95,12 @@ function dependsOnRequester(settings: Settings | undefined): boolean {
   return limitsCandidates || exempts || conditions.length > 0 || deletion === 'Deny';
 }
 
-function deniedFirst(a: PreflightLockReport, b: PreflightLockReport): number {
-  const rank = ({ guarded, denied }: PreflightLockReport): number => (denied > 0 ? 0 : guarded ? 1 : 2);
+function deniedFirst(a: PreflightLock, b: PreflightLock): number {
+  const rank = ({ guarded, denied }: PreflightLock): number => (denied > 0 ? 0 : guarded ? 1 : 2);
   return rank(a) - rank(b) || compareLocksByName(a, b);
 }
 
-function conclusionOf(locks: readonly PreflightLockReport[], source: PreflightDataSource): Conclusion {
+function conclusionOf(locks: readonly PreflightLock[], source: PreflightDataSource): Conclusion {
   const guarded = locks.filter((lock) => lock.guarded);
   const holderChanges = total(guarded, 'holderChanges');
   const changes = countWithNoun(holderChanges, 'change of holder', 'changes of holder');
@@ -145,7 +145,7 @@ function nothingJudged(lockCount: number, source: PreflightDataSource): Finding 
 }
 
 /** Null if the observed writes show that the defaults fit. */
-function whyAuditOnly(locks: readonly PreflightLockReport[], source: PreflightDataSource): Finding | null {
+function whyAuditOnly(locks: readonly PreflightLock[], source: PreflightDataSource): Finding | null {
   const denied = locks.filter((lock) => lock.denied > 0);
   if (denied.length > 0)
     return {
@@ -174,7 +174,7 @@ function whyAuditOnly(locks: readonly PreflightLockReport[], source: PreflightDa
   return { verdict: `${start} no lock changed hands.`, advice: `${auditOnly}, or ${more}.` };
 }
 
-function describeDenials(locks: readonly PreflightLockReport[]): string {
+function describeDenials(locks: readonly PreflightLock[]): string {
   const denials = locks.flatMap(({ offences }) => offences).filter((each) => each.enforcement === 'Deny');
   const reasons = [...new Set(denials.map(({ reason }) => reason))].join(', ');
   const count = total(locks, 'denied');
@@ -183,6 +183,6 @@ function describeDenials(locks: readonly PreflightLockReport[]): string {
     : `${countWithNoun(count, 'write')} (${reasons})`;
 }
 
-function total(locks: readonly PreflightLockReport[], key: 'denied' | 'holderChanges'): number {
+function total(locks: readonly PreflightLock[], key: 'denied' | 'holderChanges'): number {
   return locks.reduce((sum, lock) => sum + lock[key], 0);
 }

@@ -7,18 +7,18 @@ import { formatTimeSpan } from '../../core/span.ts';
 import { parseDurationFlagMs } from '../../policy/duration.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
 import { usageError } from '../../runtime/errors.ts';
-import { formatAsJsonOrYaml, type DataFormat } from '../../text/print/data.ts';
-import { supportsColour, terminalWidthOrDefault } from '../../text/print/terminal.ts';
+import { formatData, type DataFormat } from '../../text/print/data.ts';
+import { supportsColour, terminalWidth } from '../../text/print/terminal.ts';
 import type { PastWriteCheckerOptions } from '../../inspect/past-writes/past-write-checker.ts';
 import type { PreflightReport } from './preflight-report.ts';
 import { kubeconfigOf, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
-import { unreadDataWarningLines } from '../../inspect/cluster/limits.ts';
-import { runPreflightOnAuditLogs } from './read-logs.ts';
-import { runPreflightByWatchingLocks } from './watch-cluster.ts';
+import { unreadDataLines } from '../../inspect/cluster/limits.ts';
+import { preflightFromLogs } from './read-logs.ts';
+import { preflightFromWatch } from './watch-cluster.ts';
 import { exitCodeForFindings, processIo, type CommandIo } from '../cli/io.ts';
 import { ProgressLine } from '../cli/progress.ts';
-import { printUncheckedWritesAndCaveats, auditLogSourceWarningIfMetadataOnly } from '../output/audit-logs.ts';
-import { throwIfOutputFolderExists, writeRecommendedPolicyFiles } from './policy-files.ts';
+import { printAuditCaveats, auditSourceWithWarning } from '../output/audit-logs.ts';
+import { requireNewFolder, writePolicyFiles } from './policy-files.ts';
 import { renderPreflightReport } from './table.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
@@ -43,7 +43,7 @@ export async function runPreflightCommand(
   io: CommandIo = processIo(),
 ): Promise<number> {
   const { output, auditLog } = options;
-  if (output === 'policies') throwIfOutputFolderExists();
+  if (output === 'policies') requireNewFolder();
   const namespace =
     options.allNamespaces === true || options.namespace === undefined
       ? null
@@ -53,13 +53,13 @@ export async function runPreflightCommand(
   const report = await (auditLog === undefined
     ? fromCluster(options, forMs, scope, io)
     : fromLogs([auditLog].flat(), output, scope, io));
-  if (output === 'policies') io.stdout.write(await writeRecommendedPolicyFiles(report));
-  else if (isData(output)) io.stdout.write(formatAsJsonOrYaml(report, output));
+  if (output === 'policies') io.stdout.write(await writePolicyFiles(report));
+  else if (isData(output)) io.stdout.write(formatData(report, output));
   else {
     const layout = {
       wide: output === 'wide',
       colour: supportsColour(io.stdout, io.env),
-      width: terminalWidthOrDefault(io.stdout),
+      width: terminalWidth(io.stdout),
     };
     io.stdout.write(renderPreflightReport(report, layout));
   }
@@ -82,7 +82,7 @@ async function fromCluster(
   const elapsedMs = (): number => Math.round(io.clock.monotonicMs() - startMs);
   const progress = new ProgressLine(io.stderr, 'looking at locks');
   try {
-    const { report, limits } = await runPreflightByWatchingLocks(
+    const { report, limits } = await preflightFromWatch(
       { ...scope, client, clock: io.clock },
       ({ locks, counts }) => {
         progress.begin(() => {
@@ -91,7 +91,7 @@ async function fromCluster(
         return Promise.race([io.sleep(forMs, timer.signal), io.interrupted()]);
       },
     );
-    return isData(options.output) ? report : { ...report, limits: unreadDataWarningLines(limits) };
+    return isData(options.output) ? report : { ...report, limits: unreadDataLines(limits) };
   } finally {
     timer.abort();
     progress.end();
@@ -105,11 +105,8 @@ async function fromLogs(
   scope: Namespaces,
   io: CommandIo,
 ): Promise<PreflightReport> {
-  const { report, read, history } = await runPreflightOnAuditLogs(
-    auditLogSourceWarningIfMetadataOnly(files, io),
-    scope,
-  );
-  printUncheckedWritesAndCaveats(read, history, output, io);
+  const { report, read, history } = await preflightFromLogs(auditSourceWithWarning(files, io), scope);
+  printAuditCaveats(read, history, output, io);
   return report;
 }
 

@@ -1,17 +1,14 @@
 /** Checks the lock writes in audit logs against the built-in defaults, to tell `preflight` which would be rejected. */
 import type { AuditLogSource } from '../../inspect/audit-logs/audit-log.ts';
-import type { AuditLogReadStatistics } from '../../inspect/audit-logs/audit-reader.ts';
-import { caveatsOfAuditLog } from '../../inspect/past-writes/caveats.ts';
+import type { AuditLogCounts } from '../../inspect/audit-logs/audit-reader.ts';
+import { auditLogCaveats } from '../../inspect/past-writes/caveats.ts';
 import {
   PastWriteChecker,
   type PastWriteCheckerOptions,
 } from '../../inspect/past-writes/past-write-checker.ts';
-import {
-  checkAndDiagnoseAuditLogs,
-  throwIfAuditLogIsInconclusive,
-} from '../../inspect/past-writes/check-logs.ts';
+import { checkAuditLogs, requireConclusiveLog } from '../../inspect/past-writes/check-logs.ts';
 import { preflightReport, type PreflightReport } from './preflight-report.ts';
-import { displayNameOfInputFile } from '../../text/input/files.ts';
+import { inputFileName } from '../../text/input/files.ts';
 import { PolicyStore } from '../../policy/store.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 
@@ -20,30 +17,29 @@ const caveatOfLogs =
 const caveatOfPolicies = 'no policies were read from a cluster, so the built-in defaults apply';
 
 /** @throws LockwardenError for an audit log that cannot be used */
-export async function runPreflightOnAuditLogs(
+export async function preflightFromLogs(
   source: AuditLogSource,
   scope: Pick<PastWriteCheckerOptions, 'namespace' | 'ownNamespace'>,
 ): Promise<{
   readonly report: PreflightReport;
-  readonly read: AuditLogReadStatistics;
+  readonly read: AuditLogCounts;
   readonly history: PastWriteChecker;
 }> {
   const { files } = source;
   const history = new PastWriteChecker({ ...scope, store: new PolicyStore(scope.ownNamespace) });
-  const { read, incidents } = await checkAndDiagnoseAuditLogs(source, history);
+  const { read, incidents } = await checkAuditLogs(source, history);
   // A log without any lock write is an error, unless it has some in other namespaces. The report's conclusion explains that case.
-  if (history.counts.writes > 0 || history.counts.elsewhere === 0)
-    throwIfAuditLogIsInconclusive(files, read, history);
+  if (history.counts.writes > 0 || history.counts.elsewhere === 0) requireConclusiveLog(files, read, history);
   const report = preflightReport(
     history,
     {
       kind: 'audit-log',
-      name: files.map(displayNameOfInputFile).join(', '),
+      name: files.map(inputFileName).join(', '),
       namespace: scope.namespace,
       lines: read.lines,
       ...history.span,
     },
-    [caveatOfPolicies, caveatOfLogs, ...caveatsOfDryRuns(history), ...caveatsOfAuditLog(read, history)],
+    [caveatOfPolicies, caveatOfLogs, ...caveatsOfDryRuns(history), ...auditLogCaveats(read, history)],
   );
   return { report: { ...report, incidents }, read, history };
 }

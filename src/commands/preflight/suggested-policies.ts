@@ -5,16 +5,16 @@
 import { hasRecordInAnnotation } from '../../core/lock.ts';
 import { enforcementSeverity } from '../../core/reasons.ts';
 import type { ClusterLockPolicySpec } from '../../policy/api.ts';
-import { isSecondPodWithIdentityViolation } from '../../features/diagnosis/shared-identity.ts';
+import { isSecondPodViolation } from '../../features/diagnosis/shared-identity.ts';
 import {
-  apacheCamelTakeoverExplanation,
+  camelExplanation,
   describeExceptionRisks,
-  settingsToAllowRejectedWriters,
-  auditOnlyTakeoverSettings,
-  policyAppliesToEveryWriterNote,
+  settingsToAllow,
+  auditTakeoverSettings,
+  everyWriterNote,
   formatPolicyAsYaml,
 } from '../../inspect/locks/exception.ts';
-import type { PreflightLockReport } from './lock-report.ts';
+import type { PreflightLock } from './lock-report.ts';
 import type { RuleViolations } from '../../inspect/locks/verdicts.ts';
 
 interface Proposal {
@@ -38,32 +38,26 @@ const strictProfile: Proposal = {
   settings: { profile: 'Strict' },
 };
 
-export function suggestExceptionPoliciesYaml(locks: readonly PreflightLockReport[]): string {
+export function suggestExceptions(locks: readonly PreflightLock[]): string {
   const denied = locks.filter((lock) => lock.guarded && (lock.denied > 0 || lock.needsPolicy));
   return policiesFor(denied, 'preflight', exceptionFor);
 }
 
-export function suggestStrictPoliciesYaml(locks: readonly PreflightLockReport[]): string {
+export function suggestStrictPolicies(locks: readonly PreflightLock[]): string {
   // A Lease beside a ConfigMap or Endpoints lock of the same name (client-go's MultiLock) copies its `leaseTransitions` from that lock.
   // `Strict` would reject every takeover once the two counts differ.
-  const nameOf = ({ namespace, name }: PreflightLockReport): string => `${namespace}/${name}`;
+  const nameOf = ({ namespace, name }: PreflightLock): string => `${namespace}/${name}`;
   const older = new Set(locks.filter(({ kind }) => hasRecordInAnnotation(kind)).map(nameOf));
   const suitable = locks.filter((lock) => suitsStrict(lock) && !older.has(nameOf(lock)));
   return policiesFor(suitable, 'preflight-strict', () => strictProfile);
 }
 
-function exceptionFor(lock: PreflightLockReport): Proposal {
-  const denials = lock.offences.filter(
-    (each) => each.enforcement === 'Deny' && !isSecondPodWithIdentityViolation(each),
-  );
+function exceptionFor(lock: PreflightLock): Proposal {
+  const denials = lock.offences.filter((each) => each.enforcement === 'Deny' && !isSecondPodViolation(each));
   if (lock.needsPolicy && denials.length === 0)
     return {
-      comments: [
-        `${apacheCamelTakeoverExplanation}.`,
-        ...describeExceptionRisks(auditOnlyTakeoverSettings),
-        policyAppliesToEveryWriterNote,
-      ],
-      settings: auditOnlyTakeoverSettings,
+      comments: [`${camelExplanation}.`, ...describeExceptionRisks(auditTakeoverSettings), everyWriterNote],
+      settings: auditTakeoverSettings,
     };
   // Apache Camel gets no `tolerance`, because its next takeover may come even earlier.
   const toleranceMs = lock.needsPolicy ? null : toleranceFor(lock, denials);
@@ -78,7 +72,7 @@ function exceptionFor(lock: PreflightLockReport): Proposal {
     const writers = denials.flatMap(({ users, reason }) =>
       (users ?? []).map((user) => ({ user, reasons: [reason] })),
     );
-    const settings = settingsToAllowRejectedWriters(writers);
+    const settings = settingsToAllow(writers);
     return { comments: [rejected, ...describeExceptionRisks(settings)], settings };
   }
   const comments = [
@@ -89,10 +83,7 @@ function exceptionFor(lock: PreflightLockReport): Proposal {
 }
 
 /** The `tolerance` that would have allowed all rejected writes. Null if it would be too long, or if some had other reasons. */
-function toleranceFor(
-  { leaseDurationMs }: PreflightLockReport,
-  denials: readonly RuleViolations[],
-): number | null {
+function toleranceFor({ leaseDurationMs }: PreflightLock, denials: readonly RuleViolations[]): number | null {
   let earlyMs = 0;
   for (const denial of denials) {
     if (denial.reason !== 'PrematureTakeover' || denial.earlyMs === null) return null;
@@ -104,7 +95,7 @@ function toleranceFor(
 }
 
 /** Whether the client writes like client-go, and the holder has changed without a warning. */
-function suitsStrict(lock: PreflightLockReport): boolean {
+function suitsStrict(lock: PreflightLock): boolean {
   const { kind, client, offences } = lock;
   const isClientGo = client?.name === 'client-go' || client?.name === 'controller-runtime';
   const isClean = lock.denied === 0 && lock.deniedByStrict === 0;
@@ -115,9 +106,9 @@ function suitsStrict(lock: PreflightLockReport): boolean {
 
 /** Locks of one namespace and kind that need the same settings share a policy. */
 function policiesFor(
-  locks: readonly PreflightLockReport[],
+  locks: readonly PreflightLock[],
   prefix: string,
-  propose: (lock: PreflightLockReport) => Proposal,
+  propose: (lock: PreflightLock) => Proposal,
 ): string {
   const groups = Map.groupBy(locks, (lock) =>
     JSON.stringify([lock.namespace, lock.kind, needsLockPolicy(lock), propose(lock)]),
@@ -136,13 +127,13 @@ function policiesFor(
 }
 
 /** A LockPolicy that already covers the lock would override a suggested ClusterLockPolicy. */
-function needsLockPolicy({ policies }: PreflightLockReport): boolean {
+function needsLockPolicy({ policies }: PreflightLock): boolean {
   return policies.some((policy) => policy.startsWith('lockpolicy/'));
 }
 
 function documentOf(
   name: string,
-  first: PreflightLockReport,
+  first: PreflightLock,
   names: string[],
   { comments, settings }: Proposal,
 ): string {

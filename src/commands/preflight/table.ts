@@ -2,28 +2,28 @@
 import { describeLock } from '../../core/lock.ts';
 import { formatTimeSpan } from '../../core/span.ts';
 import {
-  tableCellLengthMax,
+  cellLengthMax,
   clockOffsetCell,
   durationCell,
-  shortenHolderIdentity,
+  shortenHolder,
   emptyCell,
 } from '../../text/print/cells.ts';
 import { Table, type Column } from '../../text/print/table.ts';
 import { createTextStyler, type TextStyler } from '../../text/print/terminal.ts';
 import { printable } from '../../text/print/text.ts';
 import { countWithNoun, uncapitalised } from '../../text/print/words.ts';
-import type { PreflightLockReport } from './lock-report.ts';
+import type { PreflightLock } from './lock-report.ts';
 import type { PreflightReport } from './preflight-report.ts';
 import { countWarnings, type RuleViolations } from '../../inspect/locks/verdicts.ts';
 import { shortUsername } from '../../inspect/logs/rejections.ts';
 import type { PreflightWatchReport } from './watch-cluster.ts';
-import { formatLockFindings, excludedLocksSummaryLine } from '../output/finding-text.ts';
-import { lostLeadersReportSection } from '../output/incident-text.ts';
+import { formatLockFindings, excludedLocksLine } from '../output/finding-text.ts';
+import { lostLeadersSection } from '../output/incident-text.ts';
 import {
   caveatsParagraph,
   joinParagraphs,
-  describeLogSizeAndPeriod,
-  formatReportTimeToSeconds,
+  describeLogExtent,
+  formatReportTime,
 } from '../output/report-text.ts';
 
 interface PreflightTableLayout {
@@ -36,10 +36,10 @@ interface PreflightTableLayout {
 export function renderPreflightReport(report: Report, { wide, colour, width }: PreflightTableLayout): string {
   const paint = createTextStyler(colour);
   const { locks, limits: caveats, suggestedPolicies, strictPolicies } = report;
-  const isShown = (lock: PreflightLockReport): boolean => wide || lock.guarded || lock.findings.length > 0;
+  const isShown = (lock: PreflightLock): boolean => wide || lock.guarded || lock.findings.length > 0;
   const table = wide
     ? new Table([...columnsWith((holder) => holder), ...wideColumns])
-    : new Table(columnsWith(shortenHolderIdentity), {
+    : new Table(columnsWith(shortenHolder), {
         fit: { width, shorten: ['HOLDER'], omit: ['CHANGES', 'LEASE', 'CLIENT', 'HOLDER'] },
       });
   const risks = locks.map((lock) => ({ name: describeLock(lock), findings: lock.findings }));
@@ -48,8 +48,8 @@ export function renderPreflightReport(report: Report, { wide, colour, width }: P
     table.print(locks.filter(isShown)),
     locks.flatMap((lock) => (lock.guarded ? offenceLines(lock, paint) : [])).join('\n'),
     formatLockFindings(risks, paint).join('\n'),
-    excludedLocksSummaryLine(locks.filter((lock) => !isShown(lock))),
-    ...lostLeadersReportSection(report.incidents, colour),
+    excludedLocksLine(locks.filter((lock) => !isShown(lock))),
+    ...lostLeadersSection(report.incidents, colour),
     seenLine(report),
     caveatsParagraph(caveats),
     suggestedPolicies && exemptions(suggestedPolicies, wide),
@@ -75,7 +75,7 @@ function seenLine({ source, policies }: PreflightReport): string {
   const seen =
     source.kind === 'watch'
       ? `Seen in ${formatTimeSpan(source.watchedMs)} of ${scope} at ${source.server}`
-      : describeLogSizeAndPeriod(`${printable(source.name, tableCellLengthMax)} for ${scope}`, source);
+      : describeLogExtent(`${printable(source.name, cellLengthMax)} for ${scope}`, source);
   return `${seen}; checked against ${judgedBy}.`;
 }
 
@@ -87,7 +87,7 @@ function summary({ conclusion, locks }: PreflightReport, paint: TextStyler): str
   return verdicts.join(' ');
 }
 
-const columnsWith = (cellOf: typeof shortenHolderIdentity): readonly Column<PreflightLockReport>[] => [
+const columnsWith = (cellOf: typeof shortenHolder): readonly Column<PreflightLock>[] => [
   ['LOCK', describeLock],
   ['HOLDER', ({ holder, exists }) => (exists ? cellOf(holder ?? 'nobody') : 'gone')],
   ['CLIENT', ({ client }) => (client?.by === 'form' ? `${client.name} form` : (client?.name ?? emptyCell))],
@@ -96,7 +96,7 @@ const columnsWith = (cellOf: typeof shortenHolderIdentity): readonly Column<Pref
   ['VERDICT', verdict],
 ];
 
-const wideColumns: readonly Column<PreflightLockReport>[] = [
+const wideColumns: readonly Column<PreflightLock>[] = [
   ['RENEWED EVERY', ({ renewedEveryMs }) => durationCell(renewedEveryMs)],
   ['CLOCK', ({ clockOffsetMs }) => clockOffsetCell(clockOffsetMs)],
   ['WRITES', ({ writes }) => String(writes)],
@@ -115,7 +115,7 @@ function verdict({
   needsPolicy,
   offences,
   findings,
-}: PreflightLockReport): string {
+}: PreflightLock): string {
   const risks = findings.map(({ code }) => code).join(',');
   if (!guarded) return risks || 'not checked';
   if (denied > 0) return `${denied} would be denied`;
@@ -125,7 +125,7 @@ function verdict({
   return warnings === 0 ? risks || 'fine' : `${warnings} with a warning`;
 }
 
-function offenceLines(lock: PreflightLockReport, paint: TextStyler): readonly string[] {
+function offenceLines(lock: PreflightLock, paint: TextStyler): readonly string[] {
   const lines = [
     ...lock.offences
       .filter(({ enforcement }) => enforcement !== 'Audit')
@@ -138,7 +138,7 @@ function offenceLines(lock: PreflightLockReport, paint: TextStyler): readonly st
 function offenceLine(offence: RuleViolations, paint: TextStyler): string {
   const { enforcement, count, by, message, lastAt, onlyIfPodRan } = offence;
   const what = enforcement === 'Deny' ? paint('red', 'denied') : paint('yellow', 'warned');
-  const last = formatReportTimeToSeconds(lastAt);
+  const last = formatReportTime(lastAt);
   const times = count === 1 ? `once, at ${last}` : `${count} times, last at ${last}`;
   const condition = onlyIfPodRan === 0 ? '' : '; only if the holder’s pod still ran then';
   return `  ${what} ${times}, by ${by.map(shortUsername).join(', ')}${condition}${count === 1 ? '' : '. The first'}:\n    ${printable(message)}`;

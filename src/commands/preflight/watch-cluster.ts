@@ -2,25 +2,21 @@
 import { describeLock } from '../../core/lock.ts';
 import { monotonicMs } from '../../core/time.ts';
 import { mayBeElectionLock } from '../../features/diagnosis/elections.ts';
-import { renewalIntervalsPerAnalysis } from '../../features/diagnosis/renewal-series.ts';
+import { gapsPerAnalysis } from '../../features/diagnosis/renewal-series.ts';
 import { countWithNoun } from '../../text/print/words.ts';
-import { caveatsOfPastWriteChecker } from '../../inspect/past-writes/caveats.ts';
+import { checkerCaveats } from '../../inspect/past-writes/caveats.ts';
 import { PastWriteChecker } from '../../inspect/past-writes/past-write-checker.ts';
 import { electionRiskFindings } from '../../inspect/locks/lock-findings.ts';
 import { preflightReport, type PreflightReport } from './preflight-report.ts';
 import { describeUnreadData, type UnreadData } from '../../inspect/cluster/limits.ts';
 import { LockLoader } from '../../inspect/cluster/lock-loader.ts';
 import { LockStoreWatches } from '../../inspect/cluster/lock-watches.ts';
-import {
-  policiesUnreadMessage,
-  readPoliciesCollectingErrors,
-  throwIfPolicyReadFailed,
-} from '../../inspect/cluster/policies.ts';
-import { nullOnKubeError, type ClientAndNamespaces } from '../../inspect/cluster/read.ts';
-import { BestEffortClusterReader } from '../../inspect/cluster/reading.ts';
-import { diagnoseLocksWithoutLogs } from '../../inspect/cluster/rows/brief-diagnosis.ts';
+import { policiesUnreadMessage, loadPolicies, requirePolicies } from '../../inspect/cluster/policies.ts';
+import { nullOnKubeError, type ReadScope } from '../../inspect/cluster/read.ts';
+import { ClusterReader } from '../../inspect/cluster/reading.ts';
+import { diagnoseBriefly } from '../../inspect/cluster/rows/brief-diagnosis.ts';
 import { readElectionRisks } from '../../inspect/cluster/rows/hazards.ts';
-import { readIsWebhookRegistered } from '../../inspect/cluster/rows/read-findings.ts';
+import { readIsRegistered } from '../../inspect/cluster/rows/read-findings.ts';
 
 const caveatOfWatch =
   'a watch shows what was stored: not who wrote it, nor what was rejected, nor a write that changed nothing. So releases, renewals and deletions by the wrong pod are not found; an audit log (--audit-log) shows them';
@@ -35,14 +31,14 @@ export interface PreflightWatchReport extends PreflightReport {
  *
  * @throws KubeError if the cluster cannot be watched
  */
-export async function runPreflightByWatchingLocks(
-  scope: ClientAndNamespaces,
+export async function preflightFromWatch(
+  scope: ReadScope,
   watching: (history: PastWriteChecker) => Promise<unknown>,
 ): Promise<{ readonly report: PreflightWatchReport; readonly limits: readonly UnreadData[] }> {
   const { client, clock, namespace, ownNamespace } = scope;
   const startMs = clock.monotonicMs();
-  const before = await BestEffortClusterReader.begin(scope);
-  const policies = throwIfPolicyReadFailed(await readPoliciesCollectingErrors(before));
+  const before = await ClusterReader.begin(scope);
+  const policies = requirePolicies(await loadPolicies(before));
   const history = new PastWriteChecker({ namespace, ownNamespace, store: policies.store });
   const loader = new LockLoader(before, history.locks);
   const watches = new LockStoreWatches(scope, history);
@@ -55,14 +51,13 @@ export async function runPreflightByWatchingLocks(
   const watchedMs = Math.round(clock.monotonicMs() - startMs);
 
   // If a new pass of reads fails, reuse the earlier reader, so that one error does not lose a long watch's report.
-  const reading = (await nullOnKubeError(BestEffortClusterReader.begin(scope))) ?? before;
-  for (const sentence of [caveatOfWatch, ...watches.gaps, ...caveatsOfPastWriteChecker(history)])
-    reading.note(sentence);
+  const reading = (await nullOnKubeError(ClusterReader.begin(scope))) ?? before;
+  for (const sentence of [caveatOfWatch, ...watches.gaps, ...checkerCaveats(history)]) reading.note(sentence);
   for (const error of policies.errors) reading.note(policiesUnreadMessage, error);
   // The shared facts may be unreadable without harm, because the holders' identities name most pods.
   await nullOnKubeError(loader.addFacts(reading));
   await loader.findPods(reading);
-  const { incidents, abandoned, evidence } = await diagnoseLocksWithoutLogs(reading, loader, watchedMs);
+  const { incidents, abandoned, evidence } = await diagnoseBriefly(reading, loader, watchedMs);
   const { hazards } = await readElectionRisks(reading, loader, policies, evidence);
   for (const sentence of tooShort(history)) reading.note(sentence);
   const limits = [...reading.takeLimits(), ...watches.limits];
@@ -87,7 +82,7 @@ export async function runPreflightByWatchingLocks(
     return seen === null ? lock : { ...lock, findings: electionRiskFindings(seen, ownNamespace, found) };
   });
   return {
-    report: { ...report, locks, incidents, isInstalled: await readIsWebhookRegistered(reading) },
+    report: { ...report, locks, incidents, isInstalled: await readIsRegistered(reading) },
     limits,
   };
 }
@@ -96,7 +91,7 @@ function tooShort({ locks, options }: PastWriteChecker): readonly string[] {
   const { length } = [...locks.all()].filter(
     ({ lock, record, renewals }) =>
       record?.holder != null &&
-      renewals.count <= renewalIntervalsPerAnalysis &&
+      renewals.count <= gapsPerAnalysis &&
       mayBeElectionLock(lock, options.ownNamespace),
   );
   if (length === 0) return [];

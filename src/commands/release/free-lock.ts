@@ -2,26 +2,16 @@
  * Frees a lock by hand, or ends the reservation of a deleted lock's name for its last holder. Without --force, it does neither while the
  * holder may still be working.
  */
-import { isKubeErrorOfKind, KubeError } from '../../kube-client/errors.ts';
+import { isKubeError, KubeError } from '../../kube-client/errors.ts';
 import type { LockObject } from '../../kube-client/lock-resources.ts';
 import type { ObjectResponse } from '../../kube-client/requests.ts';
-import { forcedReleaseUserGroup } from '../../core/identity.ts';
+import { releasersGroup } from '../../core/identity.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { usageError } from '../../runtime/errors.ts';
-import { fetchLockWithHolder, type FetchedLockWithHolder } from '../../inspect/cluster/one-lock.ts';
-import {
-  holderStatusOf,
-  whyConcurrentWriteStopsRelease,
-  whyForceIsNeeded,
-  type HolderStatus,
-} from './holding.ts';
+import { fetchLock, type FetchedLock } from '../../inspect/cluster/one-lock.ts';
+import { holderStatusOf, whyRaceStopsRelease, whyForceIsNeeded, type HolderStatus } from './holding.ts';
 import { pollForNextHolder } from './next-holder.ts';
-import {
-  writeLockReleasedEvent,
-  writeReleasedLock,
-  type ReleaseRequest,
-  type LockToRelease,
-} from './write.ts';
+import { recordReleaseEvent, writeReleasedLock, type ReleaseRequest, type LockToRelease } from './write.ts';
 
 /** `Free`: nobody held the lock. `Held`: it was not changed, for the reason in `why`. */
 export interface ReleaseOutcome {
@@ -36,12 +26,12 @@ export interface ReleaseOutcome {
 }
 
 /** A `warning` comes from the API server, and a `note` from the command itself. */
-export interface ReleaseMessageForUser {
+export interface ReleaseNotice {
   readonly kind: 'warning' | 'note';
   readonly text: string;
 }
 
-type Notify = (notice: ReleaseMessageForUser) => void;
+type Notify = (notice: ReleaseNotice) => void;
 
 /** LIMIT: a leader renews every two seconds and an attempt takes far less, so renewals cannot cause five conflicts in a row. */
 const attemptsMax = 5;
@@ -54,11 +44,11 @@ const attemptsMax = 5;
 export async function freeLock(task: ReleaseRequest, notify: Notify): Promise<ReleaseOutcome> {
   let previous: HolderStatus | 'nobody' | null = null;
   for (let attempt = 1; ; attempt += 1) {
-    const found = await fetchLockWithHolder(task.scope, task.lock);
+    const found = await fetchLock(task.scope, task.lock);
     const holding = holderStatusOf(found);
     try {
       if (holding === null) return await freeName(task, found, notify);
-      const change = previous === null ? null : whyConcurrentWriteStopsRelease(previous, holding, task.force);
+      const change = previous === null ? null : whyRaceStopsRelease(previous, holding, task.force);
       const obstacle = change ?? (task.force ? null : whyForceIsNeeded(holding));
       if (obstacle !== null) return { outcome: 'Held', why: obstacle, was: holding };
       return await store(task, found, holding, notify);
@@ -74,11 +64,7 @@ export async function freeLock(task: ReleaseRequest, notify: Notify): Promise<Re
  * For a lock that nobody holds. If somebody other than the holder has deleted or released it, lockwarden may still reserve it for that
  * holder, and --force ends the reservation.
  */
-async function freeName(
-  task: ReleaseRequest,
-  found: FetchedLockWithHolder,
-  notify: Notify,
-): Promise<ReleaseOutcome> {
+async function freeName(task: ReleaseRequest, found: FetchedLock, notify: Notify): Promise<ReleaseOutcome> {
   const { state, tombstone } = found;
   if (state?.reading.kind === 'unreadable' || !(await isNameKept(task, found, notify))) {
     requireLock(found, task.lock);
@@ -90,11 +76,7 @@ async function freeName(
 }
 
 /** A dry run shows this exactly, and needs no permission to read lockwarden's ConfigMaps. */
-async function isNameKept(
-  task: ReleaseRequest,
-  found: FetchedLockWithHolder,
-  notify: Notify,
-): Promise<boolean> {
+async function isNameKept(task: ReleaseRequest, found: FetchedLock, notify: Notify): Promise<boolean> {
   try {
     const { warnings } = await writeReleasedLock({ ...task, dryRun: true }, shownLock(found, null));
     return warnings.some(isAboutKeptName);
@@ -103,7 +85,7 @@ async function isNameKept(
     const { message } = error;
     if (isRejection(error) && isAboutKeptName(message)) return true;
     // A lock whose name is invalid, or whose namespace does not exist, cannot be reserved.
-    if (isKubeErrorOfKind(error, 'not-found') || isKubeErrorOfKind(error, 'invalid')) return false;
+    if (isKubeError(error, 'not-found') || isKubeError(error, 'invalid')) return false;
     if (found.tombstone !== null) throw error;
     notify({
       kind: 'note',
@@ -113,7 +95,7 @@ async function isNameKept(
   }
 }
 
-function requireLock({ state }: FetchedLockWithHolder, lock: LockRef): void {
+function requireLock({ state }: FetchedLock, lock: LockRef): void {
   const name = `\`${describeLock(lock)}\``;
   if (state === null) throw usageError(`${name} does not exist: check the name, and -n`);
   const { reading } = state;
@@ -125,7 +107,7 @@ function requireLock({ state }: FetchedLockWithHolder, lock: LockRef): void {
 /** Writes the released lock and an Event. If the old holder may still run, it then watches briefly who acquires the lock. */
 async function store(
   task: ReleaseRequest,
-  found: FetchedLockWithHolder,
+  found: FetchedLock,
   was: HolderStatus | null,
   notify: Notify,
 ): Promise<ReleaseOutcome> {
@@ -135,7 +117,7 @@ async function store(
     answer = await writeReleasedLock(task, shown);
   } catch (error) {
     if (!isRejection(error)) throw error;
-    const advice = `; --force needs the permission to impersonate your own user and the group \`${forcedReleaseUserGroup}\``;
+    const advice = `; --force needs the permission to impersonate your own user and the group \`${releasersGroup}\``;
     return { outcome: 'Held', why: `${error.message}${task.force ? advice : ''}`, was };
   }
   for (const text of answer.warnings) notify({ kind: 'warning', text });
@@ -143,7 +125,7 @@ async function store(
   const released = { outcome: 'Released', why: null, was, mayComeBack } as const;
   if (task.dryRun) return released;
   // A failure is only a note, because the lock is already released.
-  await writeLockReleasedEvent(task, { ...shown, object: shown.object ?? answer.object }).catch(
+  await recordReleaseEvent(task, { ...shown, object: shown.object ?? answer.object }).catch(
     (error: unknown) => {
       if (!(error instanceof KubeError)) throw error;
       notify({ kind: 'note', text: `no Event was recorded: ${error.message}` });
@@ -152,16 +134,16 @@ async function store(
   return mayComeBack ? { ...released, nextHolder: await pollForNextHolder(task) } : released;
 }
 
-function shownLock({ object, now }: FetchedLockWithHolder, holding: HolderStatus | null): LockToRelease {
+function shownLock({ object, now }: FetchedLock, holding: HolderStatus | null): LockToRelease {
   return { object, holder: holding?.holder ?? null, atMs: Math.round(now.min) };
 }
 
 function isRace(error: unknown): boolean {
-  return isKubeErrorOfKind(error, 'conflict') || isKubeErrorOfKind(error, 'already-exists');
+  return isKubeError(error, 'conflict') || isKubeError(error, 'already-exists');
 }
 
 function isRejection(error: unknown): error is KubeError {
-  return isKubeErrorOfKind(error, 'forbidden') && error.message.includes('[lockwarden ');
+  return isKubeError(error, 'forbidden') && error.message.includes('[lockwarden ');
 }
 
 function isAboutKeptName(message: string): boolean {

@@ -1,13 +1,13 @@
 /** Describes a lock's holder, and decides whether the lock may be freed without --force. Pure. */
 import type { PodRef } from '../../core/facts.ts';
 import { expiryOf } from '../../core/expiry.ts';
-import { quoteUntrustedText, formatDurationInSeconds } from '../../core/message.ts';
+import { quoteUntrustedText, formatSeconds } from '../../core/message.ts';
 import type { HolderProcessState } from '../../core/process.ts';
 import { formatTimeSpan } from '../../core/span.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
-import { leaseStateAndAgeOf, type LockDisplayState } from '../../webhook/judge/lock-view.ts';
+import { leaseDisplayOf, type LockDisplayState } from '../../webhook/judge/lock-view.ts';
 import { printable } from '../../text/print/text.ts';
-import type { FetchedLockWithHolder } from '../../inspect/cluster/one-lock.ts';
+import type { FetchedLock } from '../../inspect/cluster/one-lock.ts';
 
 /** Unknown or absent values are null. */
 export interface HolderStatus extends Pick<LockDisplayState, 'lease' | 'renewedAgoMs' | 'leaseDurationMs'> {
@@ -28,7 +28,7 @@ export function holderStatusOf({
   holderProcess,
   now,
   caveat,
-}: FetchedLockWithHolder): HolderStatus | null {
+}: FetchedLock): HolderStatus | null {
   const record = lockRecordOf(state);
   if (record?.holder == null) return null;
   return {
@@ -36,7 +36,7 @@ export function holderStatusOf({
     pod: holderPod,
     process: holderProcess,
     caveat,
-    ...leaseStateAndAgeOf(expiryOf(state, null, now, 0)),
+    ...leaseDisplayOf(expiryOf(state, null, now, 0)),
     leaseDurationMs: record.leaseDurationMs,
     renewTime: record.renewTime?.raw ?? null,
   };
@@ -52,7 +52,7 @@ export function whyForceIsNeeded({ lease, process }: HolderStatus): string | nul
  * After somebody else has written the lock, a new holder always stops the release. A renewal does so only without --force, because a user
  * who forces a release expects renewals.
  */
-export function whyConcurrentWriteStopsRelease(
+export function whyRaceStopsRelease(
   shown: HolderStatus | 'nobody',
   present: HolderStatus,
   force: boolean,
@@ -75,9 +75,7 @@ export function describeHolderStatus(holding: HolderStatus): string {
   const whyUnknown = printable(caveat ?? 'lockwarden has not seen which pod took the lock');
   const where = pod === null ? whyUnknown : `pod ${pod.namespace}/${pod.name}`;
   const lease =
-    leaseDurationMs === null
-      ? 'its lease has no duration'
-      : `its lease is ${formatDurationInSeconds(leaseDurationMs)}`;
+    leaseDurationMs === null ? 'its lease has no duration' : `its lease is ${formatSeconds(leaseDurationMs)}`;
   return [
     `  holder   ${quoteUntrustedText(holder)}`,
     `  process  ${processes[process]} (${where})`,

@@ -1,7 +1,7 @@
 /** Finds out who acquires a lock after `lockwarden release`. An old leader that hangs but still renews is often the first. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KubeError } from '../../kube-client/errors.ts';
-import { lockApiLocation } from '../../kube-client/lock-resources.ts';
+import { lockLocation } from '../../kube-client/lock-resources.ts';
 import { get } from '../../kube-client/requests.ts';
 import { storedRecordOf } from '../../core/locks/lock-object.ts';
 import type { ReleaseRequest } from './write.ts';
@@ -15,7 +15,7 @@ export async function pollForNextHolder({ scope, lock }: ReleaseRequest): Promis
   try {
     for (let read = 0; read < reads; read += 1) {
       await sleep(pauseMs);
-      const object = await get(scope.client, lockApiLocation(lock));
+      const object = await get(scope.client, lockLocation(lock));
       const holder = (object && storedRecordOf(lock.kind, object))?.holder ?? '';
       if (holder !== '') return holder;
     }

@@ -4,11 +4,11 @@ import { describeLock } from '../../core/lock.ts';
 import { quoteUntrustedText } from '../../core/message.ts';
 import { usageError } from '../../runtime/errors.ts';
 import { withKubeClient } from '../../inspect/cluster/connect.ts';
-import { formatAsJsonOrYaml } from '../../text/print/data.ts';
+import { formatData } from '../../text/print/data.ts';
 import { printable } from '../../text/print/text.ts';
 import { exitCodeForFindings, processIo, type CommandIo } from '../cli/io.ts';
-import { parseLockAndLoadKubeconfig, type LockArgumentOptions } from '../cli/lock-name.ts';
-import { freeLock, type ReleaseMessageForUser, type ReleaseOutcome } from './free-lock.ts';
+import { locateLock, type LockArgumentOptions } from '../cli/lock-name.ts';
+import { freeLock, type ReleaseNotice, type ReleaseOutcome } from './free-lock.ts';
 import { describeHolderStatus, type HolderStatus } from './holding.ts';
 import type { ReleaseRequest } from './write.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
@@ -32,19 +32,19 @@ export async function runReleaseCommand(
   const { output, force, dryRun } = options;
   const reason = options.reason.trim();
   if (reason === '') throw usageError('--reason is empty: say why the lock is freed');
-  const { lock, config } = parseLockAndLoadKubeconfig(options);
+  const { lock, config } = locateLock(options);
   const ownNamespace = await ownNamespaceOf(options, options.lockwardenNamespace);
   return withKubeClient(config, async (client) => {
     const scope = { client, clock: io.clock, namespace: lock.namespace, ownNamespace };
     const task = { scope, config, lock, user: await readOwnUserInfo(client), reason, force, dryRun };
     const result = await freeLock(task, (notice) => io.stderr.write(describeNotice(notice)));
     const data = { lock, ...result, user: task.user.name, reason, force, dryRun };
-    io.stdout.write(output === 'text' ? describeOutcome(result, task) : formatAsJsonOrYaml(data, output));
+    io.stdout.write(output === 'text' ? describeOutcome(result, task) : formatData(data, output));
     return result.outcome === 'Held' || isTakenBack(result) ? exitCodeForFindings : 0;
   });
 }
 
-function describeNotice({ kind, text }: ReleaseMessageForUser): string {
+function describeNotice({ kind, text }: ReleaseNotice): string {
   return `${kind === 'warning' ? 'Warning' : 'lockwarden'}: ${printable(text, warningMax)}\n`;
 }
 

@@ -9,19 +9,19 @@ import {
   eventCollectionFor,
   type EventContent,
 } from '../../kube-client/event.ts';
-import { lockApiLocation, type LockObject } from '../../kube-client/lock-resources.ts';
+import { lockLocation, type LockObject } from '../../kube-client/lock-resources.ts';
 import type { AuthenticatedUser } from '../../kube-client/own-user.ts';
 import { create, sendObjectRequest, type ObjectResponse } from '../../kube-client/requests.ts';
-import { forcedReleaseUserGroup } from '../../core/identity.ts';
+import { releasersGroup } from '../../core/identity.ts';
 import type { LockRef } from '../../core/lock.ts';
-import { releaseCommandFieldManager, releaseReasonAnnotation } from '../../core/locks/write.ts';
+import { releaseFieldManager, releaseReasonAnnotation } from '../../core/locks/write.ts';
 import { apiVersionOf, newLock, releasedLock } from '../../core/locks/lock-object.ts';
 import { mergePatch } from '../../core/locks/merge-patch.ts';
 import { printable } from '../../text/print/text.ts';
-import type { ClientAndNamespaces } from '../../inspect/cluster/read.ts';
+import type { ReadScope } from '../../inspect/cluster/read.ts';
 
 export interface ReleaseRequest {
-  readonly scope: ClientAndNamespaces;
+  readonly scope: ReadScope;
   readonly config: KubeConfig;
   readonly lock: LockRef;
   readonly user: AuthenticatedUser;
@@ -53,14 +53,14 @@ export async function writeReleasedLock(
   shown: LockToRelease,
 ): Promise<ObjectResponse<LockObject>> {
   const { scope, config, lock, user, force, dryRun } = release;
-  const query = { fieldManager: releaseCommandFieldManager, ...(dryRun && { dryRun: 'All' }) };
+  const query = { fieldManager: releaseFieldManager, ...(dryRun && { dryRun: 'All' }) };
   const method = shown.object === null ? 'POST' : 'PUT';
   const body = released(release, shown);
   const writeWith = (client: KubeClient) =>
-    sendObjectRequest(client, lockApiLocation(lock), { method, query, body });
+    sendObjectRequest(client, lockLocation(lock), { method, query, body });
   if (!force) return writeWith(scope.client);
   // The API server adds `system:authenticated` by itself, and few users may impersonate it.
-  const groups = [...user.groups.filter((group) => group !== 'system:authenticated'), forcedReleaseUserGroup];
+  const groups = [...user.groups.filter((group) => group !== 'system:authenticated'), releasersGroup];
   const releaser = createKubeClient(config, { impersonate: { user: user.name, groups } });
   try {
     return await writeWith(releaser);
@@ -82,7 +82,7 @@ function released({ lock, reason }: ReleaseRequest, { object, atMs }: LockToRele
 }
 
 /** @throws KubeError */
-export async function writeLockReleasedEvent(
+export async function recordReleaseEvent(
   release: ReleaseRequest,
   { object, holder, atMs }: LockToRelease,
 ): Promise<void> {
@@ -98,7 +98,7 @@ export async function writeLockReleasedEvent(
   const name = eventName(event, randomBytes(8).toString('hex'));
   const body = buildEventObject(
     { content: event, name, count: 1, firstMs: atMs, lastMs: atMs },
-    releaseCommandFieldManager,
+    releaseFieldManager,
   );
   await create(scope.client, eventCollectionFor(event), body);
 }

@@ -1,18 +1,18 @@
 /** `lockwarden render`: prints the stand-in's ValidatingAdmissionPolicies, for users who apply them with GitOps. */
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
-import { throwUnlessExportOfNoPolicies } from '../../text/input/looks-like.ts';
+import { requireEmptyExport } from '../../text/input/looks-like.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { loadPoliciesFromFiles } from '../../features/lint/lint.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { standInObjects } from '../../features/stand-in/policies.ts';
-import { standInScopeFromPolicies } from '../../features/stand-in/scope-of-policies.ts';
+import { standInScopeOf } from '../../features/stand-in/scope-of-policies.ts';
 import { printable } from '../../text/print/text.ts';
 import { parseFlagChoice } from '../cli/choice.ts';
 import { readPolicies } from '../../inspect/cluster/policies.ts';
 import { processIo, type CommandIo } from '../cli/io.ts';
 import { manifestFormatters } from '../output/object-printers.ts';
-import { readPolicyFilesAndFolders } from '../cli/policy-files.ts';
+import { readPolicyFiles } from '../cli/policy-files.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
 export interface RenderCommandOptions extends KubeconfigFlags {
@@ -36,7 +36,7 @@ export async function runRenderCommand(
   const store = await (options.files.length > 0 ? storeOfFiles(options, io) : storeOfCluster(options));
   const username = `system:serviceaccount:${ownNamespace}:${options.serviceAccount}`;
   const objects = standInObjects({
-    scope: standInScopeFromPolicies(store, ownNamespace),
+    scope: standInScopeOf(store, ownNamespace),
     ownNamespace,
     username,
   });
@@ -45,14 +45,14 @@ export async function runRenderCommand(
 }
 
 async function storeOfFiles({ files, namespace }: RenderCommandOptions, io: CommandIo): Promise<PolicyStore> {
-  const read = await readPolicyFilesAndFolders(files, io.stdin);
+  const read = await readPolicyFiles(files, io.stdin);
   const { store, byLabels, errors } = loadPoliciesFromFiles(read, namespace);
   const [first] = errors;
   if (first !== undefined) {
     const { file, line, message, suggestion } = first;
     throw usageError(`${file}:${line}: ${message}: ${suggestion}; \`lockwarden lint\` lists all errors`);
   }
-  if ([...store.policies].length === 0) throwUnlessExportOfNoPolicies(read);
+  if ([...store.policies].length === 0) requireEmptyExport(read);
   for (const ref of byLabels) {
     const warning = 'selects namespaces by labels: it applies only to the Namespaces in these files';
     io.stderr.write(`lockwarden: ${printable(describePolicy(ref))} ${warning}\n`);

@@ -1,9 +1,9 @@
 /** Builds the report of `lockwarden replay`. Pure. */
 import type { LockLossIncident } from '../../features/diagnosis/incident.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
-import type { AuditLogReadStatistics } from '../../inspect/audit-logs/audit-reader.ts';
+import type { AuditLogCounts } from '../../inspect/audit-logs/audit-reader.ts';
 import type { PastWriteChecker } from '../../inspect/past-writes/past-write-checker.ts';
-import { caveatsOfAuditLog } from '../../inspect/past-writes/caveats.ts';
+import { auditLogCaveats } from '../../inspect/past-writes/caveats.ts';
 import type { PastViolationRecord } from '../../inspect/past-writes/past-records.ts';
 
 export interface ReplayReport {
@@ -23,9 +23,9 @@ export interface ReplayReport {
   /** How many writes by former leaders a fence has rejected, warned about or audited. */
   readonly fenced: number;
   readonly notJudged: PastWriteChecker['notJudged'] &
-    AuditLogReadStatistics['failed'] & { readonly withoutObjects: number };
+    AuditLogCounts['failed'] & { readonly withoutObjects: number };
   /** The skipped lines and events, by reason. */
-  readonly left: AuditLogReadStatistics['skipped'];
+  readonly left: AuditLogCounts['skipped'];
   /** Warnings about missing or skipped input. */
   readonly limits: readonly string[];
   /** Those that were too many to keep. The totals still include their writes. */
@@ -37,7 +37,7 @@ export interface ReplayReport {
 export function replayReport(
   history: PastWriteChecker,
   files: readonly string[],
-  read: AuditLogReadStatistics,
+  read: AuditLogCounts,
 ): ReplayReport {
   const { options, counts, notJudged, records, span } = history;
   const withoutObjects = [...read.withoutObjects.values()].reduce((sum, count) => sum + count, 0);
@@ -50,7 +50,7 @@ export function replayReport(
     fenced: read.fenced,
     notJudged: { ...notJudged, withoutObjects, ...read.failed },
     left: read.skipped,
-    limits: caveatsOfAuditLog(read, history),
+    limits: auditLogCaveats(read, history),
     droppedRecords: records.dropped.records,
     records: records.list(),
   };

@@ -5,8 +5,8 @@
 import { parseNamespace } from '../../webhook/replica/config.ts';
 import { enforcementActions } from '../../core/reasons.ts';
 import { usageError } from '../../runtime/errors.ts';
-import { displayNameOfInputFile } from '../../text/input/files.ts';
-import { throwUnlessExportOfNoPolicies } from '../../text/input/looks-like.ts';
+import { inputFileName } from '../../text/input/files.ts';
+import { requireEmptyExport } from '../../text/input/looks-like.ts';
 import { loadPoliciesFromFiles } from '../../features/lint/lint.ts';
 import type { LintRule } from '../../features/lint/finding.ts';
 import type { PolicyStore } from '../../policy/store.ts';
@@ -14,15 +14,12 @@ import { PastWriteChecker } from '../../inspect/past-writes/past-write-checker.t
 import { replayReport } from './replay-report.ts';
 import { parseFlagChoiceList } from '../cli/choice.ts';
 import { exitCodeForFindings, processIo, type CommandIo } from '../cli/io.ts';
-import { readPolicyFilesAndFolders } from '../cli/policy-files.ts';
-import {
-  checkAndDiagnoseAuditLogs,
-  throwIfAuditLogIsInconclusive,
-} from '../../inspect/past-writes/check-logs.ts';
-import { printUncheckedWritesAndCaveats, auditLogSourceWarningIfMetadataOnly } from '../output/audit-logs.ts';
-import { formatViolationAsLogLine, renderReplayReport } from './table.ts';
+import { readPolicyFiles } from '../cli/policy-files.ts';
+import { checkAuditLogs, requireConclusiveLog } from '../../inspect/past-writes/check-logs.ts';
+import { printAuditCaveats, auditSourceWithWarning } from '../output/audit-logs.ts';
+import { formatAsLogLine, renderReplayReport } from './table.ts';
 import type { RejectionOutputFormat } from '../output/rejection-table.ts';
-import { supportsColour, terminalWidthOrDefault } from '../../text/print/terminal.ts';
+import { supportsColour, terminalWidth } from '../../text/print/terminal.ts';
 
 export interface ReplayOptions {
   /** Audit logs; `-` is standard input. */
@@ -53,25 +50,22 @@ export async function runReplayCommand(options: ReplayOptions, io: CommandIo = p
     throw usageError('standard input cannot be both the log and the policies: give one of them as a file');
   const store = await loadPolicies(options.policies, ownNamespace, io);
   const history = new PastWriteChecker({ store, ownNamespace, namespace, onlyViolations: true });
-  const { read, incidents } = await checkAndDiagnoseAuditLogs(
-    auditLogSourceWarningIfMetadataOnly(options.files, io),
-    history,
-  );
-  if (failOn.length > 0) throwIfAuditLogIsInconclusive(options.files, read, history);
-  const report = { ...replayReport(history, options.files.map(displayNameOfInputFile), read), incidents };
+  const { read, incidents } = await checkAuditLogs(auditSourceWithWarning(options.files, io), history);
+  if (failOn.length > 0) requireConclusiveLog(options.files, read, history);
+  const report = { ...replayReport(history, options.files.map(inputFileName), read), incidents };
   const { stdout, env } = io;
-  if (options.records) stdout.write(report.records.map(formatViolationAsLogLine).join(''));
+  if (options.records) stdout.write(report.records.map(formatAsLogLine).join(''));
   else
     stdout.write(
       renderReplayReport(report, options.output, {
         colour: supportsColour(stdout, env),
-        width: terminalWidthOrDefault(stdout),
+        width: terminalWidth(stdout),
       }),
     );
   const format = options.records ? 'records' : options.output;
   // A report that a terminal has just shown says the same.
   if (stdout.isTTY !== true || !['table', 'wide'].includes(format))
-    printUncheckedWritesAndCaveats(read, history, format, io);
+    printAuditCaveats(read, history, format, io);
   return failOn.some((enforcement) => history.records.writes[enforcement] > 0) ? exitCodeForFindings : 0;
 }
 
@@ -80,7 +74,7 @@ async function loadPolicies(
   ownNamespace: string,
   { stdin }: CommandIo,
 ): Promise<PolicyStore> {
-  const files = await readPolicyFilesAndFolders(names, stdin);
+  const files = await readPolicyFiles(names, stdin);
   const { store, errors } = loadPoliciesFromFiles(files, ownNamespace);
   const faults = errors.filter(({ rule }) => rejectedByCluster.includes(rule));
   if (faults.length > 0) {
@@ -89,8 +83,7 @@ async function loadPolicies(
     throw usageError(`the policies cannot be used: ${all.join('; ')}: ${advice}`);
   }
   // Policy files with only Namespaces are accepted, because that is what a cluster without policies exports.
-  if (files.length > 0 && [...store.namespaces, ...store.policies].length === 0)
-    throwUnlessExportOfNoPolicies(files);
+  if (files.length > 0 && [...store.namespaces, ...store.policies].length === 0) requireEmptyExport(files);
   return store;
 }
 

@@ -1,20 +1,20 @@
 /** Formats the report of `lockwarden replay` as a table, JSON, YAML or CSV. */
-import { lockNameInLogRecord } from '../../features/diagnosis/checked-writes.ts';
-import { formatAsJsonOrYaml } from '../../text/print/data.ts';
+import { loggedLockName } from '../../features/diagnosis/checked-writes.ts';
+import { formatData } from '../../text/print/data.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import { Table, type Column } from '../../text/print/table.ts';
-import { excludedLocksAdvice, uncheckedWriteReasonTexts } from '../../inspect/past-writes/caveats.ts';
+import { excludedLocksAdvice, uncheckedReasons } from '../../inspect/past-writes/caveats.ts';
 import type { ReplayReport } from './replay-report.ts';
 import type { PastViolationRecord } from '../../inspect/past-writes/past-records.ts';
-import { lostLeadersReportSection } from '../output/incident-text.ts';
+import { lostLeadersSection } from '../output/incident-text.ts';
 import type { LoggedViolation } from '../../inspect/logs/entry.ts';
 import { describeWriter } from '../../inspect/logs/rejections.ts';
-import { violationLogMessageByEnforcement } from '../../webhook/log/record.ts';
+import { violationLogMessages } from '../../webhook/log/record.ts';
 import { printable } from '../../text/print/text.ts';
-import { tableCellLengthMax, emptyCell } from '../../text/print/cells.ts';
+import { cellLengthMax, emptyCell } from '../../text/print/cells.ts';
 import {
   durationRangeCell,
-  colourOfRejectionOutcome,
+  colourOfOutcome,
   rejectionsCsv,
   type RejectionOutputFormat,
 } from '../output/rejection-table.ts';
@@ -22,8 +22,8 @@ import { createTextStyler } from '../../text/print/terminal.ts';
 import {
   caveatsParagraph,
   joinParagraphs,
-  describeLogSizeAndPeriod,
-  formatReportTimeToSeconds,
+  describeLogExtent,
+  formatReportTime,
 } from '../output/report-text.ts';
 
 type NotJudged = ReplayReport['notJudged'];
@@ -34,7 +34,7 @@ export function renderReplayReport(
   { colour, width }: { readonly colour: boolean; readonly width: number },
 ): string {
   const { records, fenced, notJudged, limits: caveats } = report;
-  if (format === 'json' || format === 'yaml') return formatAsJsonOrYaml(report, format);
+  if (format === 'json' || format === 'yaml') return formatData(report, format);
   if (format === 'csv') return rejectionsCsv(records.map(rejectionOf));
   const fit = { width, shorten: ['WHO'], omit: ['FIRST', 'LAST', 'WHO'] };
   const table =
@@ -45,7 +45,7 @@ export function renderReplayReport(
     summary(report, colour),
     table.print(records),
     fenced === 0 ? '' : `Fences met ${countWithNoun(fenced, 'late write')} of old leaders.`,
-    ...lostLeadersReportSection(report.incidents, colour),
+    ...lostLeadersSection(report.incidents, colour),
     seenLine(report),
     notJudgedParagraph(notJudged),
     caveatsParagraph(caveats),
@@ -54,9 +54,9 @@ export function renderReplayReport(
 }
 
 /** A line of lockwarden's JSON log, which `lockwarden review` can read. */
-export function formatViolationAsLogLine(record: PastViolationRecord): string {
+export function formatAsLogLine(record: PastViolationRecord): string {
   const level = record.enforcement === 'Deny' ? 'warn' : 'info';
-  const msg = violationLogMessageByEnforcement[record.enforcement];
+  const msg = violationLogMessages[record.enforcement];
   return `${JSON.stringify({ level, time: record.lastSeen, ...record, agent: undefined, manager: undefined, msg })}\n`;
 }
 
@@ -79,9 +79,9 @@ function summary({ judged, wouldBe, dryRuns }: ReplayReport, colour: boolean): s
 function seenLine({ source, policies }: ReplayReport): string {
   const by =
     policies.length === 0 ? 'the built-in defaults' : countWithNoun(policies.length, 'policy', 'policies');
-  const [first = '', ...others] = source.files.map((file) => printable(file, tableCellLengthMax));
+  const [first = '', ...others] = source.files.map((file) => printable(file, cellLengthMax));
   const files = others.length === 0 ? first : countWithNoun(source.files.length, 'file', 'files');
-  return `${describeLogSizeAndPeriod(files, source)}; checked against ${by}.`;
+  return `${describeLogExtent(files, source)}; checked against ${by}.`;
 }
 
 function nextStep({ judged, notJudged, wouldBe: { refused, warned, recorded } }: ReplayReport): string {
@@ -95,26 +95,26 @@ function nextStep({ judged, notJudged, wouldBe: { refused, warned, recorded } }:
 }
 
 function notJudgedParagraph(counts: NotJudged): string {
-  const lines = (Object.keys(uncheckedWriteReasonTexts) as (keyof NotJudged)[])
+  const lines = (Object.keys(uncheckedReasons) as (keyof NotJudged)[])
     .filter((reason) => counts[reason] > 0)
-    .map((reason) => `  ${counts[reason]} ${uncheckedWriteReasonTexts[reason]}`);
+    .map((reason) => `  ${counts[reason]} ${uncheckedReasons[reason]}`);
   return lines.length === 0 ? '' : ['Not checked:', ...lines].join('\n');
 }
 
 const outcomes = { Deny: 'rejected', Warn: 'warned about', Audit: 'recorded' };
 
 const columns: readonly Column<PastViolationRecord>[] = [
-  ['LOCK', (record) => lockNameInLogRecord(record)],
+  ['LOCK', (record) => loggedLockName(record)],
   ['REASON', (record) => record.reason],
   [
     'WOULD BE',
     ({ enforcement, dryRun }) => `${outcomes[enforcement]}${dryRun ? ' (dry run)' : ''}`,
-    (each) => colourOfRejectionOutcome(rejectionOf(each)),
+    (each) => colourOfOutcome(rejectionOf(each)),
   ],
   ['WHO', (record) => describeWriter(record)],
   ['COUNT', (record) => String(record.count)],
-  ['FIRST', (record) => formatReportTimeToSeconds(record.firstSeen)],
-  ['LAST', (record) => formatReportTimeToSeconds(record.lastSeen)],
+  ['FIRST', (record) => formatReportTime(record.firstSeen)],
+  ['LAST', (record) => formatReportTime(record.lastSeen)],
 ];
 
 const wideColumns: readonly Column<PastViolationRecord>[] = [

@@ -4,15 +4,15 @@
  */
 import { asStringList } from '../../core/locks/json.ts';
 import { lockKinds, type LockRef } from '../../core/lock.ts';
-import { compatibleEnforcementProfile, type ViolationReason } from '../../core/reasons.ts';
+import { compatibleProfile, type ViolationReason } from '../../core/reasons.ts';
 import type { Settings } from '../../core/settings.ts';
 import {
-  exceptionPolicyForLock,
-  exceptionPolicyRefForLock,
-  settingsToAllowRejectedWriters,
-  isKnownViolationReason,
+  exceptionPolicyFor,
+  exceptionRefFor,
+  settingsToAllow,
+  isViolationReason,
   type ExceptionPolicy,
-  type PolicyExceptionSettings,
+  type ExceptionSettings,
   type RejectedWriter,
 } from '../../inspect/locks/exception.ts';
 import { parsePolicy, type Policy } from '../../policy/policy.ts';
@@ -34,26 +34,24 @@ export interface RejectionPredictor {
  * For when the cluster's policies were not read. A write that was rejected would be rejected again, and one that passed is checked against
  * the default profile.
  */
-export const logBasedRejectionPredictor: RejectionPredictor = {
+export const logPredictor: RejectionPredictor = {
   rejectionsOf(record) {
-    const rejected = provenReasons(record).filter(
-      (reason) => compatibleEnforcementProfile[reason] === 'Deny',
-    );
+    const rejected = provenReasons(record).filter((reason) => compatibleProfile[reason] === 'Deny');
     return record.enforcement === 'Deny' ? [...new Set([record.reason, ...rejected])] : rejected;
   },
 
   exceptionFor(records) {
     const [lock, policy] = [lockOf(records[0]), records.at(-1)?.policy ?? ''];
-    const writers = writersOf(records, (record) => logBasedRejectionPredictor.rejectionsOf(record));
+    const writers = writersOf(records, (record) => logPredictor.rejectionsOf(record));
     if (lock === null || writers === null) return null;
-    const settings = settingsToAllowRejectedWriters(writers);
+    const settings = settingsToAllow(writers);
     // Suggest a LockPolicy only where it is likely to work. A floor may cancel a LockPolicy's exemptions, but any LockPolicy may override
     // the rules of a ClusterLockPolicy.
     const isLocal =
       !policy.includes('/') ||
-      policy === describePolicy(exceptionPolicyRefForLock('LockPolicy', lock)) ||
+      policy === describePolicy(exceptionRefFor('LockPolicy', lock)) ||
       (policy.startsWith('lockpolicy/') && settings.exempt === undefined);
-    const exception = exceptionPolicyForLock(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings);
+    const exception = exceptionPolicyFor(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings);
     const doubt = 'The cluster was not read. If a policy exempts somebody from this lock, add those here.';
     // A record names only the policy that set the violated rule, so an unknown one may override the exception.
     const rival = isLocal ? 'A floor' : 'A LockPolicy';
@@ -65,7 +63,7 @@ export const logBasedRejectionPredictor: RejectionPredictor = {
 };
 
 /** Goes by the present policies, without the audit-only settings of the cluster or of whole namespaces. */
-export class PolicyBasedRejectionPredictor implements RejectionPredictor {
+export class PolicyPredictor implements RejectionPredictor {
   readonly #store: PolicyStore;
   readonly #ownNamespace: string;
   readonly #added: readonly Policy[];
@@ -80,8 +78,7 @@ export class PolicyBasedRejectionPredictor implements RejectionPredictor {
   rejectionsOf(record: Violation): readonly string[] {
     const lock = lockOf(record);
     // The lock's name may be invalid, or a newer lockwarden may have logged a rule that this version does not know.
-    if (lock === null || !isKnownViolationReason(record.reason))
-      return logBasedRejectionPredictor.rejectionsOf(record);
+    if (lock === null || !isViolationReason(record.reason)) return logPredictor.rejectionsOf(record);
     return rejectionsBy(this.#settingsOf(lock), record);
   }
 
@@ -91,11 +88,7 @@ export class PolicyBasedRejectionPredictor implements RejectionPredictor {
     if (lock === null || writers === null) return null;
     // A LockPolicy comes first, because a tenant can apply it without an administrator.
     const candidates = (['LockPolicy', 'ClusterLockPolicy'] as const).map((kind) =>
-      exceptionPolicyForLock(
-        kind,
-        lock,
-        settingsToAllowRejectedWriters(writers, this.#replacedBy(kind, lock)),
-      ),
+      exceptionPolicyFor(kind, lock, settingsToAllow(writers, this.#replacedBy(kind, lock))),
     );
     const works = (candidate: ExceptionPolicy): boolean => {
       const policy = policyOf(candidate);
@@ -111,10 +104,10 @@ export class PolicyBasedRejectionPredictor implements RejectionPredictor {
    * The exemptions and rules that a new exception must repeat. A policy's exemptions replace the inherited ones, and applying it overwrites
    * an earlier policy of the same name.
    */
-  #replacedBy(kind: PolicyRef['kind'], lock: LockRef): PolicyExceptionSettings {
+  #replacedBy(kind: PolicyRef['kind'], lock: LockRef): ExceptionSettings {
     const { usernames = [], groups = [] } = this.#settingsOf(lock)?.exempt ?? {};
     const exempt = { users: [...usernames], ...(groups.length > 0 && { groups: [...groups] }) };
-    const rules = this.#store.get(exceptionPolicyRefForLock(kind, lock))?.inForce?.spec.rules;
+    const rules = this.#store.get(exceptionRefFor(kind, lock))?.inForce?.spec.rules;
     return { rules, ...(usernames.length + groups.length > 0 && { exempt }) };
   }
 
@@ -137,12 +130,12 @@ export class PolicyBasedRejectionPredictor implements RejectionPredictor {
  * Whether a policy turns enforcement off for all locks in its scope. A policy that names particular locks does not count: it is a
  * deliberate exception, and stays when enforcement is turned on.
  */
-export function isBlanketNonEnforcingPolicy({ layer, spec }: Policy): boolean {
+export function holdsBackEnforcement({ layer, spec }: Policy): boolean {
   return (layer.enforcement ?? 'Deny') !== 'Deny' && (spec.match?.names?.includes('*') ?? true);
 }
 
 function enforced(policy: Policy): Policy {
-  return isBlanketNonEnforcingPolicy(policy)
+  return holdsBackEnforcement(policy)
     ? { ...policy, layer: { ...policy.layer, enforcement: 'Deny' } }
     : policy;
 }
@@ -159,7 +152,7 @@ function rejectionsBy(settings: Settings | null, record: Violation): readonly Vi
 function provenReasons(record: Violation): readonly ViolationReason[] {
   const capped = asStringList(record.neverRefusedFor);
   return [record.reason, ...record.alsoViolated]
-    .filter(isKnownViolationReason)
+    .filter(isViolationReason)
     .filter((each) => !capped.includes(each));
 }
 
@@ -171,7 +164,7 @@ function writersOf(
   if (records.some(({ requester }) => requester === '' || /…$|\\u\{/.test(requester))) return null;
   return records.map((record) => ({
     user: record.requester,
-    reasons: rejectionsOf(record).filter(isKnownViolationReason),
+    reasons: rejectionsOf(record).filter(isViolationReason),
   }));
 }
 

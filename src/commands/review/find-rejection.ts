@@ -3,11 +3,11 @@
  */
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
 import { formatPolicyAsYaml } from '../../inspect/locks/exception.ts';
-import { PolicyBasedRejectionPredictor, logBasedRejectionPredictor } from './enforcing.ts';
+import { PolicyPredictor, logPredictor } from './enforcing.ts';
 import { loggedLockKey, type LockLogEntry, type LoggedViolation } from '../../inspect/logs/entry.ts';
-import { readAllPoliciesOrNull } from './may-enforce.ts';
+import { tryReadPolicies } from './may-enforce.ts';
 import { NewestLogEntries } from '../../inspect/logs/newest.ts';
-import { readLogEntriesOfPeriod } from './read-period.ts';
+import { readPeriod } from './read-period.ts';
 import { mergeRepeats, isDuplicateIdentityRejection } from '../../inspect/logs/rejections.ts';
 import { logPeriodStartMs, type LogSourceOptions, type LogReaderIo } from '../../inspect/logs/source.ts';
 
@@ -45,7 +45,7 @@ export async function findRejectionByUid(
     if (hasUid(entry)) matches.add(entry);
     all.add(entry);
   };
-  const summarised = (await readLogEntriesOfPeriod(sources, io, { onEntry })).summarised.filter(isAsked);
+  const summarised = (await readPeriod(sources, io, { onEntry })).summarised.filter(isAsked);
 
   const rejection = singleMatch(uid, mergeRepeats([...matches.entries(), ...summarised.filter(hasUid)]));
   const { record } = rejection;
@@ -53,12 +53,9 @@ export async function findRejectionByUid(
     (each) => loggedLockKey(each.record) === loggedLockKey(record),
   );
   const store = sources.cluster
-    ? ((await readAllPoliciesOrNull({ ...sources, namespace: record.namespace }, io))?.store ?? null)
+    ? ((await tryReadPolicies({ ...sources, namespace: record.namespace }, io))?.store ?? null)
     : null;
-  const enforcing =
-    store === null
-      ? logBasedRejectionPredictor
-      : new PolicyBasedRejectionPredictor(store, sources.lockwardenNamespace);
+  const enforcing = store === null ? logPredictor : new PolicyPredictor(store, sources.lockwardenNamespace);
   const found = { rejection, ofLock };
   if (isDuplicateIdentityRejection(record)) return { ...found, wayOut: 'wanted', policy: '' };
   if (enforcing.rejectionsOf(record).length === 0) return { ...found, wayOut: 'passes', policy: '' };

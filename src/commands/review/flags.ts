@@ -1,10 +1,10 @@
 import { Option, type Command } from 'commander';
 import { enforcementActions } from '../../core/reasons.ts';
 import { failOnFlag, lockArgumentHelp, type CliCommand } from '../cli/command.ts';
-import { allNamespacesFlag, addReplicaReadApiFlags } from '../cli/live-flags.ts';
+import { allNamespacesFlag, addLiveFlags } from '../cli/live-flags.ts';
 
 export function addReviewCommands(program: CliCommand): void {
-  const review = addReplicaReadApiFlags(withSources(program.command('review')))
+  const review = addLiveFlags(withSources(program.command('review')))
     .description('Show which writes to locks were rejected, from lockwarden’s logs: who, what, why.')
     .enablePositionalOptions()
     .argument('[files...]', 'logs; `-` is standard input')
@@ -28,7 +28,7 @@ export function addReviewCommands(program: CliCommand): void {
     .addHelpText('after', reviewExamples)
     .runs(async () => (await import('./review.ts')).runReviewCommand);
 
-  addReplicaReadApiFlags(withSources(review.command('show')))
+  addLiveFlags(withSources(review.command('show')))
     .description('Explain one rejection: who wrote, which rule applied, and what to do if it was wrong.')
     .argument('<uid>', 'the uid of the review, or the beginning of it')
     .argument('[files...]', 'logs; `-` is standard input')

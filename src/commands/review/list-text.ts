@@ -1,9 +1,9 @@
 /** Formats the list of `lockwarden review` as text. */
 import type { LoggedViolation } from '../../inspect/logs/entry.ts';
-import type { LogPeriodReadResult } from './read-period.ts';
+import type { PeriodReading } from './read-period.ts';
 import { countWrites, describeOutcome } from '../../inspect/logs/rejections.ts';
 import { countWithNoun } from '../../text/print/words.ts';
-import { describeReportTimeCoverage, isWholePeriodCovered } from '../../features/summary/coverage.ts';
+import { describeCoverage, isFullyCovered } from '../../features/summary/coverage.ts';
 import { rejectionTable, type TableLayout } from '../output/rejection-table.ts';
 import { joinParagraphs } from '../output/report-text.ts';
 
@@ -13,7 +13,7 @@ export interface RejectionList {
   readonly shown: readonly LoggedViolation[];
   /** How many older matches are not printed. */
   readonly leftOut: number;
-  readonly reading: LogPeriodReadResult;
+  readonly reading: PeriodReading;
   /** Null for log files. */
   readonly source: '--cluster' | '--live' | null;
   /** The value of `-n`, if no rejection matches and that namespace does not exist. */
@@ -29,19 +29,16 @@ export function rejectionListText(list: RejectionList, layout: TableLayout): str
     headline(list),
     shown.length === 0 ? '' : `${rejectionTable(shown, layout)}${older}`,
     seenLines(list).join('\n'),
-    nextStep(list, isWholePeriodCovered(reading.coverage), layout),
+    nextStep(list, isFullyCovered(reading.coverage), layout),
   ]);
 }
 
-export function headlineAndLogCoverageLines(list: RejectionList): readonly string[] {
+export function listSummaryLines(list: RejectionList): readonly string[] {
   return [headline(list), ...seenLines(list)];
 }
 
 function seenLines({ reading, mayMissFences }: RejectionList): readonly string[] {
-  return [
-    ...describeReportTimeCoverage(reading.coverage),
-    ...(mayMissFences ? [fenceRejectionsNotShownNote] : []),
-  ];
+  return [...describeCoverage(reading.coverage), ...(mayMissFences ? [hiddenFencesNote] : [])];
 }
 
 function headline(list: RejectionList): string {
@@ -51,7 +48,7 @@ function headline(list: RejectionList): string {
 }
 
 /** API servers enforce fences without calling lockwarden, so its logs never show them. */
-export const fenceRejectionsNotShownNote =
+export const hiddenFencesNote =
   'Not included: the rejections and warnings of fences. `lockwarden fence prove` says where to find warnings.';
 
 function verdict({ matches, reading }: RejectionList): string {
@@ -64,7 +61,7 @@ function verdict({ matches, reading }: RejectionList): string {
   const others = reading.rejections + reading.summarised.length;
   const none =
     others === 0 ? 'No rejections were found' : `No rejection matches, of ${others} that were found`;
-  if (isWholePeriodCovered(reading.coverage)) return `${none}.`;
+  if (isFullyCovered(reading.coverage)) return `${none}.`;
   return `${none}, but ${reading.coverage.seen.length === 0 ? 'the period was not' : 'only part of the period was'} seen.`;
 }
 

@@ -2,11 +2,11 @@
 import { formatTimeSpan } from '../../core/span.ts';
 import { formatPolicyAsYaml } from '../../inspect/locks/exception.ts';
 import {
-  isLogCoverageSufficient,
-  policyToEnforceInNamespace,
-  type EnforcementReadinessReport,
-  type SettingsPreventingEnforcement,
-  type WritesThatWouldBeRejected,
+  isCoverageEnough,
+  enforcingPolicyFor,
+  type MayEnforceReport,
+  type HeldBackBy,
+  type RejectedWrites,
 } from './may-enforce.ts';
 import { shortUsername } from '../../inspect/logs/rejections.ts';
 import { isExcludedNamespace } from '../../policy/built-in.ts';
@@ -14,15 +14,11 @@ import { Table, type Column } from '../../text/print/table.ts';
 import { printable } from '../../text/print/text.ts';
 import { createTextStyler } from '../../text/print/terminal.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
-import {
-  describeReportTimeCoverage,
-  isWholePeriodCovered,
-  totalLengthOfPeriodsMs,
-} from '../../features/summary/coverage.ts';
+import { describeCoverage, isFullyCovered, totalLengthMs } from '../../features/summary/coverage.ts';
 import { joinParagraphs } from '../output/report-text.ts';
-import { fenceRejectionsNotShownNote } from './list-text.ts';
+import { hiddenFencesNote } from './list-text.ts';
 
-interface EnforcementReadinessLayout {
+interface MayEnforceLayout {
   readonly colour: boolean;
   /** Null for `-o wide`, which prints all columns in full. */
   readonly width: number | null;
@@ -33,26 +29,23 @@ const writersMax = 3;
 
 const styles = { yes: 'green', no: 'red', 'not known': 'yellow' } as const;
 
-const columns: readonly Column<WritesThatWouldBeRejected>[] = [
+const columns: readonly Column<RejectedWrites>[] = [
   ['LOCK', ({ lock }) => lock],
   ['WHO', ({ requester }) => shortUsername(requester)],
   ['REASON', ({ reasons }) => reasons.join(',')],
   ['COUNT', ({ count }) => String(count)],
 ];
-const wideColumns: readonly Column<WritesThatWouldBeRejected>[] = [
+const wideColumns: readonly Column<RejectedWrites>[] = [
   ...columns,
   ['FIRST', ({ firstSeen }) => formatRfc3339Seconds(Date.parse(firstSeen))],
   ['LAST', ({ lastSeen }) => formatRfc3339Seconds(Date.parse(lastSeen))],
   ['UID', ({ reviewUid }) => reviewUid],
 ];
 
-export function renderEnforcementReadinessReport(
-  answer: EnforcementReadinessReport,
-  { colour, width }: EnforcementReadinessLayout,
-): string {
+export function renderMayEnforce(answer: MayEnforceReport, { colour, width }: MayEnforceLayout): string {
   const { coverage, changesJudged, refused } = answer;
   const judged = changesJudged === 0 ? 'no change' : `at least ${countWithNoun(changesJudged, 'change')}`;
-  const age: Column<WritesThatWouldBeRejected> = [
+  const age: Column<RejectedWrites> = [
     'LAST',
     (row) => `${roughly(coverage.toMs - Date.parse(row.lastSeen))} ago`,
   ];
@@ -62,10 +55,10 @@ export function renderEnforcementReadinessReport(
       : new Table([...columns, age], { fit: { width, shorten: ['LOCK', 'WHO', 'REASON'] } });
   return joinParagraphs([
     [
-      createTextStyler(colour)(styles[answer.answer], enforcementReadinessHeadline(answer)),
-      ...describeReportTimeCoverage(coverage),
+      createTextStyler(colour)(styles[answer.answer], mayEnforceHeadline(answer)),
+      ...describeCoverage(coverage),
       `Checked: ${judged} of holder.`,
-      ...(answer.answer === 'yes' ? [fenceRejectionsNotShownNote] : []),
+      ...(answer.answer === 'yes' ? [hiddenFencesNote] : []),
     ].join('\n'),
     table.print(refused).trimEnd(),
     policiesOf(answer).trimEnd(),
@@ -77,36 +70,35 @@ export function renderEnforcementReadinessReport(
  * The policy that turns enforcement on in the namespace, if that is safe. Exemptions are printed only with `-o policies`, because a
  * rejected writer may really be a thief.
  */
-function policiesOf({ answer, namespace, heldBackBy }: EnforcementReadinessReport): string {
+function policiesOf({ answer, namespace, heldBackBy }: MayEnforceReport): string {
   const isDue =
     answer === 'yes' && namespace !== null && !isExcludedNamespace(namespace) && !isEnforcing(heldBackBy);
-  return isDue ? formatPolicyAsYaml(policyToEnforceInNamespace(namespace)) : '';
+  return isDue ? formatPolicyAsYaml(enforcingPolicyFor(namespace)) : '';
 }
 
-export function enforcementReadinessHeadline({
+export function mayEnforceHeadline({
   answer,
   namespace,
   refused,
   coverage,
   heldBackBy,
   namespaceExists,
-}: EnforcementReadinessReport): string {
+}: MayEnforceReport): string {
   const where = namespace === null ? 'this cluster' : `the namespace ${namespace}`;
   if (answer === 'yes')
-    return `Yes: enforcing in ${where} would have rejected nobody${isWholePeriodCovered(coverage) ? '' : ' in the time that was seen'}.`;
+    return `Yes: enforcing in ${where} would have rejected nobody${isFullyCovered(coverage) ? '' : ' in the time that was seen'}.`;
   if (answer === 'no') {
     const writers = countWithNoun(new Set(refused.map(({ requester }) => requester)).size, 'writer');
     const locks = countWithNoun(new Set(refused.map(({ lock }) => lock)).size, 'lock');
     return `No: enforcing in ${where} would have rejected ${writers} on ${locks}.`;
   }
   if (!namespaceExists) return `Not known: ${where} does not exist.`;
-  if (!isLogCoverageSufficient(coverage))
-    return `Not known yet: ${where} was not watched for the whole period.`;
+  if (!isCoverageEnough(coverage)) return `Not known yet: ${where} was not watched for the whole period.`;
   if (heldBackBy === null) return 'Not known: you may not read the policies.';
   return `Not known yet: no covered lock in ${where} has changed hands.`;
 }
 
-function nextStep(answer: EnforcementReadinessReport): string {
+function nextStep(answer: MayEnforceReport): string {
   const { coverage, heldBackBy, refused, namespace } = answer;
   if (answer.answer === 'no') return writerByWriter(refused);
   if (answer.answer === 'yes' && heldBackBy !== null) {
@@ -119,7 +111,7 @@ function nextStep(answer: EnforcementReadinessReport): string {
       : 'To enforce, apply this policy with `kubectl apply`.';
   }
   if (!answer.namespaceExists) return 'Check the name after -n.';
-  if (isLogCoverageSufficient(coverage))
+  if (isCoverageEnough(coverage))
     return heldBackBy === null
       ? 'Ask somebody who may list policies and namespaces.'
       : 'Ask again after the next rollout of a program that elects a leader.';
@@ -128,13 +120,13 @@ function nextStep(answer: EnforcementReadinessReport): string {
     return 'lockwarden checks this namespace only if a policy names it: see policies/kube-system-observe.';
   if (last?.toMs !== coverage.toMs)
     return 'The present is not seen either. Run `lockwarden status` to find out why.';
-  const later = `Ask again later, or accept less evidence with \`--since ${roughly(totalLengthOfPeriodsMs([last]))}\`.`;
+  const later = `Ask again later, or accept less evidence with \`--since ${roughly(totalLengthMs([last]))}\`.`;
   return coverage.gaps.some(({ cause }) => cause === 'Bypassed')
     ? `First look at the writes that bypassed lockwarden, with \`lockwarden diagnose -A\`. ${later}`
     : later;
 }
 
-function writerByWriter(refused: readonly WritesThatWouldBeRejected[]): string {
+function writerByWriter(refused: readonly RejectedWrites[]): string {
   return [
     'To see why, look at one writer at a time:',
     ...refused.slice(0, writersMax).map(showCommand),
@@ -142,7 +134,7 @@ function writerByWriter(refused: readonly WritesThatWouldBeRejected[]): string {
   ].join('\n');
 }
 
-function showCommand({ reviewUid }: WritesThatWouldBeRejected): string {
+function showCommand({ reviewUid }: RejectedWrites): string {
   // The UID comes from an untrusted log, and the user will paste this command into a shell.
   const uid = /^[\w-]+$/.test(reviewUid) ? reviewUid : 'UID';
   return `  lockwarden review show ${uid} --cluster`;
@@ -153,6 +145,6 @@ function roughly(ms: number): string {
   return formatTimeSpan(Math.max(1_000, ms)).split(' ')[0] ?? '';
 }
 
-function isEnforcing(heldBack: SettingsPreventingEnforcement | null): boolean {
+function isEnforcing(heldBack: HeldBackBy | null): boolean {
   return heldBack?.byDefault === null && heldBack.policies.length === 0;
 }

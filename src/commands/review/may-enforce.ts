@@ -2,54 +2,49 @@
  * Answers `lockwarden review --may-enforce`: whether a cluster or a namespace can change from audit-only to enforcing, judging by the
  * recorded writes and the present policies.
  */
-import { lockNameInLogRecord } from '../../features/diagnosis/checked-writes.ts';
+import { loggedLockName } from '../../features/diagnosis/checked-writes.ts';
 import { formatPolicyAsYaml, type ExceptionPolicy } from '../../inspect/locks/exception.ts';
 import { enforcementLabel, isExcludedNamespace } from '../../policy/built-in.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import {
-  computeReportTimeCoverage,
-  totalLengthOfPeriodsMs,
-  clipPeriodsToBounds,
-  type ReportTimeCoverage,
+  timeCoverageOf,
+  totalLengthMs,
+  clipPeriods,
+  type TimeCoverage,
 } from '../../features/summary/coverage.ts';
-import { joinAsEnglishList } from '../../text/print/words.ts';
+import { joinWords } from '../../text/print/words.ts';
 import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
 import {
-  changeOfDefaultInSource,
+  defaultRemedyInSource,
   policyToEdit,
   readPolicies,
   type LoadedPolicies,
   realPoliciesIn,
 } from '../../inspect/cluster/policies.ts';
-import {
-  PolicyBasedRejectionPredictor,
-  logBasedRejectionPredictor,
-  isBlanketNonEnforcingPolicy,
-  type RejectionPredictor,
-} from './enforcing.ts';
+import { PolicyPredictor, logPredictor, holdsBackEnforcement, type RejectionPredictor } from './enforcing.ts';
 import { loggedLockKey, type LockLogEntry, type LoggedViolation } from '../../inspect/logs/entry.ts';
 import { NewestLogEntries } from '../../inspect/logs/newest.ts';
-import { readLogEntriesOfPeriod } from './read-period.ts';
+import { readPeriod } from './read-period.ts';
 import { countWrites, isDuplicateIdentityRejection } from '../../inspect/logs/rejections.ts';
 import { logPeriodStartMs, type LogSourceOptions, type LogReaderIo } from '../../inspect/logs/source.ts';
 
-export interface EnforcementReadinessReport {
+export interface MayEnforceReport {
   /** `yes` only if lockwarden's records cover the period, some lock changed hands in it, and no write would be rejected. */
   readonly answer: 'yes' | 'no' | 'not known';
   /** Null means the whole cluster. */
   readonly namespace: string | null;
   /** Also true if namespaces could not be read. */
   readonly namespaceExists: boolean;
-  readonly coverage: ReportTimeCoverage;
+  readonly coverage: TimeCoverage;
   readonly changesJudged: number;
-  readonly refused: readonly WritesThatWouldBeRejected[];
+  readonly refused: readonly RejectedWrites[];
   /** The YAML of the exceptions that would let the rejected writes pass. */
   readonly policies: string;
   /** Null if the policies could not be read. */
-  readonly heldBackBy: SettingsPreventingEnforcement | null;
+  readonly heldBackBy: HeldBackBy | null;
 }
 
-export interface WritesThatWouldBeRejected {
+export interface RejectedWrites {
   readonly lock: string;
   readonly requester: string;
   readonly reasons: readonly string[];
@@ -62,7 +57,7 @@ export interface WritesThatWouldBeRejected {
   readonly hasPolicy: boolean;
 }
 
-export interface SettingsPreventingEnforcement {
+export interface HeldBackBy {
   /** What sets the default enforcement: a label of lockwarden's namespace, or a flag of the replicas. Null if the default is Deny. */
   readonly byDefault: 'label' | 'flag' | null;
   readonly policies: readonly string[];
@@ -80,16 +75,16 @@ const unseenShareMax = 0.001;
  * Even a short gap is too much if records were dropped, a write bypassed the webhook, or log lines are damaged, because each may hide a
  * violation.
  */
-export function isLogCoverageSufficient(coverage: ReportTimeCoverage): boolean {
+export function isCoverageEnough(coverage: TimeCoverage): boolean {
   const { gaps } = coverage;
   return (
-    totalLengthOfPeriodsMs(gaps) <= unseenShareMax * totalLengthOfPeriodsMs([coverage]) &&
+    totalLengthMs(gaps) <= unseenShareMax * totalLengthMs([coverage]) &&
     gaps.every(({ cause }) => !['Overflow', 'Bypassed', 'Unreadable'].includes(cause))
   );
 }
 
 /** Works whatever the cluster's default is. */
-export function policyToEnforceInNamespace(namespace: string): ExceptionPolicy {
+export function enforcingPolicyFor(namespace: string): ExceptionPolicy {
   const ref = { kind: 'LockPolicy', namespace, name: 'enforce' } as const;
   return { ref, spec: { enforcement: 'Deny' }, comments: [`Enforces the rules in ${namespace}.`] };
 }
@@ -97,7 +92,7 @@ export function policyToEnforceInNamespace(namespace: string): ExceptionPolicy {
 type ClusterPolicies = Omit<LoadedPolicies, 'errors'>;
 
 /** Null if the user may not read all policies and namespace labels. @throws KubeError */
-export async function readAllPoliciesOrNull(
+export async function tryReadPolicies(
   sources: LogSourceOptions,
   io: LogReaderIo,
 ): Promise<ClusterPolicies | null> {
@@ -110,18 +105,12 @@ export async function readAllPoliciesOrNull(
 }
 
 /** @throws LockwardenError if there are no logs or saved records to read; KubeError if a request to the cluster fails */
-export async function checkEnforcementReadiness(
-  sources: LogSourceOptions,
-  io: LogReaderIo,
-): Promise<EnforcementReadinessReport> {
+export async function checkMayEnforce(sources: LogSourceOptions, io: LogReaderIo): Promise<MayEnforceReport> {
   const { namespace = null, lockwardenNamespace } = sources;
-  const policies = await readAllPoliciesOrNull(sources, io);
+  const policies = await tryReadPolicies(sources, io);
   const store = policies?.store ?? null;
-  const added = namespace === null ? [] : [policyToEnforceInNamespace(namespace)];
-  const enforcing =
-    store === null
-      ? logBasedRejectionPredictor
-      : new PolicyBasedRejectionPredictor(store, lockwardenNamespace, added);
+  const added = namespace === null ? [] : [enforcingPolicyFor(namespace)];
+  const enforcing = store === null ? logPredictor : new PolicyPredictor(store, lockwardenNamespace, added);
   const startMs = logPeriodStartMs(sources, io) ?? 0;
   const isRejected = (entry: LockLogEntry): entry is LoggedViolation =>
     entry.kind === 'rejection' &&
@@ -135,13 +124,13 @@ export async function checkEnforcementReadiness(
   const onEntry = (entry: LockLogEntry): void => {
     if (isRejected(entry)) logged.add(entry);
   };
-  const reading = await readLogEntriesOfPeriod({ ...sources, previous: true }, io, { onEntry });
+  const reading = await readPeriod({ ...sources, previous: true }, io, { onEntry });
   const { summarised, changes } = reading;
   const coverage = whileJudged(reading.coverage, namespace, policies);
   const rejections = [...logged.entries(), ...summarised].filter(isRejected).sort((a, b) => a.atMs - b.atMs);
   const byLock = [...Map.groupBy(rejections, ({ record }) => loggedLockKey(record)).values()];
   const locks = byLock.map((each) => rejectionsOfLock(each, enforcing));
-  const isKnown = isLogCoverageSufficient(coverage) && changes > 0 && store !== null;
+  const isKnown = isCoverageEnough(coverage) && changes > 0 && store !== null;
   return {
     answer: rejections.length > 0 ? 'no' : isKnown ? 'yes' : 'not known',
     namespace,
@@ -161,10 +150,10 @@ export async function checkEnforcementReadiness(
  * was not called for it before.
  */
 function whileJudged(
-  coverage: ReportTimeCoverage,
+  coverage: TimeCoverage,
   namespace: string | null,
   policies: ClusterPolicies | null,
-): ReportTimeCoverage {
+): TimeCoverage {
   if (namespace === null || policies === null || !isExcludedNamespace(namespace)) return coverage;
   const naming = policies.store
     .policiesFor(namespace)
@@ -172,22 +161,18 @@ function whileJudged(
     .map(({ ref }) => describePolicy(ref));
   const created = policies.statuses.filter(({ policy }) => naming.includes(policy));
   const fromMs = Math.min(...created.map(({ createdMs }) => createdMs ?? Infinity));
-  return computeReportTimeCoverage(
-    coverage,
-    clipPeriodsToBounds({ fromMs, toMs: coverage.toMs }, coverage.seen),
-    coverage.gaps,
-  );
+  return timeCoverageOf(coverage, clipPeriods({ fromMs, toMs: coverage.toMs }, coverage.seen), coverage.gaps);
 }
 
 function rejectionsOfLock(
   rejections: readonly LoggedViolation[],
   enforcing: RejectionPredictor,
-): { readonly refused: readonly WritesThatWouldBeRejected[]; readonly exception: ExceptionPolicy | null } {
+): { readonly refused: readonly RejectedWrites[]; readonly exception: ExceptionPolicy | null } {
   const exception = enforcing.exceptionFor(rejections.map(({ record }) => record));
   const refused = [...Map.groupBy(rejections, ({ record }) => record.requester).values()].map((group) => {
     const { record: first } = group.reduce((a, b) => (b.atMs < a.atMs ? b : a));
     return {
-      lock: lockNameInLogRecord(first),
+      lock: loggedLockName(first),
       requester: first.requester,
       reasons: [...new Set(group.flatMap(({ record }) => enforcing.rejectionsOf(record)))].sort(),
       count: countWrites(group),
@@ -203,11 +188,11 @@ function rejectionsOfLock(
 function heldBackIn(
   loaded: ClusterPolicies,
   { namespace, lockwardenNamespace }: LogSourceOptions,
-): SettingsPreventingEnforcement {
+): HeldBackBy {
   const { store } = loaded;
   const all = realPoliciesIn(store).flatMap(({ inForce }) => inForce ?? []);
   const policies = (namespace === undefined ? all : store.policiesFor(namespace)).filter(
-    isBlanketNonEnforcingPolicy,
+    holdsBackEnforcement,
   );
   const source = store.labelsOf(lockwardenNamespace)[enforcementLabel] === undefined ? 'flag' : 'label';
   const byDefault = store.enforcement === 'Deny' ? null : source;
@@ -216,12 +201,10 @@ function heldBackIn(
     flag: 'remove --enforcement from the replicas (the Helm value auditOnly)',
     label: `run \`kubectl label namespace ${lockwardenNamespace} ${enforcementLabel}-\``,
   };
-  const toEdit = joinAsEnglishList(names.map((name) => policyToEdit(loaded, name)));
+  const toEdit = joinWords(names.map((name) => policyToEdit(loaded, name)));
   const changes = [
     ...(names.length > 0 ? [`set \`enforcement: Deny\` in ${toEdit}`] : []),
-    ...(byDefault === null
-      ? []
-      : [changeOfDefaultInSource(loaded, lockwardenNamespace) ?? byHand[byDefault]]),
+    ...(byDefault === null ? [] : [defaultRemedyInSource(loaded, lockwardenNamespace) ?? byHand[byDefault]]),
   ];
   return { byDefault, policies: names, changes };
 }

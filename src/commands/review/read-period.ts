@@ -4,9 +4,9 @@
  */
 import { KubeError } from '../../kube-client/errors.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
-import type { ReportTimeCoverage } from '../../features/summary/coverage.ts';
+import type { TimeCoverage } from '../../features/summary/coverage.ts';
 import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
-import { readFenceNamesByLock } from '../../inspect/cluster/fences.ts';
+import { readFenceNames } from '../../inspect/cluster/fences.ts';
 import { isNamespaceMissing, nullOnKubeError } from '../../inspect/cluster/read.ts';
 import { LogCollector, type LogListeners } from '../../inspect/logs/collector.ts';
 import type { LockLogEntry, LoggedViolation } from '../../inspect/logs/entry.ts';
@@ -24,8 +24,8 @@ interface LogEntryListeners extends LogListeners {
   readonly logsOnly?: boolean;
 }
 
-export interface LogPeriodReadResult {
-  readonly coverage: ReportTimeCoverage;
+export interface PeriodReading {
+  readonly coverage: TimeCoverage;
   /** The violations in all namespaces that only the summary still has. */
   readonly summarised: readonly LoggedViolation[];
   /** How many violations the logs have, before any filter by time or namespace. */
@@ -35,17 +35,17 @@ export interface LogPeriodReadResult {
 }
 
 /** @throws LockwardenError if there is neither a log nor a summary; KubeError if a request fails */
-export async function readLogEntriesOfPeriod(
+export async function readPeriod(
   sources: LogSourceOptions,
   io: LogReaderIo,
   listeners: LogEntryListeners,
-): Promise<LogPeriodReadResult> {
+): Promise<PeriodReading> {
   const session = new LogSession(sources, io);
   return readFrom(session, listeners).finally(() => session.close());
 }
 
 /** Null unless the cluster says that it does not exist. Log files and `--server` may belong to any cluster, so they always give null. */
-export async function findMissingRequestedNamespace(sources: LogSourceOptions): Promise<string | null> {
+export async function findMissingNamespace(sources: LogSourceOptions): Promise<string | null> {
   const { namespace } = sources;
   if (namespace === undefined || !readsCluster(sources)) return null;
   const isMissing = await withKubeClient(kubeconfigOf(sources), (client) =>
@@ -58,7 +58,7 @@ export async function findMissingRequestedNamespace(sources: LogSourceOptions): 
 export async function clusterMayHaveFences(sources: LogSourceOptions): Promise<boolean> {
   if (!readsCluster(sources)) return false;
   const fences = await withKubeClient(kubeconfigOf(sources), (client) =>
-    nullOnKubeError(readFenceNamesByLock(client)),
+    nullOnKubeError(readFenceNames(client)),
   );
   return fences === null || fences.size > 0;
 }
@@ -70,7 +70,7 @@ export function readsCluster({ cluster, live = false, server }: LogSourceOptions
 async function readFrom(
   session: LogSession,
   { onEntry, onLoss, logsOnly = false }: LogEntryListeners,
-): Promise<LogPeriodReadResult> {
+): Promise<PeriodReading> {
   const { options: sources, io } = session;
   const [fromMs, namespace] = [logPeriodStartMs(sources, io), sources.namespace ?? null];
   const { summary, isFound, caveats } =

@@ -1,27 +1,22 @@
 /** `lockwarden review`: lists from lockwarden's logs the writes that it has rejected, warned about or audited. Read-only. */
-import { enforcementActions, violationReasonDescriptions } from '../../core/reasons.ts';
+import { enforcementActions, reasonDescriptions } from '../../core/reasons.ts';
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
 import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
 import { isValidName } from '../../policy/names.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
-import { ruleSpecificationTextsById } from './clauses.ts';
+import { clauseTexts } from './clauses.ts';
 import { entryKey, type LockLogEntry, type LoggedViolation } from '../../inspect/logs/entry.ts';
-import { checkEnforcementReadiness } from './may-enforce.ts';
+import { checkMayEnforce } from './may-enforce.ts';
 import { keptEntriesMax, NewestLogEntries } from '../../inspect/logs/newest.ts';
-import {
-  clusterMayHaveFences,
-  findMissingRequestedNamespace,
-  readLogEntriesOfPeriod,
-  readsCluster,
-} from './read-period.ts';
+import { clusterMayHaveFences, findMissingNamespace, readPeriod, readsCluster } from './read-period.ts';
 import { mergeRepeats } from '../../inspect/logs/rejections.ts';
 import { LogCollector } from '../../inspect/logs/collector.ts';
 import { logPeriodStartMs, type LogSourceOptions } from '../../inspect/logs/source.ts';
 import { followLogs } from '../../inspect/logs/read.ts';
-import { formatAsJsonOrYaml } from '../../text/print/data.ts';
+import { formatData } from '../../text/print/data.ts';
 import { printable } from '../../text/print/text.ts';
 import { supportsColour, terminalWidthOrInfinity } from '../../text/print/terminal.ts';
-import { reportTimeCoverageAsJson, isWholePeriodCovered } from '../../features/summary/coverage.ts';
+import { coverageAsJson, isFullyCovered } from '../../features/summary/coverage.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import { parseFlagChoiceList } from '../cli/choice.ts';
 import { cannotFail, requireLock, requireNamespace } from '../cli/fail-on.ts';
@@ -29,22 +24,22 @@ import { exitCodeForFindings } from '../cli/io.ts';
 import { parseLockArgument, type ParsedLockArgument } from '../cli/lock-name.ts';
 import {
   rejectionsCsv,
-  rejectionPrinterForFollow,
+  followPrinter,
   type RejectionOutputFormat,
   type TableLayout,
 } from '../output/rejection-table.ts';
 import {
-  processIoForReviewCommand,
-  logReaderIoPrintingCaveats,
+  processReviewIo,
+  printingCaveats,
   locateLogSources,
-  logSourcesFromFlags,
-  type ReviewCommandIo,
-  type ReviewCommandSourceFlags,
+  logSourcesOf,
+  type ReviewIo,
+  type SourceFlags,
 } from '../cli/review-io.ts';
-import { headlineAndLogCoverageLines, rejectionListText, type RejectionList } from './list-text.ts';
-import { renderEnforcementReadinessReport, enforcementReadinessHeadline } from './may-enforce-text.ts';
+import { listSummaryLines, rejectionListText, type RejectionList } from './list-text.ts';
+import { renderMayEnforce, mayEnforceHeadline } from './may-enforce-text.ts';
 
-export interface ReviewCommandOptions extends ReviewCommandSourceFlags {
+export interface ReviewCommandOptions extends SourceFlags {
   readonly lock?: string;
   readonly reason?: string;
   readonly holder?: string;
@@ -70,14 +65,14 @@ const evidenceDefault = '7d';
 /** Without `--fail-on` and `--may-enforce`, the exit code is 0 even if there are rejections. */
 export async function runReviewCommand(
   given: ReviewCommandOptions,
-  io: ReviewCommandIo = processIoForReviewCommand(),
+  io: ReviewIo = processReviewIo(),
 ): Promise<number> {
   const options = withNamespaceOfLock(given);
   const { output } = options;
   if (options.mayEnforce === true) return answer(options, io);
   if (output === 'policies') throw usageError('-o policies needs --may-enforce, or `review show UID`');
   const limit = parseLimit(options.limit);
-  const matches = createFilter(options, logSourcesFromFlags(options), io);
+  const matches = createFilter(options, logSourcesOf(options), io);
   if (!options.follow) return list({ ...options, output }, matches, limit, io);
   await follow({ ...options, output }, matches, io);
   return 0;
@@ -90,12 +85,7 @@ function withNamespaceOfLock(options: ReviewCommandOptions): ReviewCommandOption
   return namespace === null ? options : { ...options, namespace };
 }
 
-async function list(
-  options: ListOptions,
-  isMatch: Filter,
-  limit: number,
-  io: ReviewCommandIo,
-): Promise<number> {
+async function list(options: ListOptions, isMatch: Filter, limit: number, io: ReviewIo): Promise<number> {
   const failOn = parseFlagChoiceList(
     '--fail-on',
     options.failOn,
@@ -116,7 +106,7 @@ async function list(
     );
   const lock = options.lock === undefined ? null : parseLockArgument(options.lock, options.namespace);
   let isLockRecorded = false;
-  const reading = await readLogEntriesOfPeriod(sources, logReaderIoPrintingCaveats(io), {
+  const reading = await readPeriod(sources, printingCaveats(io), {
     onEntry(entry) {
       isLockRecorded ||= namesLock(entry, lock);
       if (entry.kind !== 'rejection' || !isMatch(entry)) return;
@@ -129,7 +119,7 @@ async function list(
   const shown = matches.slice(-limit);
   const leftOut = matches.length - shown.length + newest.leftOut;
   const source = options.cluster ? '--cluster' : options.live === true ? '--live' : null;
-  const missingNamespace = matches.length === 0 ? await findMissingRequestedNamespace(sources) : null;
+  const missingNamespace = matches.length === 0 ? await findMissingNamespace(sources) : null;
   if (failOn.length > 0 && missingNamespace !== null)
     await withKubeClient(kubeconfigOf(sources), (client) => requireNamespace(client, missingNamespace));
   isLockRecorded ||= reading.summarised.some((entry) => namesLock(entry, lock));
@@ -144,7 +134,7 @@ async function list(
 
   if (failOn.some((enforcement) => found.has(enforcement))) return exitCodeForFindings;
   const { coverage } = reading;
-  const isSeen = options.since === undefined ? coverage.seen.length > 0 : isWholePeriodCovered(coverage);
+  const isSeen = options.since === undefined ? coverage.seen.length > 0 : isFullyCovered(coverage);
   const isDamaged = coverage.gaps.some(({ cause }) => cause === 'Unreadable');
   if (failOn.length === 0 || (isSeen && !isDamaged)) return 0;
   const advice = isDamaged
@@ -161,7 +151,7 @@ function namesLock({ record }: LockLogEntry, lock: ParsedLockArgument | null): b
   );
 }
 
-function printList(list: RejectionList, output: RejectionOutputFormat, io: ReviewCommandIo): void {
+function printList(list: RejectionList, output: RejectionOutputFormat, io: ReviewIo): void {
   const { shown, leftOut, reading } = list;
   if (output === 'table' || output === 'wide') {
     io.stdout.write(rejectionListText(list, layoutOf(output, io)));
@@ -170,41 +160,39 @@ function printList(list: RejectionList, output: RejectionOutputFormat, io: Revie
   const data = {
     rejections: shown.map(({ record }) => record),
     leftOut,
-    coverage: reportTimeCoverageAsJson(reading.coverage),
+    coverage: coverageAsJson(reading.coverage),
   };
-  io.stdout.write(output === 'csv' ? rejectionsCsv(shown) : formatAsJsonOrYaml(data, output));
+  io.stdout.write(output === 'csv' ? rejectionsCsv(shown) : formatData(data, output));
   // CSV and an empty list cannot say which part of the period the logs cover, so that goes to standard error.
-  if (shown.length === 0 || (output === 'csv' && !isWholePeriodCovered(reading.coverage)))
-    io.stderr.write(`lockwarden: ${headlineAndLogCoverageLines(list).join('\n')}\n`);
+  if (shown.length === 0 || (output === 'csv' && !isFullyCovered(reading.coverage)))
+    io.stderr.write(`lockwarden: ${listSummaryLines(list).join('\n')}\n`);
 }
 
-function layoutOf(output: 'table' | 'wide', { stdout, env }: ReviewCommandIo): TableLayout {
+function layoutOf(output: 'table' | 'wide', { stdout, env }: ReviewIo): TableLayout {
   return {
     colour: supportsColour(stdout, env),
     width: output === 'wide' ? null : terminalWidthOrInfinity(stdout),
   };
 }
 
-async function answer(options: ReviewCommandOptions, io: ReviewCommandIo): Promise<number> {
+async function answer(options: ReviewCommandOptions, io: ReviewIo): Promise<number> {
   const { output, since = evidenceDefault } = options;
   if (output === 'csv') throw usageError('--may-enforce has no CSV: give -o json');
   if (options.files.length > 0) throw usageError('--may-enforce asks a cluster: give no files');
   const sources = await locateLogSources({ ...options, since, cluster: true });
-  const result = await checkEnforcementReadiness(sources, logReaderIoPrintingCaveats(io));
+  const result = await checkMayEnforce(sources, printingCaveats(io));
   if (output === 'policies') {
     io.stdout.write(result.policies);
-    io.stderr.write(`lockwarden: ${enforcementReadinessHeadline(result)}\n`);
+    io.stderr.write(`lockwarden: ${mayEnforceHeadline(result)}\n`);
   } else if (output === 'json' || output === 'yaml')
-    io.stdout.write(
-      formatAsJsonOrYaml({ ...result, coverage: reportTimeCoverageAsJson(result.coverage) }, output),
-    );
-  else io.stdout.write(renderEnforcementReadinessReport(result, layoutOf(output, io)));
+    io.stdout.write(formatData({ ...result, coverage: coverageAsJson(result.coverage) }, output));
+  else io.stdout.write(renderMayEnforce(result, layoutOf(output, io)));
   return { yes: 0, no: exitCodeForFindings, 'not known': 1 }[result.answer];
 }
 
-async function follow(options: ListOptions, matches: Filter, io: ReviewCommandIo): Promise<void> {
+async function follow(options: ListOptions, matches: Filter, io: ReviewIo): Promise<void> {
   const sources = await locateLogSources(options);
-  const { header, row } = rejectionPrinterForFollow(options.output, supportsColour(io.stdout, io.env));
+  const { header, row } = followPrinter(options.output, supportsColour(io.stdout, io.env));
   const seen = new Map<string, true>();
   const batch: LoggedViolation[] = [];
   const flush = (): void => {
@@ -223,23 +211,18 @@ async function follow(options: ListOptions, matches: Filter, io: ReviewCommandIo
   void io.interrupted().then(() => stop.abort());
   io.stdout.write(header);
   const timer = setInterval(flush, batchMs);
-  await followLogs(
-    sources,
-    logReaderIoPrintingCaveats(io),
-    new LogCollector({ onEntry }),
-    stop.signal,
-  ).finally(() => {
+  await followLogs(sources, printingCaveats(io), new LogCollector({ onEntry }), stop.signal).finally(() => {
     stop.abort();
     clearInterval(timer);
     flush();
   });
 }
 
-function createFilter(options: ReviewCommandOptions, sources: LogSourceOptions, io: ReviewCommandIo): Filter {
+function createFilter(options: ReviewCommandOptions, sources: LogSourceOptions, io: ReviewIo): Filter {
   const startMs = logPeriodStartMs(sources, io) ?? -Infinity;
   const reason = nonEmpty('--reason', options.reason);
   const isReason = (name: string): boolean => name.toLowerCase() === reason?.toLowerCase();
-  const known = [...Object.keys(violationReasonDescriptions), ...Object.keys(ruleSpecificationTextsById)];
+  const known = [...Object.keys(reasonDescriptions), ...Object.keys(clauseTexts)];
   // Without `--fail-on` this only warns, because a newer version of lockwarden may have written the logs.
   const matchesNothing = (flag: string, why: string): void => {
     if (options.failOn !== undefined) throw cannotFail(why);

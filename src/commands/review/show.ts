@@ -2,19 +2,19 @@
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
 import { findRejectionByUid, type RejectionWithRemedy } from './find-rejection.ts';
 import { explainRejection, type RejectionExplanation } from './story.ts';
-import { formatAsJsonOrYaml } from '../../text/print/data.ts';
+import { formatData } from '../../text/print/data.ts';
 import { createTextStyler, supportsColour } from '../../text/print/terminal.ts';
 import { capitalised } from '../../text/print/words.ts';
 import {
-  processIoForReviewCommand,
-  logReaderIoPrintingCaveats,
+  processReviewIo,
+  printingCaveats,
   locateLogSources,
-  type ReviewCommandIo,
-  type ReviewCommandSourceFlags,
+  type ReviewIo,
+  type SourceFlags,
 } from '../cli/review-io.ts';
 import { wrapText } from '../cli/wrap.ts';
 
-export interface ReviewShowOptions extends ReviewCommandSourceFlags {
+export interface ReviewShowOptions extends SourceFlags {
   readonly uid: string;
   readonly output: 'text' | 'json' | 'yaml' | 'policies';
 }
@@ -35,7 +35,7 @@ const withoutPolicy = {
 /** @throws LockwardenError unless exactly one logged UID starts with `options.uid` */
 export async function runReviewShowCommand(
   options: ReviewShowOptions,
-  io: ReviewCommandIo = processIoForReviewCommand(),
+  io: ReviewIo = processReviewIo(),
 ): Promise<number> {
   const { uid, output } = options;
   if (uid.length < uidLengthMin) {
@@ -45,11 +45,11 @@ export async function runReviewShowCommand(
   const { rejection, ofLock, ...wayOut } = await findRejectionByUid(
     uid,
     await locateLogSources(options),
-    logReaderIoPrintingCaveats(io),
+    printingCaveats(io),
   );
   const found = { ...explainRejection(rejection, ofLock), ...wayOut };
   if (output === 'text') io.stdout.write(`${renderStory(found, io)}\n${wayOutText(found)}`);
-  else if (output !== 'policies') io.stdout.write(formatAsJsonOrYaml(found, output));
+  else if (output !== 'policies') io.stdout.write(formatData(found, output));
   else if (found.wayOut === 'policy') io.stdout.write(found.policy);
   else throw new LockwardenError('StorageFailed', withoutPolicy[found.wayOut]);
   return 0;
@@ -61,7 +61,7 @@ function wayOutText({ wayOut }: Pick<RejectionWithRemedy, 'wayOut'>): string {
   return 'Only if the write was right: `-o policies` prints a policy that lets this writer pass. Read it before you apply it.\n';
 }
 
-function renderStory({ headline, chapters }: RejectionExplanation, { stdout, env }: ReviewCommandIo): string {
+function renderStory({ headline, chapters }: RejectionExplanation, { stdout, env }: ReviewIo): string {
   const paint = createTextStyler(supportsColour(stdout, env));
   const width = Math.max(lineMin, Math.min(lineMax, (stdout.columns ?? 100) - margin));
   const blocks = chapters.map(({ title, sentences, lines = [] }) => {

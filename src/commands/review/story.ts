@@ -1,13 +1,13 @@
 /** Explains one rejected write to an on-call engineer, from the log entries about its lock. Pure. */
 import { sharedIdentityRemedy } from '../../features/diagnosis/shared-identity.ts';
 import { textAt } from '../../core/locks/json.ts';
-import { quoteUntrustedText, formatDurationInSeconds } from '../../core/message.ts';
-import { violationReasonDescriptions } from '../../core/reasons.ts';
+import { quoteUntrustedText, formatSeconds } from '../../core/message.ts';
+import { reasonDescriptions } from '../../core/reasons.ts';
 import { formatTimeSpan as duration } from '../../core/span.ts';
 import { isPolicyRefString } from '../../policy/policy-ref.ts';
 import { quoteForShell } from '../../text/print/shell.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
-import { ruleSpecificationTextsById } from './clauses.ts';
+import { clauseTexts } from './clauses.ts';
 import {
   lockDisplayName,
   type LoggedHolderChange,
@@ -151,7 +151,7 @@ function evidence({ record }: LoggedViolation): readonly string[] {
   const { elapsedMinMs, elapsedMaxMs, leaseDurationMs, remainingMinMs, remainingMaxMs } = record;
   const source = textAt(evidenceSources, record.evidence);
   if (source === '' || elapsedMinMs === null) return ['No promise with a time stood in the way.'];
-  const lease = leaseDurationMs === null ? '' : `, of a lease of ${formatDurationInSeconds(leaseDurationMs)}`;
+  const lease = leaseDurationMs === null ? '' : `, of a lease of ${formatSeconds(leaseDurationMs)}`;
   const age = `${source}: ${range(elapsedMinMs, elapsedMaxMs)} before the write${lease}.`;
   if (remainingMaxMs === null) return [age];
   if (remainingMaxMs <= 0) return [age, 'The lease had expired.'];
@@ -160,16 +160,16 @@ function evidence({ record }: LoggedViolation): readonly string[] {
 }
 
 function range(min: number, max: number | null): string {
-  if (max === null) return `at least ${formatDurationInSeconds(min)}`;
-  return formatDurationInSeconds(min) === formatDurationInSeconds(max)
-    ? formatDurationInSeconds(min)
-    : `${formatDurationInSeconds(min)} to ${formatDurationInSeconds(max)}`;
+  if (max === null) return `at least ${formatSeconds(min)}`;
+  return formatSeconds(min) === formatSeconds(max)
+    ? formatSeconds(min)
+    : `${formatSeconds(min)} to ${formatSeconds(max)}`;
 }
 
 function* rule({ record }: LoggedViolation): Iterable<string> {
   const { reason, alsoViolated, detail } = record;
-  yield `${reason}: ${textAt(violationReasonDescriptions, reason) || 'not known to this version'}.`;
-  const clause = textAt(ruleSpecificationTextsById, record.rule);
+  yield `${reason}: ${textAt(reasonDescriptions, reason) || 'not known to this version'}.`;
+  const clause = textAt(clauseTexts, record.rule);
   if (clause !== '') yield `docs/semantics.md, ${record.rule}: “${clause}”`;
   if (alsoViolated.length > 0) yield `It also broke ${alsoViolated.join(', ')}.`;
   if (detail !== '') yield `The client ${isReplayed(record) ? 'would have been' : 'was'} told: ${detail}`;

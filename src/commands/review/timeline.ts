@@ -1,54 +1,45 @@
 /** `lockwarden review timeline`: draws who held a lock when, the periods without a holder, and the rejected writes. */
 import { formatTimeSpan } from '../../core/span.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
-import { formatAsJsonOrYaml } from '../../text/print/data.ts';
+import { formatData } from '../../text/print/data.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import { parseLockArgument } from '../cli/lock-name.ts';
-import { renderTimelineHtmlPage } from './drawing/html.ts';
-import { renderTimelineForTerminal } from './drawing/text.ts';
-import {
-  processIoForReviewCommand,
-  logReaderIoPrintingCaveats,
-  locateLogSources,
-  type ReviewCommandSourceFlags,
-} from '../cli/review-io.ts';
-import type { LockLossWithFacts } from '../../features/diagnosis/incident-record.ts';
-import { lockNameInLogRecord } from '../../features/diagnosis/checked-writes.ts';
+import { renderTimelinePage } from './drawing/html.ts';
+import { renderTimelineText } from './drawing/text.ts';
+import { processReviewIo, printingCaveats, locateLogSources, type SourceFlags } from '../cli/review-io.ts';
+import type { LossWithFacts } from '../../features/diagnosis/incident-record.ts';
+import { loggedLockName } from '../../features/diagnosis/checked-writes.ts';
 import { loggedLockKey } from '../../inspect/logs/entry.ts';
 import { NewestLogEntries } from '../../inspect/logs/newest.ts';
 import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';
-import { readLogEntriesOfPeriod } from './read-period.ts';
-import {
-  reportTimeCoverageAsJson,
-  totalLengthOfPeriodsMs,
-  type ReportTimeCoverage,
-} from '../../features/summary/coverage.ts';
+import { readPeriod } from './read-period.ts';
+import { coverageAsJson, totalLengthMs, type TimeCoverage } from '../../features/summary/coverage.ts';
 
-export interface TimelineOptions extends ReviewCommandSourceFlags {
+export interface TimelineOptions extends SourceFlags {
   readonly lock: string;
   readonly output: keyof typeof renderers;
 }
 
-const renderers = { text: renderTimelineForTerminal, html: renderTimelineHtmlPage, json: printJson };
+const renderers = { text: renderTimelineText, html: renderTimelinePage, json: printJson };
 
 /** @throws LockwardenError if the logs do not mention the lock */
 export async function runReviewTimelineCommand(
   options: TimelineOptions,
-  io = processIoForReviewCommand(),
+  io = processReviewIo(),
 ): Promise<number> {
   const { kind, namespace, name } = parseLockArgument(options.lock, options.namespace);
   const lock = { lockKind: kind ?? 'Lease', namespace: namespace ?? 'default', name };
   const sources = await locateLogSources({ ...options, namespace: lock.namespace });
   const newest = new NewestLogEntries();
-  const observed: LockLossWithFacts[] = [];
-  const { coverage, rejections } = await readLogEntriesOfPeriod(sources, logReaderIoPrintingCaveats(io), {
+  const observed: LossWithFacts[] = [];
+  const { coverage, rejections } = await readPeriod(sources, printingCaveats(io), {
     // The summary only counts the changes of holder.
     logsOnly: true,
     onEntry(entry) {
       if (loggedLockKey(entry.record) === loggedLockKey(lock)) newest.add(entry);
     },
     onLoss(each) {
-      if (each.loss.lock === lockNameInLogRecord(lock)) observed.push(each);
+      if (each.loss.lock === loggedLockName(lock)) observed.push(each);
     },
   });
 
@@ -56,7 +47,7 @@ export async function runReviewTimelineCommand(
   if (entries.length + observed.length === 0)
     throw new LockwardenError(
       'StorageFailed',
-      `the logs do not mention \`${options.lock}\` in the namespace \`${lock.namespace}\`, and ${countWithNoun(rejections, 'rejection is', 'rejections are')} about other locks or times; they cover ${formatTimeSpan(totalLengthOfPeriodsMs(coverage.seen))}: check -n, --since, and which logs these are`,
+      `the logs do not mention \`${options.lock}\` in the namespace \`${lock.namespace}\`, and ${countWithNoun(rejections, 'rejection is', 'rejections are')} about other locks or times; they cover ${formatTimeSpan(totalLengthMs(coverage.seen))}: check -n, --since, and which logs these are`,
     );
   const period = sources.sinceMs === null ? undefined : coverage;
   io.stdout.write(
@@ -69,7 +60,7 @@ export async function runReviewTimelineCommand(
   return 0;
 }
 
-function printJson(timeline: LockTimeline, coverage: ReportTimeCoverage): string {
+function printJson(timeline: LockTimeline, coverage: TimeCoverage): string {
   const time = (ms: number): string => new Date(ms).toISOString();
   const spans = timeline.spans.map(({ fromMs, toMs, ...rest }) => ({
     ...rest,
@@ -79,7 +70,7 @@ function printJson(timeline: LockTimeline, coverage: ReportTimeCoverage): string
   }));
   const rejections = timeline.rejections.map(({ record }) => record);
   const { lock, fromMs, toMs, incidents } = timeline;
-  return formatAsJsonOrYaml(
+  return formatData(
     {
       lock,
       from: time(fromMs),
@@ -87,7 +78,7 @@ function printJson(timeline: LockTimeline, coverage: ReportTimeCoverage): string
       spans,
       rejections,
       incidents,
-      coverage: reportTimeCoverageAsJson(coverage),
+      coverage: coverageAsJson(coverage),
     },
     'json',
   );

@@ -3,7 +3,7 @@ import { enforcementActions } from '../../core/reasons.ts';
 import { logLevels } from '../../webhook/log/log-level.ts';
 import {
   booleanFlag,
-  defaultLockwardenNamespace,
+  defaultOwnNamespace,
   envFlag,
   withSuggestedValues,
   type CliCommand,
@@ -13,7 +13,7 @@ import {
 export function withServeFlags(command: CliCommand): CliCommand {
   command.clusterFlags();
   command.addOption(
-    envFlag('-n, --namespace <name>', 'lockwarden’s own namespace').default(defaultLockwardenNamespace),
+    envFlag('-n, --namespace <name>', 'lockwarden’s own namespace').default(defaultOwnNamespace),
   );
   for (const option of [...generalFlags(), ...replicaFlags(), ...certificateFlags()])
     command.addOption(option);

@@ -2,9 +2,9 @@
 import { systemClock } from '../../runtime/clock.ts';
 import { parseServeConfig, type RawServeFlags } from '../../webhook/replica/config.ts';
 import { Server } from '../../webhook/server.ts';
-import { createLoggerWithFlushAndClose } from '../../webhook/log/logger.ts';
+import { createBufferedLogger } from '../../webhook/log/logger.ts';
 import { createMetrics } from '../../webhook/metrics/metrics.ts';
-import { listenForShutdownSignals } from '../cli/signals.ts';
+import { listenForShutdown } from '../cli/signals.ts';
 import { addFeatures } from '../../features/all.ts';
 
 const standardOutput = 1;
@@ -16,7 +16,7 @@ export async function runServeCommand(options: RawServeFlags): Promise<number> {
   const config = parseServeConfig(options);
   const clock = systemClock();
   const metrics = createMetrics(clock, { processMetrics: true });
-  const logging = createLoggerWithFlushAndClose({
+  const logging = createBufferedLogger({
     level: config.logLevel,
     fd: standardOutput,
     pretty: process.stdout.isTTY,
@@ -26,7 +26,7 @@ export async function runServeCommand(options: RawServeFlags): Promise<number> {
   process.once('exit', () => logging.flush());
   try {
     const server = new Server(config, { log, clock, metrics, addFeatures });
-    const { first, second } = listenForShutdownSignals();
+    const { first, second } = listenForShutdown();
     try {
       const signal = await Promise.race([server.start().then(() => first), first]);
       log.info({ signal }, 'stopping');

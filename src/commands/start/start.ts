@@ -6,13 +6,13 @@ import { untilAborted } from '../../runtime/ports.ts';
 import { systemClock } from '../../runtime/clock.ts';
 import type { RawServeFlags } from '../../webhook/replica/config.ts';
 import { misusedFlagError } from '../../runtime/errors.ts';
-import { localAddressTowardApiServer } from '../../kube-client/local-address.ts';
+import { findLocalAddress } from '../../kube-client/local-address.ts';
 import { loadKubeconfig } from '../../kube-client/login/kubeconfig.ts';
 import { showProgress } from '../../text/print/progress.ts';
 import { quoteForShell } from '../../text/print/shell.ts';
 import { lockwardenNamespace } from './demo/cluster.ts';
 import { lockwardenCommandLine, runDemo } from './demo/embedded.ts';
-import { processIoForReviewCommand } from '../cli/review-io.ts';
+import { processReviewIo } from '../cli/review-io.ts';
 import { serveUi } from '../ui/server.ts';
 import { runServeCommand } from '../serve/serve.ts';
 import { abortOnSignal } from '../cli/signals.ts';
@@ -36,7 +36,7 @@ export async function runStartCommand(options: StartCommandOptions): Promise<num
 
 async function urlFor(file: string, { context, port }: StartCommandOptions): Promise<string> {
   const config = loadKubeconfig({ file, context });
-  const address = await localAddressTowardApiServer(config);
+  const address = await findLocalAddress(config);
   return `https://${address.includes(':') ? `[${address}]` : address}:${port}`;
 }
 
@@ -60,7 +60,7 @@ async function startEmbedded({ once, context, webhookUrl }: StartCommandOptions)
         }
         const page = await serveUi(
           { kubeconfig, files: [], lockwardenNamespace, port: '0' },
-          processIoForReviewCommand(),
+          processReviewIo(),
         );
         console.log(nextSteps(kubeconfig, logFile, page.url));
         await untilAborted(ending);

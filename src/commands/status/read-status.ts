@@ -1,27 +1,19 @@
 /** Reads the data for `lockwarden status` from a cluster. */
 import type { KubeClient } from '../../kube-client/client.ts';
 import { leases } from '../../kube-client/resources.ts';
-import { caSecretApiLocation } from '../../certificates/secret-store.ts';
+import { caSecretLocation } from '../../certificates/secret-store.ts';
 import { ownElectionLeaseName } from '../../webhook/replica/names.ts';
-import { checkApiServersCallWebhook } from '../../inspect/cluster/api-servers.ts';
+import { checkApiServers } from '../../inspect/cluster/api-servers.ts';
 import { assessCluster } from '../../inspect/cluster/assessment.ts';
-import { dryRunReplicaStatusWrite } from '../../inspect/cluster/health-objects.ts';
-import { reportsOfLiveReplicas } from '../../inspect/cluster/health.ts';
+import { tryReplicaReport } from '../../inspect/cluster/health-objects.ts';
+import { liveReplicaReports } from '../../inspect/cluster/health.ts';
 import { LockLoader } from '../../inspect/cluster/lock-loader.ts';
-import {
-  completeSnapshotWithHealth,
-  readHealthOnlySnapshot,
-  readSnapshotLockDetails,
-} from '../../inspect/cluster/read-cluster.ts';
-import type { ClientAndNamespaces } from '../../inspect/cluster/read.ts';
-import { BestEffortClusterReader } from '../../inspect/cluster/reading.ts';
-import { snapshotWithHealthObjects, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
+import { completeSnapshot, readHealthSnapshot, readLockDetails } from '../../inspect/cluster/read-cluster.ts';
+import type { ReadScope } from '../../inspect/cluster/read.ts';
+import { ClusterReader } from '../../inspect/cluster/reading.ts';
+import { withHealth, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
 import { clusterStatusOf, type StatusReport } from './report.ts';
-import {
-  readHeartbeatsSeenByStandIn,
-  readReasonToWaitForStandIn,
-  isStandInUnverified,
-} from './stand-in-wait.ts';
+import { readSeenHeartbeats, readStandInWait, isStandInUnverified } from './stand-in-wait.ts';
 
 /**
  * @param fallback the namespace whose locks are shown if the user may not list the requested ones
@@ -29,11 +21,11 @@ import {
  * @throws KubeError if the API server does not answer
  */
 export async function readStatusReport(
-  scope: ClientAndNamespaces,
+  scope: ReadScope,
   fallback: string | null = null,
   isThorough = true,
 ): Promise<StatusReport> {
-  const reading = await BestEffortClusterReader.begin(scope);
+  const reading = await ClusterReader.begin(scope);
   const { client, clock, ownNamespace } = reading;
   const loader = new LockLoader(reading);
   const error = await loader.list(reading);
@@ -45,29 +37,25 @@ export async function readStatusReport(
     reading.namespace = fallback ?? scope.namespace;
     if (fallback !== null) await loader.list(reading);
   }
-  const parts = await readSnapshotLockDetails(reading, loader, { isThorough });
+  const parts = await readLockDetails(reading, loader, { isThorough });
   const unread = 'the certificates are not known';
   const [secret, lease, ownFindings] = await Promise.all([
-    reading.object(unread, caSecretApiLocation(ownNamespace)),
+    reading.object(unread, caSecretLocation(ownNamespace)),
     reading.object(unread, { ...leases, namespace: ownNamespace, name: ownElectionLeaseName }),
-    checkApiServersCallWebhook(client, ownNamespace, clock),
+    checkApiServers(client, ownNamespace, clock),
   ]);
-  const snapshot = await completeSnapshotWithHealth(reading, loader, parts, ownFindings);
+  const snapshot = await completeSnapshot(reading, loader, parts, ownFindings);
   const hasAllLocks = error === null && snapshot.hasAllLocks;
   const asked = await withAskedStandIn(scope, { ...snapshot, hasAllLocks });
   return clusterStatusOf(await withTriedReport(client, asked), { secret, lease });
 }
 
-async function withAskedStandIn(
-  scope: ClientAndNamespaces,
-  snapshot: ClusterSnapshot,
-): Promise<ClusterSnapshot> {
+async function withAskedStandIn(scope: ReadScope, snapshot: ClusterSnapshot): Promise<ClusterSnapshot> {
   const { own, objects } = snapshot;
-  const isInDoubt = async () =>
-    isStandInUnverified(await readHeartbeatsSeenByStandIn(scope, objects), objects);
+  const isInDoubt = async () => isStandInUnverified(await readSeenHeartbeats(scope, objects), objects);
   // Test twice: even a healthy API server's cache lags just after a renewal.
   const isStandInUnproven = own.standIn === 'Ready' && (await isInDoubt()) && (await isInDoubt());
-  return snapshotWithHealthObjects(snapshot, { ...objects, isStandInUnproven });
+  return withHealth(snapshot, { ...objects, isStandInUnproven });
 }
 
 /** If no replica has written a report, tries that write as a dry run, to find out whether something blocks it. */
@@ -75,11 +63,11 @@ async function withTriedReport(client: KubeClient, snapshot: ClusterSnapshot): P
   const { own, objects } = snapshot;
   const isMute =
     ['Starting', 'Down'].includes(own.state) &&
-    own.failures.length + reportsOfLiveReplicas(objects).length === 0;
+    own.failures.length + liveReplicaReports(objects).length === 0;
   return isMute
-    ? snapshotWithHealthObjects(snapshot, {
+    ? withHealth(snapshot, {
         ...objects,
-        foundFailures: await dryRunReplicaStatusWrite(client, objects.namespace),
+        foundFailures: await tryReplicaReport(client, objects.namespace),
       })
     : snapshot;
 }
@@ -88,14 +76,11 @@ async function withTriedReport(client: KubeClient, snapshot: ClusterSnapshot): P
  * Null if there is nothing to wait for. Locks and policies are listed only once the webhook is called, because that is costly in a large
  * cluster. @throws KubeError
  */
-export async function readWhatStatusWaitsFor(
-  scope: ClientAndNamespaces,
-  enforcing: boolean,
-): Promise<string | null> {
-  const snapshot = await readHealthOnlySnapshot(scope);
+export async function readStatusWait(scope: ReadScope, enforcing: boolean): Promise<string | null> {
+  const snapshot = await readHealthSnapshot(scope);
   const awaited =
     assessCluster(snapshot).causes.find((cause) => cause.awaited !== undefined)?.awaited ??
-    (await readReasonToWaitForStandIn(scope, snapshot.objects));
+    (await readStandInWait(scope, snapshot.objects));
   if (awaited !== null || !enforcing || snapshot.own.doubt?.kind === 'Denied') return awaited;
   const { protection } = await readStatusReport(scope, null, false);
   return protection.isEnforced ? null : `enforcement (${protection.sentence})`;

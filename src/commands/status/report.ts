@@ -2,36 +2,32 @@
 import { describeLock } from '../../core/lock.ts';
 import type { ReplicaTaskFailure } from '../../webhook/replica/tasks.ts';
 import type { Suspension } from '../../webhook/judge/suspension.ts';
-import { describeWebhookBypass } from '../../features/bypasses/bypass.ts';
+import { describeBypass } from '../../features/bypasses/bypass.ts';
 import { formatRfc3339Seconds } from '../../text/print/words.ts';
-import { findingCodes, findingNeedsAttention, type FindingCode } from '../../inspect/locks/finding-codes.ts';
-import { installationCertsInfoOf } from '../certs/facts.ts';
+import { findingCodes, needsAttention, type FindingCode } from '../../inspect/locks/finding-codes.ts';
+import { certsFactsOf } from '../certs/facts.ts';
 import { certsStatusOf as certificatesOf } from '../certs/report.ts';
-import { worstApiServerFaultOf, type ApiServerFault } from '../../inspect/cluster/api-servers.ts';
+import { worstServerFault, type ApiServerFault } from '../../inspect/cluster/api-servers.ts';
 import {
   assessCluster,
   type ClusterAssessment,
   type ProtectionVerdict,
 } from '../../inspect/cluster/assessment.ts';
-import { recentWebhookBypassesIn } from '../../inspect/cluster/causes.ts';
-import { slowestApiServerTimeMs } from '../../inspect/cluster/clocks.ts';
-import type {
-  LockwardenHealth,
-  LastConfirmedWebhookCall,
-  StandInState,
-} from '../../inspect/cluster/health.ts';
-import { foundObjectOrNull, type InstallationCertObjects } from '../../inspect/cluster/installation.ts';
-import { describeUnreadData, unreadDataWarningLines } from '../../inspect/cluster/limits.ts';
-import type { LockWithRejectedCandidates } from '../../inspect/cluster/lockouts.ts';
+import { recentBypassesIn } from '../../inspect/cluster/causes.ts';
+import { slowestServerMs } from '../../inspect/cluster/clocks.ts';
+import type { LockwardenHealth, LastProof, StandInState } from '../../inspect/cluster/health.ts';
+import { foundOrNull, type CertObjects } from '../../inspect/cluster/installation.ts';
+import { describeUnreadData, unreadDataLines } from '../../inspect/cluster/limits.ts';
+import type { LockedOutLock } from '../../inspect/cluster/lockouts.ts';
 import type { InstallationConflict } from '../../inspect/cluster/own-namespace.ts';
 import {
   invalidPoliciesIn,
-  policiesRejectingCurrentHolder,
+  lockoutPoliciesIn,
   type InvalidPolicy,
-  type PolicyRejectingCurrentHolder,
+  type LockoutPolicy,
 } from '../../inspect/cluster/policies.ts';
 import { lockRowsOf, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
-import { unreadDataOfSnapshot, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
+import { unreadDataOf, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
 import { unmatchedPoliciesIn, type UnmatchedPolicy } from '../../inspect/cluster/unmatched-policies.ts';
 
 /** The JSON of `lockwarden status`. Times look like `2026-01-02T03:04:05Z`, by the API server's clock. Null means not known. */
@@ -59,10 +55,10 @@ export interface ClusterStatus {
   } | null;
   readonly failures: readonly ReplicaTaskFailure[];
   readonly suspension: Suspension | null;
-  readonly lockedOut: readonly LockWithRejectedCandidates[];
+  readonly lockedOut: readonly LockedOutLock[];
   /** The latest writes of the past hour that ended an unexpired lease although no replica had allowed them. Newest first. */
   readonly bypasses: readonly { readonly lock: string; readonly at: string; readonly message: string }[];
-  readonly lastProof: LastConfirmedWebhookCall | null;
+  readonly lastProof: LastProof | null;
   readonly replicas: readonly { readonly name: string; readonly version: string; readonly leads: boolean }[];
   /** Those that have stopped reporting without announcing a shutdown; absent if there are none. */
   readonly silentReplicas?: readonly string[];
@@ -76,7 +72,7 @@ export interface ClusterStatus {
   /** The stand-in. */
   readonly switch: StandInState;
   readonly invalidPolicies: readonly InvalidPolicy[];
-  readonly riskyPolicies: readonly PolicyRejectingCurrentHolder[];
+  readonly riskyPolicies: readonly LockoutPolicy[];
   /** Those that match no existing lock, which often means a typo; absent if none is known. */
   readonly unmatchedPolicies?: readonly UnmatchedPolicy[];
   readonly locks: {
@@ -110,11 +106,11 @@ function apiServersOf({ servers }: LockwardenHealth): ClusterStatus['apiServers'
     proven,
     uncalled: names,
     clockSkewMs: clockSkewMs?.min ?? 0,
-    gap: worstApiServerFaultOf(servers),
+    gap: worstServerFault(servers),
   };
 }
 
-type CertificateObjects = Pick<InstallationCertObjects, 'secret' | 'lease'>;
+type CertificateObjects = Pick<CertObjects, 'secret' | 'lease'>;
 
 export function clusterStatusOf(
   snapshot: ClusterSnapshot,
@@ -125,7 +121,7 @@ export function clusterStatusOf(
   const assessment = assessCluster(snapshot, lockRowsOf(snapshot), certificates.isKnown && !certificates.ok);
   const { rows, verdict, headline, tone, next, causes } = assessment;
   const findings = rankedFindings(rows);
-  const limits = unreadDataOfSnapshot(snapshot);
+  const limits = unreadDataOf(snapshot);
   const unmatchedPolicies = unmatchedPoliciesIn(snapshot, rows, null);
   return {
     namespace: objects.namespace,
@@ -140,31 +136,31 @@ export function clusterStatusOf(
     failures: own.failures,
     suspension: own.suspension,
     lockedOut: assessment.lockedOut,
-    bypasses: recentWebhookBypassesIn(snapshot).map((each) => ({
+    bypasses: recentBypassesIn(snapshot).map((each) => ({
       lock: each.lock,
       at: formatRfc3339Seconds(each.atMs),
-      message: describeWebhookBypass(each),
+      message: describeBypass(each),
     })),
     lastProof: own.lastProof,
     ...replicas,
     certificates,
     switch: own.standIn,
     invalidPolicies: invalidPoliciesIn(context.policies),
-    riskyPolicies: policiesRejectingCurrentHolder(context.policies),
+    riskyPolicies: lockoutPoliciesIn(context.policies),
     ...(unmatchedPolicies.length > 0 && { unmatchedPolicies }),
     locks: {
       count: rows.length,
       isComplete: snapshot.hasAllLocks,
       // If the user gave the wrong namespace for lockwarden, the problem `own-namespace` is based on that mistake.
       problems: findings.filter(
-        ({ code }) => findingNeedsAttention(code) && (code !== 'own-namespace' || own.state !== 'Elsewhere'),
+        ({ code }) => needsAttention(code) && (code !== 'own-namespace' || own.state !== 'Elsewhere'),
       ),
       abandoned: findings
         .filter(({ code }) => code === 'abandoned')
         .map(({ lock, message }) => ({ lock, message })),
     },
     limits: limits.map(describeUnreadData),
-    summary: { headline, tone, next, causes, unread: unreadDataWarningLines(limits) },
+    summary: { headline, tone, next, causes, unread: unreadDataLines(limits) },
   };
 }
 
@@ -188,10 +184,10 @@ function replicasOf(
 ): Pick<ClusterStatus, 'replicas' | 'silentReplicas' | 'certificates'> {
   const { namespace, namespaceObject, configuration, roster, heartbeat } = objects;
   const certs = certificatesOf(
-    installationCertsInfoOf({
+    certsFactsOf({
       ...certificateObjects,
       namespace,
-      nowMs: slowestApiServerTimeMs(foundObjectOrNull(heartbeat), objects.nowMs),
+      nowMs: slowestServerMs(foundOrNull(heartbeat), objects.nowMs),
       namespaceExists: namespaceObject.kind !== 'missing' || heartbeat.kind !== 'missing',
       configuration,
       replicas: roster,

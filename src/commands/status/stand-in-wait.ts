@@ -5,21 +5,21 @@
 import { isAdmissionPolicy } from '../../webhook/registration/admission-paths.ts';
 import type { AdmissionPolicy, KubeObject } from '../../kube-client/objects.ts';
 import { timestampToUnixMs } from '../../kube-client/unix-ms.ts';
-import { isQuotedRenewTimeStale } from '../../webhook/registration/stale-view.ts';
+import { isQuoteStale } from '../../webhook/registration/stale-view.ts';
 import {
-  answersCachedHeartbeatQuery,
-  readFrozenLeaseViewsAnnotation,
-  policySkipsFrozenLeaseViews,
-  type CachedHeartbeatRenewTime,
+  answersHeartbeatQuestion,
+  readFrozenViews,
+  skipsFrozenViews,
+  type SeenHeartbeat,
 } from '../../webhook/heartbeat/frozen-view.ts';
-import { isHeartbeatLeaseUnexpired } from '../../webhook/heartbeat/heartbeat-record.ts';
+import { isHeartbeatLive } from '../../webhook/heartbeat/heartbeat-record.ts';
 import { leaseRecordFromSpec } from '../../election/record.ts';
-import { fetchHeartbeatsSeenByApiServers } from '../../webhook/canary/canary-path.ts';
-import type { LockwardenHealthObjects } from '../../inspect/cluster/health-objects.ts';
-import { foundObjectOrNull } from '../../inspect/cluster/installation.ts';
-import type { ClientAndNamespaces } from '../../inspect/cluster/read.ts';
+import { fetchSeenHeartbeats } from '../../webhook/canary/canary-path.ts';
+import type { HealthObjects } from '../../inspect/cluster/health-objects.ts';
+import { foundOrNull } from '../../inspect/cluster/installation.ts';
+import type { ReadScope } from '../../inspect/cluster/read.ts';
 
-type Objects = Pick<LockwardenHealthObjects, 'configuration' | 'standIn' | 'heartbeat' | 'nowMs'>;
+type Objects = Pick<HealthObjects, 'configuration' | 'standIn' | 'heartbeat' | 'nowMs'>;
 
 /**
  * LIMIT: a missing stand-in is awaited for this long after the webhook configuration was written. The leader writes it right afterwards,
@@ -43,14 +43,14 @@ const connections = 4;
  * Asks with dry runs which renewal of the heartbeat the stand-in sees. Empty unless the command's earlier theft of the canary has reached
  * the webhook; not every user may send such dry runs.
  */
-export function readHeartbeatsSeenByStandIn(
-  { client, clock }: ClientAndNamespaces,
-  { canary, namespace }: LockwardenHealthObjects,
-): Promise<readonly CachedHeartbeatRenewTime[]> {
+export function readSeenHeartbeats(
+  { client, clock }: ReadScope,
+  { canary, namespace }: HealthObjects,
+): Promise<readonly SeenHeartbeat[]> {
   const addresses = Array.from({ length: connections }, () => null);
   const { signal } = new AbortController();
   return canary === 'proven'
-    ? fetchHeartbeatsSeenByApiServers(client, addresses, { clock, namespace, signal })
+    ? fetchSeenHeartbeats(client, addresses, { clock, namespace, signal })
     : Promise.resolve([]);
 }
 
@@ -60,69 +60,56 @@ export function readHeartbeatsSeenByStandIn(
  *
  * @param answers the renewal that each API server saw, when asked after `objects` were read
  */
-export function isStandInUnverified(answers: readonly CachedHeartbeatRenewTime[], objects: Objects): boolean {
+export function isStandInUnverified(answers: readonly SeenHeartbeat[], objects: Objects): boolean {
   if (answeringPolicyIn(objects) === null) return false;
   return answers.length === 0 ? isNew(objects) : !answers.every((seen) => isCurrent(seen, objects));
 }
 
 /** Null if the stand-in counts as working. */
-export async function readReasonToWaitForStandIn(
-  scope: ClientAndNamespaces,
-  objects: LockwardenHealthObjects,
-): Promise<string | null> {
-  const answers = await readHeartbeatsSeenByStandIn(scope, objects);
-  const awaited = (answers.length === 0 ? [undefined] : answers).map((seen) =>
-    reasonToWaitForStandIn(seen, objects),
-  );
+export async function readStandInWait(scope: ReadScope, objects: HealthObjects): Promise<string | null> {
+  const answers = await readSeenHeartbeats(scope, objects);
+  const awaited = (answers.length === 0 ? [undefined] : answers).map((seen) => standInWaitOf(seen, objects));
   return awaited.find((each) => each !== null) ?? null;
 }
 
 /** @param seen the renewal that one API server's stand-in saw, asked after `objects` were read; undefined if no server answered */
-export function reasonToWaitForStandIn(
-  seen: CachedHeartbeatRenewTime | undefined,
-  objects: Objects,
-): string | null {
+export function standInWaitOf(seen: SeenHeartbeat | undefined, objects: Objects): string | null {
   if (objects.heartbeat.kind === 'unread') return null;
-  const [policy, views] = [
-    answeringPolicyIn(objects),
-    readFrozenLeaseViewsAnnotation(foundObjectOrNull(objects.heartbeat)),
-  ];
-  const isLoading = objects.standIn.some(
-    (each) => ageMsOf(foundObjectOrNull(each), objects) < loadedWithinMs,
-  );
+  const [policy, views] = [answeringPolicyIn(objects), readFrozenViews(foundOrNull(objects.heartbeat))];
+  const isLoading = objects.standIn.some((each) => ageMsOf(foundOrNull(each), objects) < loadedWithinMs);
   const loading = 'the API server to load the stand-in';
   const mayLearn = policy !== null && views.length === 0 && isNew(objects);
   const proof = mayLearn ? 'proof that the stand-in sees the heartbeat (at most 30s)' : null;
   if (seen === undefined) return proof;
   if (seen === null) {
     if (policy !== null) return isLoading ? loading : proof;
-    const mayFollow = ageMsOf(foundObjectOrNull(objects.configuration), objects) < writtenWithinMs;
+    const mayFollow = ageMsOf(foundOrNull(objects.configuration), objects) < writtenWithinMs;
     return mayFollow ? 'the leader to set up the stand-in' : null;
   }
   if (!isOutdated(seen, objects)) return isCurrent(seen, objects) ? null : proof;
-  if (views.includes(seen) && policySkipsFrozenLeaseViews(policy, views)) return isLoading ? loading : null;
+  if (views.includes(seen) && skipsFrozenViews(policy, views)) return isLoading ? loading : null;
   return 'the stand-in to leave thefts to the webhook (an API server sees an outdated heartbeat)';
 }
 
 function answeringPolicyIn({ standIn }: Objects): AdmissionPolicy | null {
-  const found = standIn.map(foundObjectOrNull).filter((each) => each !== null);
-  return found.filter(isAdmissionPolicy).find(answersCachedHeartbeatQuery) ?? null;
+  const found = standIn.map(foundOrNull).filter((each) => each !== null);
+  return found.filter(isAdmissionPolicy).find(answersHeartbeatQuestion) ?? null;
 }
 
 function isOutdated(seen: string, objects: Objects): boolean {
-  const heartbeat = foundObjectOrNull(objects.heartbeat);
-  return heartbeat === null || isQuotedRenewTimeStale(seen, heartbeat.spec?.renewTime ?? '');
+  const heartbeat = foundOrNull(objects.heartbeat);
+  return heartbeat === null || isQuoteStale(seen, heartbeat.spec?.renewTime ?? '');
 }
 
 /** The heartbeat must be unexpired, because a frozen view cannot be told from a current one while nobody renews it. */
-function isCurrent(seen: CachedHeartbeatRenewTime, objects: Objects): boolean {
-  const record = leaseRecordFromSpec(foundObjectOrNull(objects.heartbeat)?.spec);
-  return seen !== null && !isOutdated(seen, objects) && isHeartbeatLeaseUnexpired(record, objects.nowMs);
+function isCurrent(seen: SeenHeartbeat, objects: Objects): boolean {
+  const record = leaseRecordFromSpec(foundOrNull(objects.heartbeat)?.spec);
+  return seen !== null && !isOutdated(seen, objects) && isHeartbeatLive(record, objects.nowMs);
 }
 
 /** All objects of the stand-in must be new, because a policy change rewrites only some. */
 function isNew(objects: Objects): boolean {
-  return objects.standIn.every((each) => ageMsOf(foundObjectOrNull(each), objects) < noticedWithinMs);
+  return objects.standIn.every((each) => ageMsOf(foundOrNull(each), objects) < noticedWithinMs);
 }
 
 /** The time since the last write. It is absolute, because a future time only shows that clocks differ. */

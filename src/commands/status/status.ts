@@ -1,15 +1,15 @@
 /** `lockwarden status`: reports whether a cluster's locks are protected, and what is wrong. It stores nothing. */
 import { contextNamespace } from '../../kube-client/login/kubeconfig.ts';
-import { formatAsJsonOrYaml, type DataFormat } from '../../text/print/data.ts';
+import { formatData, type DataFormat } from '../../text/print/data.ts';
 import { showProgress } from '../../text/print/progress.ts';
-import { supportsColour, terminalWidthOrDefault } from '../../text/print/terminal.ts';
-import { shouldStatusCommandFail } from '../../inspect/cluster/assessment.ts';
+import { supportsColour, terminalWidth } from '../../text/print/terminal.ts';
+import { shouldStatusFail } from '../../inspect/cluster/assessment.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
-import { readWhatStatusWaitsFor, readStatusReport } from './read-status.ts';
+import { readStatusWait, readStatusReport } from './read-status.ts';
 import { processIo, type CommandIo } from '../cli/io.ts';
 import { parseTimeoutFlagMs, waitUntil } from '../cli/wait.ts';
 import { statusTable } from './table.ts';
-import { detectTeamNamespaceScope, printTeamNamespaceStatus } from './team.ts';
+import { findTeamScope, printTeamStatus } from './team.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
 export interface StatusOptions extends KubeconfigFlags {
@@ -36,22 +36,20 @@ export async function runStatusCommand(options: StatusOptions, io: CommandIo = p
     const scope = { client, clock: io.clock, namespace: null, ownNamespace };
     if (options.wait) {
       const shown = showProgress(io.stderr);
-      await waitUntil(() => readWhatStatusWaitsFor(scope, enforcing), { ...io, shown, timeoutMs }).finally(
+      await waitUntil(() => readStatusWait(scope, enforcing), { ...io, shown, timeoutMs }).finally(
         shown.done,
       );
     }
     const report = await readStatusReport(scope, contextNamespace(config));
     // Scripts check the installation itself, so for them `-n` never names a team's namespace.
     const isForScript = output !== 'table' || options.wait || enforcing;
-    const team = isForScript || allNamespaces ? null : await detectTeamNamespaceScope(report, scope, io);
-    if (team !== null) return printTeamNamespaceStatus(team, io);
+    const team = isForScript || allNamespaces ? null : await findTeamScope(report, scope, io);
+    if (team !== null) return printTeamStatus(team, io);
     const { summary, ...data } = report;
     const colour = supportsColour(io.stdout, io.env);
     io.stdout.write(
-      output === 'table'
-        ? statusTable(report, colour, terminalWidthOrDefault(io.stdout))
-        : formatAsJsonOrYaml(data, output),
+      output === 'table' ? statusTable(report, colour, terminalWidth(io.stdout)) : formatData(data, output),
     );
-    return shouldStatusCommandFail(summary.causes, enforcing) ? 1 : 0;
+    return shouldStatusFail(summary.causes, enforcing) ? 1 : 0;
   });
 }

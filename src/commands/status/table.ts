@@ -5,22 +5,22 @@ import { describeFailure } from '../../webhook/replica/tasks.ts';
 import {
   describeProtectionCounts,
   emptyProtectionCounts,
-  protectionStatesInOrder,
+  protectionOrder,
 } from '../../features/protection/protection.ts';
-import { listAddOnLocksCommand } from '../../policy/add-ons.ts';
-import { createTextStyler, type TerminalTextStyle } from '../../text/print/terminal.ts';
+import { addOnLocksCommand } from '../../policy/add-ons.ts';
+import { createTextStyler, type TextStyle } from '../../text/print/terminal.ts';
 import { printable } from '../../text/print/text.ts';
 import { countWithNoun } from '../../text/print/words.ts';
-import { faultLetsTheftsPass } from '../../inspect/cluster/api-servers.ts';
-import { protectedLockCountCaveat } from '../../inspect/cluster/assessment.ts';
-import { isCausedByLockwardenOutage } from '../../inspect/cluster/rows/row-findings.ts';
+import { letsTheftsPass } from '../../inspect/cluster/api-servers.ts';
+import { protectedCountCaveat } from '../../inspect/cluster/assessment.ts';
+import { isDueToOwnOutage } from '../../inspect/cluster/rows/row-findings.ts';
 import { describeUnmatchedPolicy } from '../../inspect/cluster/unmatched-policies.ts';
 import type { ClusterStatus, StatusReport } from './report.ts';
-import { fenceAdviceForSplitBrain } from '../output/finding-text.ts';
+import { splitBrainAdvice } from '../output/finding-text.ts';
 import { wrapText } from '../cli/wrap.ts';
 
 /** A topic without texts is not printed. */
-type Topic = readonly [title: string, texts: readonly string[], style?: TerminalTextStyle | undefined];
+type Topic = readonly [title: string, texts: readonly string[], style?: TextStyle | undefined];
 
 /** LIMIT: messages are cut, because they may include a holder identity, which can be arbitrarily long. */
 const textMax = 900;
@@ -100,14 +100,14 @@ function topicsOf(status: StatusReport): readonly Topic[] {
       !hasCertificates ? [] : certificates.ok ? [validity] : certificates.findings,
       certificates.ok ? undefined : 'yellow',
     ],
-    ['Scope', state === 'Running' ? fenceAdviceForSplitBrain(status.locks.problems) : []],
+    ['Scope', state === 'Running' ? splitBrainAdvice(status.locks.problems) : []],
     unread,
   ];
 }
 
 function problemLines({ locks, namespace }: ClusterStatus): readonly string[] {
   return locks.problems
-    .filter(({ lock, code }) => !isCausedByLockwardenOutage(code, parseLockRef(lock), namespace))
+    .filter(({ lock, code }) => !isDueToOwnOutage(code, parseLockRef(lock), namespace))
     .map(({ lock, message }) => `${lock}: ${message}`);
 }
 
@@ -144,7 +144,7 @@ function webhookLines({
   if (!called) return state === 'Suspended' ? ['no replica answers'] : [];
   // The time of the last call comes from the heartbeat. If a faulty API server lets thefts pass, the heartbeat is released, or dated by
   // another clock.
-  if (faultLetsTheftsPass(apiServers?.gap ?? null)) return [];
+  if (letsTheftsPass(apiServers?.gap ?? null)) return [];
   const age = lastProof === null ? 'just now' : `${formatTimeSpan(Math.max(0, lastProof.ageMs))} ago`;
   return standIn === 'Awake'
     ? [`a replica answers, but the last heartbeat was ${age}`]
@@ -159,13 +159,13 @@ function lockLines({
   if (count === 0) return [isComplete ? 'none yet' : 'not known'];
   if (!isCertain) return [`${count}, whose protection is not known`];
   const rest = emptyProtectionCounts();
-  for (const state of protectionStatesInOrder) rest[state] = locks[state] - leftOut[state] - leaseless[state];
+  for (const state of protectionOrder) rest[state] = locks[state] - leftOut[state] - leaseless[state];
   const meant = Object.values(leftOut).reduce((sum, each) => sum + each) - addOns.length;
   const onPurpose = `${meant} excluded on purpose, such as those of nodes and of the control plane`;
   const untimed = Object.values(leaseless).reduce((sum, each) => sum + each);
   const withoutLease = `${untimed} without a lease, which no setting can protect: see \`lockwarden locks -A\``;
   return [
-    `${describeProtectionCounts(rest)}${protectedLockCountCaveat(summary.causes, rest)}`,
+    `${describeProtectionCounts(rest)}${protectedCountCaveat(summary.causes, rest)}`,
     addOnLine(addOns),
     untimed === 0 ? '' : withoutLease,
     meant === 0 ? '' : onPurpose,
@@ -175,7 +175,7 @@ function lockLines({
 function addOnLine(locks: readonly string[]): string {
   if (locks.length === 0) return '';
   const names = firstOf(locks.map((lock) => parseLockRef(lock).name)).join(', ');
-  return `${countWithNoun(locks.length, 'of an add-on', 'of add-ons')} excluded (see \`${listAddOnLocksCommand}\`): ${names}`;
+  return `${countWithNoun(locks.length, 'of an add-on', 'of add-ons')} excluded (see \`${addOnLocksCommand}\`): ${names}`;
 }
 
 function exposureLines({ protection: { exposed, remedy, isCertain } }: ClusterStatus): readonly string[] {

@@ -3,26 +3,26 @@ import { parseNamespace } from '../../webhook/replica/config.ts';
 import { printable } from '../../text/print/text.ts';
 import { findOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
 import { readClusterSnapshot } from '../../inspect/cluster/read-cluster.ts';
-import { isNamespaceMissing, type ClientAndNamespaces } from '../../inspect/cluster/read.ts';
+import { isNamespaceMissing, type ReadScope } from '../../inspect/cluster/read.ts';
 import { lockListingOf } from '../locks/lock-listing.ts';
 import type { StatusReport } from './report.ts';
-import { defaultLockwardenNamespace } from '../cli/command.ts';
+import { defaultOwnNamespace } from '../cli/command.ts';
 import type { CommandIo } from '../cli/io.ts';
 import { LocksPrinter } from '../locks/locks-table.ts';
 
-type TeamScope = ClientAndNamespaces & { readonly namespace: string };
+type TeamScope = ReadScope & { readonly namespace: string };
 
 /** Null if the user may have meant an installation of lockwarden: a second one, or one whose namespace is mistyped. */
-export async function detectTeamNamespaceScope(
+export async function findTeamScope(
   report: StatusReport,
-  scope: ClientAndNamespaces,
+  scope: ReadScope,
   io: CommandIo,
 ): Promise<TeamScope | null> {
   const { state, installations, namespace } = report;
   if (state !== 'Elsewhere' || installations !== undefined) return null;
   // A team may lack the permission to look up lockwarden's namespace, so `LOCKWARDEN_NAMESPACE` wins, and the default is the fallback.
   const found = io.env['LOCKWARDEN_NAMESPACE'] ?? (await findOwnNamespace(scope.client));
-  const ownNamespace = parseNamespace(found ?? defaultLockwardenNamespace);
+  const ownNamespace = parseNamespace(found ?? defaultOwnNamespace);
   if (ownNamespace === namespace || (await isNamespaceMissing(scope.client, namespace))) return null;
   return { ...scope, namespace, ownNamespace };
 }
@@ -31,7 +31,7 @@ export async function detectTeamNamespaceScope(
  * Resolves to 1 if lockwarden does not work or nobody can take one of the team's locks, else to 0. Problems in other namespaces do not
  * count.
  */
-export async function printTeamNamespaceStatus(scope: TeamScope, io: CommandIo): Promise<number> {
+export async function printTeamStatus(scope: TeamScope, io: CommandIo): Promise<number> {
   const { namespace, ownNamespace } = scope;
   const listing = lockListingOf((await readClusterSnapshot(scope)).snapshot, namespace);
   const { rows, cause, lockedOut } = listing;

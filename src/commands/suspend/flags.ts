@@ -16,7 +16,7 @@ Examples:
 The exit code is 0 once an API server calls lockwarden and a dry run gets the answer that the policies demand, 1 if that is not proven in time,
 2 for wrong usage.`;
 
-export function addSuspendAndResumeCommands(program: CliCommand): void {
+export function addSuspendCommands(program: CliCommand): void {
   program
     .command('suspend')
     .description('Stop all rejections and early releases, until `lockwarden resume`.')

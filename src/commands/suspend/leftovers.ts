@@ -18,30 +18,29 @@ import { metadataNameOf } from '../../webhook/registration/admission-paths.ts';
 import { celString } from '../../webhook/registration/cel.ts';
 import {
   hasSuspensionCheck,
-  suspensionRoleBindingName,
+  suspensionName,
   suspensionRbacRule,
 } from '../../webhook/registration/suspension.ts';
 import { webhookConfigurationPlace } from '../../webhook/registration/webhook-configuration.ts';
 import { describeLock } from '../../core/lock.ts';
 import { isFencePolicy } from '../../features/fences/objects.ts';
-import { standInAdmissionPolicyNames } from '../../webhook/replica/names.ts';
-import { foundObjectOrNull, readObjectIfPermitted } from '../../inspect/cluster/installation.ts';
-import { ownNamespaceInWebhookSelector } from '../../inspect/cluster/own-namespace.ts';
-import { warningIfForbidden, forEachListedObject } from '../../inspect/cluster/read.ts';
-import type { TheftDryRunResult, RejectingLockwardenComponent } from './probes.ts';
+import { standInPolicyNames } from '../../webhook/replica/names.ts';
+import { foundOrNull, readIfPermitted } from '../../inspect/cluster/installation.ts';
+import { selectorNamespaceOf } from '../../inspect/cluster/own-namespace.ts';
+import { warningIfForbidden, forEachListed } from '../../inspect/cluster/read.ts';
+import type { TheftDryRunResult, Rejecter } from './probes.ts';
 
 const removeWebhook = 'kubectl delete validatingwebhookconfiguration lockwarden';
 const removeBinding = 'kubectl delete validatingadmissionpolicybinding';
 
-const explanations: Readonly<Record<RejectingLockwardenComponent, readonly [why: string, command: string]>> =
-  {
-    replica: [
-      'a replica still rejects: it is of an earlier release, or cannot watch the suspension',
-      removeWebhook,
-    ],
-    'closed entry': ['a policy still fails closed', removeWebhook],
-    'stand-in': ['the stand-in still rejects', `${removeBinding} lockwarden-switch`],
-  };
+const explanations: Readonly<Record<Rejecter, readonly [why: string, command: string]>> = {
+  replica: [
+    'a replica still rejects: it is of an earlier release, or cannot watch the suspension',
+    removeWebhook,
+  ],
+  'closed entry': ['a policy still fails closed', removeWebhook],
+  'stand-in': ['the stand-in still rejects', `${removeBinding} lockwarden-switch`],
+};
 
 /** @param object what the command deletes, or another object of the same installation */
 function run(command: string, object: KubeObject | null): string {
@@ -71,7 +70,7 @@ export async function findLeftovers(
   ownNamespace: string,
   results: readonly TheftDryRunResult[],
 ): Promise<readonly string[]> {
-  const configuration = foundObjectOrNull(await readObjectIfPermitted(client, webhookConfigurationPlace));
+  const configuration = foundOrNull(await readIfPermitted(client, webhookConfigurationPlace));
   const [authorizer, policies] = await Promise.all([
     deafAuthorizer(client, ownNamespace),
     deafPolicies(client, ownNamespace),
@@ -91,21 +90,20 @@ async function deafAuthorizer(client: KubeClient, namespace: string): Promise<re
     verbs: [verb],
   } = suspensionRbacRule;
   const spec = {
-    user: `system:serviceaccount:${namespace}:${suspensionRoleBindingName}`,
+    user: `system:serviceaccount:${namespace}:${suspensionName}`,
     groups: ['system:serviceaccounts', `system:serviceaccounts:${namespace}`],
     resourceAttributes: { group, resource, verb, namespace },
   };
   const review = await create(client, subjectAccessReviews, { spec }).catch(nullOnErrorKind('forbidden'));
   const reason = review?.status?.reason ?? '';
-  if (review === null || (reason.includes(suspensionRoleBindingName) && review.status?.allowed === true))
-    return [];
+  if (review === null || (reason.includes(suspensionName) && review.status?.allowed === true)) return [];
   return [
     `the API server does not see the suspension (${reason || 'RBAC is off, or the RoleBinding is wrong'}), so the stand-in, fences and policies that fail closed still reject`,
   ];
 }
 
 function deafEntries(configuration: WebhookConfiguration | null, ownNamespace: string): readonly string[] {
-  const registered = ownNamespaceInWebhookSelector(configuration) ?? ownNamespace;
+  const registered = selectorNamespaceOf(configuration) ?? ownNamespace;
   if (registered !== ownNamespace)
     return [
       `the webhook configuration is left from an installation in \`${registered}\`, and ignores this suspension`,
@@ -126,8 +124,8 @@ async function deafPolicies(client: KubeClient, ownNamespace: string): Promise<r
   const deaf = new Map<string, string>();
   const bindings: AdmissionPolicyBinding[] = [];
   const lists = Promise.all([
-    forEachListedObject(client, admissionPolicyBindings, ({ object }) => bindings.push(object)),
-    forEachListedObject(client, admissionPolicies, ({ object: policy }) => {
+    forEachListed(client, admissionPolicyBindings, ({ object }) => bindings.push(object)),
+    forEachListed(client, admissionPolicies, ({ object: policy }) => {
       const what = describePolicy(policy);
       if (what !== null && ignoresSuspension(policy, ownNamespace)) deaf.set(metadataNameOf(policy), what);
     }),
@@ -146,9 +144,7 @@ async function deafPolicies(client: KubeClient, ownNamespace: string): Promise<r
 /** Null if it is neither a fence nor the stand-in. */
 function describePolicy(policy: AdmissionPolicy): string | null {
   if (isFencePolicy(policy)) return 'a fence that was applied by hand, or by an earlier release,';
-  const isStandIn = Object.values(standInAdmissionPolicyNames).some((name) =>
-    metadataNameOf(policy).includes(name),
-  );
+  const isStandIn = Object.values(standInPolicyNames).some((name) => metadataNameOf(policy).includes(name));
   return isStandIn ? 'the stand-in of an earlier release, or of another namespace,' : null;
 }
 

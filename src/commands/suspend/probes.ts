@@ -1,7 +1,7 @@
 /** Sends thefts as dry runs, to see whether any part of lockwarden rejects them after `lockwarden suspend` or `resume`. */
 import type { KubeClient, KubeRequest } from '../../kube-client/client.ts';
 import { KubeError } from '../../kube-client/errors.ts';
-import { lockApiLocation, lockResources } from '../../kube-client/lock-resources.ts';
+import { lockLocation, lockResources } from '../../kube-client/lock-resources.ts';
 import type { Lease } from '../../kube-client/objects.ts';
 import { collectionPath, objectPath } from '../../kube-client/paths.ts';
 import { dryRunHolderIdentity as identity } from '../../core/canary.ts';
@@ -9,15 +9,15 @@ import { expiryOf } from '../../core/expiry.ts';
 import { emptyLockMemory, nextLockMemory } from '../../core/lock-memory.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { monotonicMs, oneSecondIntervalFrom } from '../../core/time.ts';
-import { protectionWhileWebhookIsCalled } from '../../features/protection/protection.ts';
+import { protectionWhileCalled } from '../../features/protection/protection.ts';
 import type { TheftTarget } from '../../features/protection/thefts.ts';
 import { formatMicroTime } from '../../core/locks/recorded-time.ts';
 import { readLock } from '../../core/locks/registry.ts';
-import { groupNamespacesByWebhookSettings } from '../../policy/classes.ts';
+import { classifyNamespaces } from '../../policy/classes.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { readServerTimeMs } from '../../inspect/cluster/installation.ts';
-import { warningIfForbidden, forEachListedObject } from '../../inspect/cluster/read.ts';
+import { warningIfForbidden, forEachListed } from '../../inspect/cluster/read.ts';
 
 interface TheftDryRun {
   readonly lock: LockRef;
@@ -26,11 +26,11 @@ interface TheftDryRun {
   readonly isViolation: boolean;
 }
 
-export type RejectingLockwardenComponent = 'replica' | 'closed entry' | 'stand-in';
+export type Rejecter = 'replica' | 'closed entry' | 'stand-in';
 
 export interface TheftDryRunResult extends TheftDryRun {
   /** `failed`: an unrelated error, such as an RBAC denial. */
-  readonly outcome: RejectingLockwardenComponent | 'passed' | 'failed';
+  readonly outcome: Rejecter | 'passed' | 'failed';
   readonly message: string;
 }
 
@@ -53,7 +53,7 @@ export async function chooseTheftDryRuns(
 ): Promise<readonly TheftDryRun[]> {
   const nowMs = await readServerTimeMs(client);
   const byPolicies = new Map<EffectivePolicy, TheftDryRun>();
-  const listed = forEachListedObject(client, lockResources.Lease, ({ namespace, name, object }) => {
+  const listed = forEachListed(client, lockResources.Lease, ({ namespace, name, object }) => {
     const lock = { kind: 'Lease', namespace, name } as const;
     const effective = store.effectiveFor(lock);
     if (effective === null || byPolicies.has(effective)) return;
@@ -71,7 +71,7 @@ export async function chooseTheftDryRuns(
       byPolicies.set(effective, takeover(lock, nowMs));
   });
   await warningIfForbidden('', listed);
-  const closed = groupNamespacesByWebhookSettings(store, ['Lease'], ownNamespace).special.filter(
+  const closed = classifyNamespaces(store, ['Lease'], ownNamespace).special.filter(
     ({ failurePolicy }) => failurePolicy === 'Fail',
   );
   const namespaces = new Set(['default', ...closed.flatMap(({ namespaces }) => namespaces.slice(0, 1))]);
@@ -80,11 +80,11 @@ export async function chooseTheftDryRuns(
 }
 
 function rejectsTakeovers(target: TheftTarget, { settings }: EffectivePolicy): boolean {
-  return protectionWhileWebhookIsCalled(target, settings).gaps.every(({ ways }) => !ways.includes('Take'));
+  return protectionWhileCalled(target, settings).gaps.every(({ ways }) => !ways.includes('Take'));
 }
 
 function takeover(lock: LockRef, nowMs: number): TheftDryRun {
-  const path = objectPath(lockApiLocation(lock));
+  const path = objectPath(lockLocation(lock));
   const body: Lease = {
     spec: {
       holderIdentity: identity,
@@ -103,7 +103,7 @@ function staleCreation(namespace: string, store: PolicyStore): TheftDryRun {
     leaseDurationSeconds: 15,
     renewTime: '2020-01-01T00:00:00.000000Z',
   };
-  const path = collectionPath(lockApiLocation(lock));
+  const path = collectionPath(lockLocation(lock));
   const effective = store.resolve(lock);
   const isEnforced =
     effective !== null && rejectsTakeovers({ lock, memory: emptyLockMemory, now: null }, effective);
@@ -116,7 +116,7 @@ function staleCreation(namespace: string, store: PolicyStore): TheftDryRun {
 }
 
 /** The API server's message names the webhook or policy. */
-const rejecters: readonly (readonly [RegExp, RejectingLockwardenComponent])[] = [
+const rejecters: readonly (readonly [RegExp, Rejecter])[] = [
   [/admission webhook "[\w.-]+\.lockwarden\.dev" denied/u, 'replica'],
   [/failed calling webhook "[\w.-]+\.lockwarden\.dev"/u, 'closed entry'],
   [/ValidatingAdmissionPolicy 'lockwarden-switch'/u, 'stand-in'],

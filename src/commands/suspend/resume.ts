@@ -1,7 +1,7 @@
 /** `lockwarden resume`: ends a suspension, and waits until dry runs show that locks are protected again. */
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { readStatusReport } from '../status/read-status.ts';
-import { endSuspension, readWhatResumeWaitsFor } from './suspension.ts';
+import { endSuspension, readResumeWait } from './suspension.ts';
 import { showProgress } from '../../text/print/progress.ts';
 import { printable } from '../../text/print/text.ts';
 import { processIo, type CommandIo } from '../cli/io.ts';
@@ -26,7 +26,7 @@ export async function runResumeCommand(options: ResumeOptions, io: CommandIo = p
     const wasSuspended = await endSuspension(client, namespace);
     if (wasSuspended) say('The suspension has ended.');
     const shown = showProgress(io.stderr);
-    const waiting = waitUntil(() => readWhatResumeWaitsFor(scope), { ...io, shown, timeoutMs });
+    const waiting = waitUntil(() => readResumeWait(scope), { ...io, shown, timeoutMs });
     const missing = await waiting.finally(shown.done);
     const status = await readStatusReport(scope);
     const { headline, next } = status.summary;

@@ -1,7 +1,7 @@
 /** `lockwarden suspend`: turns off all rejections in an emergency, and confirms that with dry runs. */
 import { usageError } from '../../runtime/errors.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
-import { verifySuspensionTookEffect, recordSuspensionEvent, storeSuspension } from './suspension.ts';
+import { verifySuspension, recordSuspensionEvent, storeSuspension } from './suspension.ts';
 import { describeSuspension, suspensionTextLengthMax } from '../../webhook/judge/suspension.ts';
 import { parseDurationFlagMs } from '../../policy/duration.ts';
 import { printable } from '../../text/print/text.ts';
@@ -32,7 +32,7 @@ export async function runSuspendCommand(
   return withKubeClient(kubeconfigOf(options), async (client) => {
     const suspension = await storeSuspension(client, namespace, reason, forMs);
     say(`lockwarden is ${describeSuspension(suspension)}`);
-    const { problems, passed } = await verifySuspensionTookEffect(client, namespace, io);
+    const { problems, passed } = await verifySuspension(client, namespace, io);
     await recordSuspensionEvent(client, namespace, suspension);
     for (const problem of problems) say(`But ${problem}`);
     if (problems.length === 0) say(`Nothing rejects any more: ${countWithNoun(passed, 'dry run')} passed.`);

@@ -1,7 +1,7 @@
 /** Stores and ends a suspension, which a RoleBinding marks, and verifies that the change has taken effect. */
 import { randomBytes } from 'node:crypto';
 import type { KubeClient } from '../../kube-client/client.ts';
-import { isKubeErrorOfKind, KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
+import { isKubeError, KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
 import { eventName, buildEventObject, eventCollectionFor } from '../../kube-client/event.ts';
 import { readOwnUsername } from '../../kube-client/own-user.ts';
 import { create, remove, update } from '../../kube-client/requests.ts';
@@ -12,7 +12,7 @@ import {
   readSuspension,
   suspensionEvent,
   suspensionRoleBinding,
-  suspensionRoleBindingPlace,
+  suspensionPlace,
   suspensionRole,
   type Suspension,
 } from '../../webhook/judge/suspension.ts';
@@ -20,8 +20,8 @@ import { formatRfc3339Seconds } from '../../text/print/words.ts';
 import { readServerTimeMs } from '../../inspect/cluster/installation.ts';
 import { requireOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
 import { readPolicies } from '../../inspect/cluster/policies.ts';
-import { readHealthOnlySnapshot } from '../../inspect/cluster/read-cluster.ts';
-import type { ClientAndNamespaces } from '../../inspect/cluster/read.ts';
+import { readHealthSnapshot } from '../../inspect/cluster/read-cluster.ts';
+import type { ReadScope } from '../../inspect/cluster/read.ts';
 import { findLeftovers } from './leftovers.ts';
 import { chooseTheftDryRuns, sendTheftDryRuns, type TheftDryRunResult } from './probes.ts';
 
@@ -42,7 +42,7 @@ export async function storeSuspension(
     requireOwnNamespace(client, namespace),
   ]);
   const until = forMs === null ? null : formatRfc3339Seconds(nowMs + forMs + 999);
-  const place = suspensionRoleBindingPlace(namespace);
+  const place = suspensionPlace(namespace);
   const body = suspensionRoleBinding(namespace, { by, reason, until });
   try {
     // The Role is missing if lockwarden was installed without its manifests.
@@ -52,15 +52,15 @@ export async function storeSuspension(
     const created = await create(client, place, body).catch(nullOnErrorKind('already-exists'));
     return readSuspension(created ?? (await update(client, place, body)));
   } catch (error) {
-    if (isKubeErrorOfKind(error, 'forbidden'))
+    if (isKubeError(error, 'forbidden'))
       throw new KubeError('forbidden', `nothing was suspended: ${error.message}`);
-    if (!isKubeErrorOfKind(error, 'not-found')) throw error;
+    if (!isKubeError(error, 'not-found')) throw error;
     const why = `the namespace \`${namespace}\` does not exist; if it runs in another, name that with -n`;
     throw new KubeError('not-found', `nothing was suspended, because lockwarden is not installed: ${why}`);
   }
 }
 
-interface SuspensionVerificationResult {
+interface SuspensionCheck {
   /** One for each part of lockwarden that still rejects, or could not be checked. */
   readonly problems: readonly string[];
   /** How many dry runs were allowed. */
@@ -71,11 +71,11 @@ interface SuspensionVerificationResult {
  * Repeats dry runs until nothing rejects them, or the time is up. An API error is returned as a problem, because the suspension is already
  * stored.
  */
-export async function verifySuspensionTookEffect(
+export async function verifySuspension(
   client: KubeClient,
   namespace: string,
   { clock, sleep }: { readonly clock: MonotonicClock; readonly sleep: (ms: number) => Promise<unknown> },
-): Promise<SuspensionVerificationResult> {
+): Promise<SuspensionCheck> {
   const deadline = clock.monotonicMs() + settleMs;
   try {
     const { store } = await readPolicies(client, null, namespace);
@@ -123,12 +123,9 @@ export async function recordSuspensionEvent(
 export async function endSuspension(client: KubeClient, namespace: string): Promise<boolean> {
   await requireOwnNamespace(client, namespace);
   try {
-    return (
-      (await remove(client, suspensionRoleBindingPlace(namespace)).catch(nullOnErrorKind('not-found'))) !==
-      null
-    );
+    return (await remove(client, suspensionPlace(namespace)).catch(nullOnErrorKind('not-found'))) !== null;
   } catch (error) {
-    throw isKubeErrorOfKind(error, 'forbidden')
+    throw isKubeError(error, 'forbidden')
       ? new KubeError('forbidden', `nothing was resumed: ${error.message}`)
       : error;
   }
@@ -138,10 +135,10 @@ export async function endSuspension(client: KubeClient, namespace: string): Prom
  * Null once thefts are rejected again, or if lockwarden is not installed. It tries real locks, because the webhook objects to thefts of the
  * canary even during a suspension. @throws KubeError
  */
-export async function readWhatResumeWaitsFor(scope: ClientAndNamespaces): Promise<string | null> {
+export async function readResumeWait(scope: ReadScope): Promise<string | null> {
   const { client, ownNamespace: namespace } = scope;
   const { store } = await readPolicies(client, null, namespace);
-  const { obstacle, suspension } = (await readHealthOnlySnapshot(scope)).own;
+  const { obstacle, suspension } = (await readHealthSnapshot(scope)).own;
   if (suspension !== null) return `the end of a new suspension by ${suspension.by}`;
   if (obstacle !== null) return obstacle.kind === 'NotInstalled' ? null : obstacle.awaited;
   const thefts = (await chooseTheftDryRuns(client, store, namespace)).filter(

@@ -1,8 +1,8 @@
 /** Turns the schema validation errors of a policy test file into messages for its author. */
 import type { z } from 'zod';
-import { quoteValueForMessage, valueAtFieldPath } from '../../text/input/manifests.ts';
+import { quoteValue, valueAtFieldPath } from '../../text/input/manifests.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
-import { firstLineUncapitalised, type YamlFieldPath, type ErrorAtFieldPath } from '../../text/input/yaml.ts';
+import { firstLineUncapitalised, type FieldPath, type FieldFault } from '../../text/input/yaml.ts';
 
 type Issue = z.core.$ZodIssue;
 
@@ -19,8 +19,8 @@ const typeNames: Readonly<Record<string, string>> = {
 export function describeSchemaIssues(
   issues: readonly Issue[],
   document: unknown,
-  parent: YamlFieldPath = [],
-): ErrorAtFieldPath[] {
+  parent: FieldPath = [],
+): FieldFault[] {
   return issues.flatMap((issue) => {
     if (issue.code === 'unrecognized_keys') return [];
     const path = [...parent, ...issue.path];
@@ -42,7 +42,7 @@ function subjectOf(key: PropertyKey | undefined): string {
 
 function problemOf(issue: Issue, value: unknown): string {
   if (value === undefined) return 'is missing';
-  const rejection = `does not take ${quoteValueForMessage(value)}`;
+  const rejection = `does not take ${quoteValue(value)}`;
   if (issue.code === 'too_small')
     return typeof value === 'number' ? `${rejection}: give at least ${issue.minimum}` : 'is empty';
   if (issue.code === 'invalid_type')
@@ -51,5 +51,5 @@ function problemOf(issue: Issue, value: unknown): string {
   const choices = issue.values.map(String);
   const hint = typeof value === 'string' ? didYouMean(value, choices) : '';
   if (hint !== '') return `${rejection}${hint}`;
-  return `${rejection}; give ${choices.length > 1 ? 'one of ' : ''}${choices.map(quoteValueForMessage).join(', ')}`;
+  return `${rejection}; give ${choices.length > 1 ? 'one of ' : ''}${choices.map(quoteValue).join(', ')}`;
 }

@@ -3,7 +3,7 @@ import { basename } from 'node:path';
 import { systemErrorCodeOf, usageError } from '../../runtime/errors.ts';
 import { wholeFileBytesMax, decodeText } from '../../text/input/decode.ts';
 import { whyFileIsUnreadable } from '../../text/input/files.ts';
-import { filesBelow, hasYamlOrJsonExtension } from '../../text/input/folders.ts';
+import { filesBelow, isManifestPath } from '../../text/input/folders.ts';
 import { readManifests } from '../../text/input/manifests.ts';
 
 type Warn = (message: string) => void;
@@ -41,7 +41,7 @@ export function hasSuiteFileName(path: string): boolean {
  * only causes a warning.
  */
 function runsDespiteName(path: string, warn: Warn): boolean {
-  const isManifest = hasYamlOrJsonExtension(path);
+  const isManifest = isManifestPath(path);
   const name = basename(path);
   const isSuspect = /lock.?test/i.test(name);
   if (!isManifest && !isSuspect && !/\.(?:ya?ml|txt)|^[^.]*$/i.test(name)) return false;

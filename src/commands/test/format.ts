@@ -4,11 +4,11 @@
  */
 import { z } from 'zod';
 import { lockKinds } from '../../core/lock.ts';
-import { apiVersion, clusterLockPolicyKindDefinition, lockPolicyKindDefinition } from '../../policy/api.ts';
-import { durationRegexSource, parseDurationToMs } from '../../policy/duration.ts';
+import { apiVersion, clusterPolicyDefinition, lockPolicyDefinition } from '../../policy/api.ts';
+import { durationRegexSource, parseDurationMs } from '../../policy/duration.ts';
 import type { JsonSchema } from '../../text/input/json-schema.ts';
 import { editorSchemaOf } from '../../policy/json-schema.ts';
-import { possibleViolationReasons, type ExpectedStepVerdict } from './outcome.ts';
+import { stepReasons, type ExpectedStepVerdict } from './outcome.ts';
 
 /**
  * SOURCE: Kubernetes' rules for DNS label and DNS subdomain names, https://kubernetes.io/docs/concepts/overview/working-with-objects/names/
@@ -23,7 +23,7 @@ const objectName = z.string().regex(dnsSubdomainPattern, 'it is not a valid obje
 
 /** Takes text such as `-1m30s`. Returns 0 if it is invalid. */
 export function parseSignedDurationMs(given: string): number {
-  const ms = parseDurationToMs(given.replace(/^[+-]/, '')) ?? 0;
+  const ms = parseDurationMs(given.replace(/^[+-]/, '')) ?? 0;
   return given.startsWith('-') ? -ms : ms;
 }
 
@@ -38,7 +38,7 @@ const duration = durationText.transform(parseSignedDurationMs);
 /** Whole seconds, because locks store seconds. */
 const leaseDuration = durationText
   .refine((given) => {
-    const ms = parseDurationToMs(given) ?? 0;
+    const ms = parseDurationMs(given) ?? 0;
     return ms > 0 && ms % 1_000 === 0;
   }, 'give whole seconds, minutes or hours, such as `15s`')
   .transform(parseSignedDurationMs);
@@ -85,7 +85,7 @@ const actor = z.strictObject({
 
 const actors = z.record(z.string(), actor.nullable()).optional();
 
-const reason = z.enum([...possibleViolationReasons, 'any']);
+const reason = z.enum([...stepReasons, 'any']);
 const message = text
   .optional()
   .describe('With deny or warn: text that the message must contain, such as the name of a policy.');
@@ -174,7 +174,7 @@ const namespace = z.strictObject({
 
 /** Any object passes here. suite.ts validates it as the API server would, with better messages. */
 const inlinePolicy = anyObject.meta({
-  anyOf: [lockPolicyKindDefinition, clusterLockPolicyKindDefinition].map((kind) => ({
+  anyOf: [lockPolicyDefinition, clusterPolicyDefinition].map((kind) => ({
     ...editorSchemaOf(kind),
     $schema: undefined,
   })),

@@ -4,19 +4,16 @@ import { describeSuspension } from '../../webhook/judge/suspension.ts';
 import { systemClock } from '../../runtime/clock.ts';
 import type { LockwardenHealth } from '../../inspect/cluster/health.ts';
 import { findOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
-import { readPoliciesCollectingErrors } from '../../inspect/cluster/policies.ts';
-import { readHealthOnlySnapshot } from '../../inspect/cluster/read-cluster.ts';
+import { loadPolicies } from '../../inspect/cluster/policies.ts';
+import { readHealthSnapshot } from '../../inspect/cluster/read-cluster.ts';
 import type { InstallationUnderTest } from './live/cause.ts';
-import { defaultLockwardenNamespace } from '../cli/command.ts';
+import { defaultOwnNamespace } from '../cli/command.ts';
 
 /** @throws KubeError */
-export async function readInstallationUnderTest(client: KubeClient): Promise<InstallationUnderTest> {
-  const namespace = (await findOwnNamespace(client)) ?? defaultLockwardenNamespace;
+export async function readTestInstallation(client: KubeClient): Promise<InstallationUnderTest> {
+  const namespace = (await findOwnNamespace(client)) ?? defaultOwnNamespace;
   const scope = { client, clock: systemClock(), namespace, ownNamespace: namespace };
-  const [{ own }, { store }] = await Promise.all([
-    readHealthOnlySnapshot(scope),
-    readPoliciesCollectingErrors(scope, true),
-  ]);
+  const [{ own }, { store }] = await Promise.all([readHealthSnapshot(scope), loadPolicies(scope, true)]);
   return {
     namespace,
     obstacle: obstacleOf(own),

@@ -1,17 +1,17 @@
 /** Derives a step's outcome from the API server's response alone, so that the same code works offline and on a real cluster. */
-import { violationReasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
+import { reasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
 import { printable } from '../../text/print/text.ts';
 
 /** Those of the webhook, and a fence's `NotTheHolder`. */
-export const possibleViolationReasons = [
-  ...(Object.keys(violationReasonDescriptions) as ViolationReason[]),
+export const stepReasons = [
+  ...(Object.keys(reasonDescriptions) as ViolationReason[]),
   'NotTheHolder',
 ] as const;
 
 export interface StepVerdict {
   /** `failed`: the action was impossible, or was rejected without a reason of lockwarden or a fence. No step can expect that. */
   readonly kind: 'allow' | 'audit' | 'warn' | 'deny' | 'failed';
-  readonly reasons: readonly (typeof possibleViolationReasons)[number][];
+  readonly reasons: readonly (typeof stepReasons)[number][];
 }
 
 export interface ExpectedStepVerdict extends StepVerdict {
@@ -48,7 +48,7 @@ const reasonSuffix = /\[(?:lockwarden \w+ )?(\w+)(?:, [^\]]*)?\]$/;
 /** What the API server and the client put before a webhook's message. */
 const prefix = /^.*denied the request: /s;
 
-export function stepOutcomeOfResponse(answer: WriteResponse): StepOutcome {
+export function stepOutcomeOf(answer: WriteResponse): StepOutcome {
   const { status, message = '', warnings = [], audited = [], skippedWebhook = false } = answer;
   if (status === 403 && reasonsIn(message).length > 0)
     return { kind: 'deny', reasons: reasonsIn(message), message: message.replace(prefix, '') };
@@ -56,7 +56,7 @@ export function stepOutcomeOfResponse(answer: WriteResponse): StepOutcome {
   const own = warnings.filter((each) => reasonsIn(each).length > 0);
   if (own[0] !== undefined)
     return { kind: 'warn', reasons: own.flatMap(reasonsIn), message: own[0], warnings: own };
-  const recorded = possibleViolationReasons.find((reason) => audited.includes(reason));
+  const recorded = stepReasons.find((reason) => audited.includes(reason));
   return recorded === undefined
     ? { ...allowedVerdict, skippedWebhook }
     : { kind: 'audit', reasons: [recorded] };
@@ -64,7 +64,7 @@ export function stepOutcomeOfResponse(answer: WriteResponse): StepOutcome {
 
 function reasonsIn(message: string): StepVerdict['reasons'] {
   const name = reasonSuffix.exec(message.trim())?.[1];
-  return possibleViolationReasons.filter((reason) => reason === name);
+  return stepReasons.filter((reason) => reason === name);
 }
 
 /** @param seesAudit if false, an allowed write meets the expectation `audit` */

@@ -19,7 +19,7 @@ import {
   allowedVerdict,
   failedOutcome,
   meetsExpectation,
-  stepOutcomeOfResponse,
+  stepOutcomeOf,
   type WriteResponse,
   type StepOutcome,
 } from './outcome.ts';
@@ -112,7 +112,7 @@ export class TestStepRunner {
 
   async #write(actor: Actor, request: SimulatedLockRequest): Promise<StepOutcome> {
     const { message = '', warnings = [], ...answer } = await this.#cluster.write(actor, request);
-    return stepOutcomeOfResponse({
+    return stepOutcomeOf({
       ...answer,
       message: this.#restore(message),
       warnings: warnings.map(this.#restore),
@@ -126,7 +126,7 @@ export class TestStepRunner {
     if (action === 'crash' || action === 'freeze') return allowedVerdict;
     if (action === 'write') {
       const answer = this.#cluster.writeProtected?.(actor);
-      return answer == null ? failedOutcome(noFence) : stepOutcomeOfResponse(answer);
+      return answer == null ? failedOutcome(noFence) : stepOutcomeOf(answer);
     }
     const object = await this.#cluster.read();
     const obstacle = this.#whyImpossible(step, object);

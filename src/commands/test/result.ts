@@ -26,7 +26,7 @@ export interface SuiteResult extends Pick<Suite, 'name' | 'path'> {
 
 /** A test whose steps passed still fails if the expected policies do not cover its lock, because it then proves nothing about them. */
 export function testResultOf(run: TestRun, suite: Suite): TestResult {
-  const checked = { ...run, why: whyLockLacksExpectedPolicies(run.test, suite) ?? run.why };
+  const checked = { ...run, why: whyCoverageDiffers(run.test, suite) ?? run.why };
   return { ...checked, passed: hasTestPassed(checked), coveredBy: coverageOf(run.test, suite) };
 }
 
@@ -41,7 +41,7 @@ export function invalidSuiteResult(path: string, why: string): SuiteResult {
   };
 }
 
-export function whyLockLacksExpectedPolicies(test: Test, suite: Suite): string | null {
+export function whyCoverageDiffers(test: Test, suite: Suite): string | null {
   const actual = coverageOf(test, suite);
   if (test.coveredBy !== undefined) {
     if (listed(test.coveredBy.toSorted()) === listed(actual?.toSorted())) return null;
@@ -62,9 +62,7 @@ function listed(policies: readonly string[] = []): string {
   return policies.length === 0 ? 'no policy' : policies.join(', ');
 }
 
-export function countPassedAndFailedTests(
-  suites: readonly SuiteResult[],
-): Record<'passed' | 'failed', number> {
+export function countTests(suites: readonly SuiteResult[]): Record<'passed' | 'failed', number> {
   const tests = suites.flatMap((suite) => suite.tests);
   const passed = tests.filter((test) => test.passed).length;
   return { passed, failed: tests.length - passed };

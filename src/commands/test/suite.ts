@@ -6,14 +6,14 @@ import type { LockFence } from '../../features/fences/api.ts';
 import { readFences } from '../../features/fences/parse.ts';
 import { decodeText } from '../../text/input/decode.ts';
 import { whyFileIsUnreadable } from '../../text/input/files.ts';
-import { filesBelow, hasYamlOrJsonExtension } from '../../text/input/folders.ts';
+import { filesBelow, isManifestPath } from '../../text/input/folders.ts';
 import { readManifests, type Manifest, type SourceFile } from '../../text/input/manifests.ts';
 import { unknownFieldErrors } from '../../text/input/unknown-fields.ts';
 import {
-  reportedYamlErrorsMax,
+  yamlFaultsMax,
   readYaml,
-  type YamlErrorAtPosition,
-  type YamlFieldPath,
+  type YamlFault,
+  type FieldPath,
   type YamlDocument,
 } from '../../text/input/yaml.ts';
 import { isPolicy, readPolicy } from '../../features/lint/read-policy.ts';
@@ -43,7 +43,7 @@ export interface Suite {
   readonly webhooks: readonly Webhook[];
 }
 
-type FileFault = YamlErrorAtPosition & { readonly file: string };
+type FileFault = YamlFault & { readonly file: string };
 
 interface SuiteParseResult {
   /** Null if the suite's file or one of its policy files has errors. */
@@ -58,8 +58,7 @@ const firstLine = { line: 1, column: 1 };
 
 /** Reads policy files relative to `path`. Never throws: any text gives either a suite or at least one error with its position. */
 export function readSuite(path: string, text: string): SuiteParseResult {
-  const invalid = (faults: readonly YamlErrorAtPosition[]): SuiteParseResult =>
-    failure(inFile(path, faults), [path]);
+  const invalid = (faults: readonly YamlFault[]): SuiteParseResult => failure(inFile(path, faults), [path]);
   const yaml = readYaml(text);
   if ('faults' in yaml) return invalid(yaml.faults);
   const [document, second] = yaml.documents;
@@ -140,7 +139,7 @@ class SuiteReader {
       this.#report(['tests', index, 'name'], `the name \`${name}\` appears twice`);
   }
 
-  #addEntry(entry: JsonObject | string, path: YamlFieldPath): void {
+  #addEntry(entry: JsonObject | string, path: FieldPath): void {
     if (typeof entry !== 'string') {
       const { placeOf } = this.#document;
       this.#addPolicy({ file: this.#path, value: entry, placeOf: (inner) => placeOf([...path, ...inner]) });
@@ -153,13 +152,13 @@ class SuiteReader {
     });
   }
 
-  #addFolder(folder: string, path: YamlFieldPath): void {
+  #addFolder(folder: string, path: FieldPath): void {
     // `--watch` watches the folder of each listed file. A made-up name makes it watch this one even if it is empty.
     this.#files.push(join(folder, '*'));
     const count = (): number => this.#policies.length + this.#fences.length + this.#faults.length;
     const before = count();
     for (const name of [...filesBelow(folder)].filter(
-      (each) => hasYamlOrJsonExtension(each) && !hasSuiteFileName(each),
+      (each) => isManifestPath(each) && !hasSuiteFileName(each),
     ))
       this.#reading(name, path, () => {
         const file = { name, text: decodeText(readFileSync(name)) };
@@ -170,7 +169,7 @@ class SuiteReader {
   }
 
   /** Reports an error of `read` at the entry of `policies` that names the file or folder. */
-  #reading(name: string, path: YamlFieldPath, read: () => void): void {
+  #reading(name: string, path: FieldPath, read: () => void): void {
     this.#files.push(name);
     try {
       read();
@@ -211,7 +210,7 @@ class SuiteReader {
   }
 
   /** Skips a message that the line already has. */
-  #report(path: YamlFieldPath, message: string): void {
+  #report(path: FieldPath, message: string): void {
     const place = this.#document.placeOf(path);
     if (!this.#faults.some((known) => known.line === place.line && known.message === message))
       this.#faults.push({ ...place, file: this.#path, message });
@@ -239,15 +238,15 @@ function* duplicates(names: readonly string[]): Generator<[name: string, index: 
   }
 }
 
-function faultIn({ file, placeOf }: Manifest, path: YamlFieldPath, message: string): FileFault {
+function faultIn({ file, placeOf }: Manifest, path: FieldPath, message: string): FileFault {
   return { ...placeOf(path), file, message };
 }
 
-function inFile(file: string, faults: readonly YamlErrorAtPosition[]): readonly FileFault[] {
+function inFile(file: string, faults: readonly YamlFault[]): readonly FileFault[] {
   return faults.map((fault) => ({ ...fault, file }));
 }
 
 function failure(faults: readonly FileFault[], files: readonly string[]): SuiteParseResult {
   const sorted = faults.toSorted((a, b) => a.line - b.line || a.column - b.column);
-  return { suite: null, faults: sorted.slice(0, reportedYamlErrorsMax), files };
+  return { suite: null, faults: sorted.slice(0, yamlFaultsMax), files };
 }

@@ -1,7 +1,7 @@
 /** Makes one test of a suite runnable: fills in defaults, and checks what the schema cannot. Durations are in milliseconds. */
 import type { LockRef } from '../../core/lock.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
-import type { YamlFieldPath } from '../../text/input/yaml.ts';
+import type { FieldPath } from '../../text/input/yaml.ts';
 import {
   dnsSubdomainPattern,
   type SuiteFileActor,
@@ -16,13 +16,13 @@ export const defaultTestNamespace = 'locktest';
 const defaultLeaseMs = 15_000;
 
 /** `pod` is the pod that the token is bound to; null if it is unbound. */
-export type UserOrServiceAccount =
+export type Principal =
   | { kind: 'account'; namespace: string; name: string; pod: string | null }
   | { kind: 'user'; name: string; groups: readonly string[] };
 
 export interface Actor {
   readonly name: string;
-  readonly as: Readonly<UserOrServiceAccount>;
+  readonly as: Readonly<Principal>;
   readonly identity: string;
   readonly clockMs: number;
   readonly leaseDurationMs: number;
@@ -56,8 +56,8 @@ export interface Test extends Pick<SuiteFileTest, 'name' | 'coveredBy'> {
 
 /** Field paths are relative to the test. */
 interface Source {
-  readonly lineOf: (path: YamlFieldPath) => number;
-  readonly report: (path: YamlFieldPath, message: string) => void;
+  readonly lineOf: (path: FieldPath) => number;
+  readonly report: (path: FieldPath, message: string) => void;
 }
 
 /** The test's own fields override the suite's, which override the defaults. */
@@ -73,7 +73,7 @@ export function resolveTestDefaults(suite: SuiteFile, test: SuiteFileTest, { lin
   const checked = new Set<string>();
 
   /** Errors in an actor's definition are reported once, where the test first uses it. */
-  function actorAt(path: YamlFieldPath, actor: string): Actor {
+  function actorAt(path: FieldPath, actor: string): Actor {
     if (!checked.has(actor)) for (const message of actorFaults(actor, declared)) report(path, message);
     checked.add(actor);
     return actorOf(actor, declared[actor] ?? {}, namespace, leaseDuration);
@@ -106,7 +106,7 @@ export function resolveTestDefaults(suite: SuiteFile, test: SuiteFileTest, { lin
 
 function actorOf(name: string, entry: SuiteFileActor, lockNamespace: string, lockLeaseMs: number): Actor {
   const { user, groups = [], serviceAccount = 'candidate', namespace = lockNamespace, pod = name } = entry;
-  const account: UserOrServiceAccount = { kind: 'account', namespace, name: serviceAccount, pod };
+  const account: Principal = { kind: 'account', namespace, name: serviceAccount, pod };
   return {
     name,
     as: user === undefined ? account : { kind: 'user', name: user, groups },

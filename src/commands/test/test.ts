@@ -6,19 +6,19 @@ import { readText } from '../../text/input/files.ts';
 import { kubeconfigOf, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { findSuites } from './find.ts';
 import { LiveSuiteRunner } from './live/run.ts';
-import { TestClusterConnection } from './live/session.ts';
+import { TestSession } from './live/session.ts';
 import { runSuiteOffline } from './offline/run.ts';
 import { jsonReportOf } from './report/json.ts';
 import { junitReportOf } from './report/junit.ts';
 import { treeReportOf } from './report/tree.ts';
-import { countPassedAndFailedTests, invalidSuiteResult, type SuiteResult } from './result.ts';
+import { countTests, invalidSuiteResult, type SuiteResult } from './result.ts';
 import { readSuite, type Suite } from './suite.ts';
 import { FileWatch } from './watch-files.ts';
 import { createTextStyler, supportsColour, type TextOutputStream } from '../../text/print/terminal.ts';
 import { printable } from '../../text/print/text.ts';
 import { showProgress } from '../../text/print/progress.ts';
 import { abortOnSignal } from '../cli/signals.ts';
-import { readInstallationUnderTest } from './installation.ts';
+import { readTestInstallation } from './installation.ts';
 
 const reports = { tree: treeReportOf, json: jsonReportOf, junit: junitReportOf };
 
@@ -127,7 +127,7 @@ async function runOnce(settings: Settings, io: TestCommandIo, watch?: FileWatch)
   const paint = createTextStyler(supportsColour(io.stdout, io.env));
   io.stdout.write(reports[settings.output](results, io.clock.monotonicMs() - startedMs, paint));
   if (invalid.length > 0) return 2;
-  return countPassedAndFailedTests(results).failed === 0 ? 0 : 1;
+  return countTests(results).failed === 0 ? 0 : 1;
 }
 
 async function readSuites(
@@ -164,9 +164,9 @@ async function runOnCluster(
   settings: Settings,
   io: TestCommandIo,
 ): Promise<readonly SuiteResult[]> {
-  const session = new TestClusterConnection(kubeconfigOf(settings), io.clock, io.signal);
+  const session = new TestSession(kubeconfigOf(settings), io.clock, io.signal);
   const output = showProgress(io.stderr);
-  const runner = new LiveSuiteRunner(session, output, () => readInstallationUnderTest(session.admin));
+  const runner = new LiveSuiteRunner(session, output, () => readTestInstallation(session.admin));
   try {
     return await runner.run(suites, settings.scale);
   } finally {

@@ -56,7 +56,7 @@ code, pre { font: 13px/1.5 ui-monospace, monospace; background: var(--stripe); b
  * Fetches the page every two seconds, and replaces the content if it has changed. Updates pause while text is selected, so that users can
  * copy it. Without the script, the page works but does not update.
  */
-export const uiPageRefreshScript = `
+export const refreshScript = `
 const [live, status, protection, form] = ['#live', '#status', '#protection', 'form'].map((each) => document.querySelector(each));
 let answeredAt = new Date();
 async function refresh() {

@@ -1,6 +1,6 @@
 /** Renders the banner that says whether the cluster is protected, as `lockwarden status` does. */
 import { protectionAnswerLabels, type IsProtectedAnswer } from '../../inspect/cluster/causes.ts';
-import type { ProtectionStatusShownInUi } from './live-locks.ts';
+import type { ShownProtection } from './live-locks.ts';
 import { escapeHtml } from '../review/drawing/html.ts';
 
 const styles: Readonly<Record<IsProtectedAnswer, string>> = {
@@ -13,12 +13,7 @@ const styles: Readonly<Record<IsProtectedAnswer, string>> = {
 /** LIMIT: more locks whose candidates are all rejected would push the page off the screen. */
 const lockoutsMax = 5;
 
-export function renderProtectionBanner({
-  verdict,
-  counts = '',
-  lockedOut,
-  notice,
-}: ProtectionStatusShownInUi): string {
+export function renderProtectionBanner({ verdict, counts = '', lockedOut, notice }: ShownProtection): string {
   const [style, headline] = [styles[verdict.answer], protectionAnswerLabels[verdict.answer]];
   const lines = lockedOut
     .slice(0, lockoutsMax)

@@ -1,5 +1,5 @@
 import type { CliCommand } from '../cli/command.ts';
-import { allNamespacesFlag, addReplicaReadApiFlags } from '../cli/live-flags.ts';
+import { allNamespacesFlag, addLiveFlags } from '../cli/live-flags.ts';
 
 const uiHelp = `
 Examples:
@@ -12,7 +12,7 @@ It uses your permissions, installs nothing and writes nothing. Only this machine
 1 if no locks can be watched, 2 for wrong usage.`;
 
 export function addUiCommand(program: CliCommand): void {
-  addReplicaReadApiFlags(program.command('ui').clusterFlags())
+  addLiveFlags(program.command('ui').clusterFlags())
     .description('Show all locks on a live page: holders, handovers, gaps and rejections.')
     .argument('[files...]', 'log files to read instead of the logs of lockwarden’s pods')
     .option('-n, --namespace <name>', 'show one namespace; by default all')

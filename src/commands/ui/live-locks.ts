@@ -4,33 +4,29 @@ import { createKubeClient } from '../../kube-client/client.ts';
 import { isTransientError, KubeError } from '../../kube-client/errors.ts';
 import { testNamespacePrefix, type LockRef } from '../../core/lock.ts';
 import type { MonotonicMs } from '../../core/time.ts';
-import type { LockLossWithFacts } from '../../features/diagnosis/incident-record.ts';
-import { lockNameInLogRecord } from '../../features/diagnosis/checked-writes.ts';
-import {
-  clipPeriodsToBounds,
-  mergeOverlappingPeriods,
-  type TimePeriod,
-} from '../../features/summary/coverage.ts';
-import { recordTextFieldMaxLength } from '../../webhook/log/record-schema.ts';
+import type { LossWithFacts } from '../../features/diagnosis/incident-record.ts';
+import { loggedLockName } from '../../features/diagnosis/checked-writes.ts';
+import { clipPeriods, mergePeriods, type TimePeriod } from '../../features/summary/coverage.ts';
+import { recordTextLengthMax } from '../../webhook/log/record-schema.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
 import { printable } from '../../text/print/text.ts';
 import type { LockHistoryStore } from '../../inspect/locks/lock-store.ts';
 import type { ObservedLockWrite } from '../../inspect/locks/seen-write.ts';
 import {
   assessCluster,
-  protectedLockCountCaveat,
-  worstNonTheftProblem,
+  protectedCountCaveat,
+  worstOtherProblem,
   type ClusterAssessment,
   type ProtectionVerdict,
 } from '../../inspect/cluster/assessment.ts';
-import { readPermissionDeniedMessage } from '../../inspect/cluster/causes.ts';
+import { readDeniedMessage } from '../../inspect/cluster/causes.ts';
 import { kubeconfigOf } from '../../inspect/cluster/connect.ts';
-import { unreadDataWarningLines, type UnreadData } from '../../inspect/cluster/limits.ts';
-import type { LockWithRejectedCandidates } from '../../inspect/cluster/lockouts.ts';
-import { readClusterSnapshot, type SnapshotWithLockLoader } from '../../inspect/cluster/read-cluster.ts';
-import type { ClientAndNamespaces } from '../../inspect/cluster/read.ts';
+import { unreadDataLines, type UnreadData } from '../../inspect/cluster/limits.ts';
+import type { LockedOutLock } from '../../inspect/cluster/lockouts.ts';
+import { readClusterSnapshot, type LoadedSnapshot } from '../../inspect/cluster/read-cluster.ts';
+import type { ReadScope } from '../../inspect/cluster/read.ts';
 import type { LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
-import { unreadDataOfSnapshot, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
+import { unreadDataOf, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
 import { WatchedCluster } from '../../inspect/cluster/watched-cluster.ts';
 import {
   loggedLockKey,
@@ -46,24 +42,24 @@ import type { LogSourceOptions, LogReaderIo } from '../../inspect/logs/source.ts
 import { followLogs } from '../../inspect/logs/read.ts';
 import type { CurrentHolder } from '../../inspect/logs/timeline.ts';
 import { protectionCell } from '../locks/locks-columns.ts';
-import { isLockExcludedByDesign } from '../locks/locks-summary.ts';
+import { isExcludedByDesign } from '../locks/locks-summary.ts';
 
 /** A lock that exists in the cluster, or appears in lockwarden's logs. */
-export interface LockShownInUi extends LoggedLockName {
+export interface ShownLock extends LoggedLockName {
   /** Null if the lock does not exist any more. */
   readonly row: LockRow | null;
   readonly now: CurrentHolder;
   readonly createdMs?: number | null;
   readonly entries: readonly LockLogEntry[];
   /** The losses of its leader that the replicas have logged. */
-  readonly observed?: readonly LockLossWithFacts[] | undefined;
+  readonly observed?: readonly LossWithFacts[] | undefined;
 }
 
-export interface ProtectionStatusShownInUi {
+export interface ShownProtection {
   readonly verdict: Pick<ProtectionVerdict, 'answer' | 'sentence'>;
   /** The rows counted by their protection, with a caveat if that is in doubt. */
   readonly counts?: string;
-  readonly lockedOut: readonly LockWithRejectedCandidates[];
+  readonly lockedOut: readonly LockedOutLock[];
   /** The headline of the cluster's worst problem that is not about theft. */
   readonly notice?: string | null;
 }
@@ -75,8 +71,8 @@ export interface UiPageContent {
   readonly nowMs: number;
   /** Set while the connection to the cluster is lost. The page then shows the locks as they were last seen. */
   readonly isOutdated?: boolean;
-  readonly locks: readonly LockShownInUi[];
-  readonly protection: ProtectionStatusShownInUi;
+  readonly locks: readonly ShownLock[];
+  readonly protection: ShownProtection;
   /** The periods that lockwarden's logs cover, in which all rejections are known. */
   readonly seen: readonly TimePeriod[];
   /** The periods in which the page itself has watched the locks, and so knows their holders. */
@@ -91,7 +87,7 @@ export interface UiPageContent {
 const contentMs = 1_000;
 const contentPart = 0.1;
 /** LIMIT: the longest time window is one day, so logs are read only that far back. */
-export const uiLogHistoryWindowMs = 86_400_000;
+export const uiHistoryMs = 86_400_000;
 /** LIMIT: this many watched changes of holder are a busy cluster's day. Older ones are in the log. */
 const changesMax = 10_000;
 /** LIMIT: when to retry reading logs after a permanent error: lockwarden may be installed, or a permission granted, later. */
@@ -102,15 +98,15 @@ const logRetries = { baseMs: 2 * logRetryMs, capMs: 300_000 };
 /** LIMIT: how often lockwarden's health is read, which takes a dozen small requests. A suspension takes effect within the same time. */
 const objectsEveryMs = 3_000;
 
-export class LiveUiDataSource {
+export class LiveLocks {
   readonly #context: string;
-  readonly #scope: ClientAndNamespaces;
+  readonly #scope: ReadScope;
   readonly #store: LockHistoryStore;
   readonly #cluster: WatchedCluster;
   readonly #io: LogReaderIo;
   readonly #stopping = new AbortController();
   readonly #logs = new NewestLogEntries();
-  readonly #observed: LockLossWithFacts[] = [];
+  readonly #observed: LossWithFacts[] = [];
   /** The last one ends at infinity while the watch is live. */
   #watched: readonly TimePeriod[];
   #liveMs: number;
@@ -121,19 +117,13 @@ export class LiveUiDataSource {
   #contentUntil = Infinity;
 
   /** @throws KubeError if no kind of lock can be listed */
-  static async start(options: LogSourceOptions, io: LogReaderIo): Promise<LiveUiDataSource> {
+  static async start(options: LogSourceOptions, io: LogReaderIo): Promise<LiveLocks> {
     const { namespace = null, lockwardenNamespace: ownNamespace } = options;
     const config = kubeconfigOf(options);
     const client = createKubeClient(config);
     const scope = { client, clock: io.clock, namespace, ownNamespace };
     try {
-      return new LiveUiDataSource(
-        config.currentContext,
-        scope,
-        await readClusterSnapshot(scope),
-        options,
-        io,
-      );
+      return new LiveLocks(config.currentContext, scope, await readClusterSnapshot(scope), options, io);
     } catch (error) {
       client.close();
       throw error;
@@ -142,8 +132,8 @@ export class LiveUiDataSource {
 
   private constructor(
     context: string,
-    scope: ClientAndNamespaces,
-    read: SnapshotWithLockLoader,
+    scope: ReadScope,
+    read: LoadedSnapshot,
     options: LogSourceOptions,
     io: LogReaderIo,
   ) {
@@ -188,9 +178,9 @@ export class LiveUiDataSource {
     const nowMs = this.#serverMs();
     if (this.#cluster.isLive) this.#liveMs = nowMs;
     this.#watched = this.#cluster.isLive
-      ? mergeOverlappingPeriods([...this.#watched, { fromMs: nowMs, toMs: Infinity }])
-      : clipPeriodsToBounds({ fromMs: 0, toMs: this.#liveMs }, this.#watched);
-    const question = { fromMs: nowMs - uiLogHistoryWindowMs, nowMs: this.#liveMs, namespace: null };
+      ? mergePeriods([...this.#watched, { fromMs: nowMs, toMs: Infinity }])
+      : clipPeriods({ fromMs: 0, toMs: this.#liveMs }, this.#watched);
+    const question = { fromMs: nowMs - uiHistoryMs, nowMs: this.#liveMs, namespace: null };
     const content = {
       context: this.#context,
       nowMs,
@@ -198,19 +188,19 @@ export class LiveUiDataSource {
       seen: [...this.#collectors.values()].flatMap((each) => each.coverage(question).seen),
       watched: this.#watched,
       locks: this.#locks(snapshot, assessment.rows),
-      protection: protectionStatusForUi(snapshot, assessment),
-      caveats: unreadDataWarningLines([...unreadDataOfSnapshot(snapshot), ...this.#logErrors.values()]),
+      protection: shownProtectionOf(snapshot, assessment),
+      caveats: unreadDataLines([...unreadDataOf(snapshot), ...this.#logErrors.values()]),
     };
     this.#contentUntil = atMs + Math.max(contentMs, (clock.monotonicMs() - atMs) / contentPart);
     return content;
   }
 
-  #locks({ seenAt }: ClusterSnapshot, rows: readonly LockRow[]): readonly LockShownInUi[] {
+  #locks({ seenAt }: ClusterSnapshot, rows: readonly LockRow[]): readonly ShownLock[] {
     const byLock = Map.groupBy([...this.#logs.entries(), ...this.#watchedChanges], ({ record }) =>
       loggedLockKey(record),
     );
     const observed = Map.groupBy(this.#observed, ({ loss }) => loss.lock);
-    const existing = rows.map((row): LockShownInUi => {
+    const existing = rows.map((row): ShownLock => {
       const lock = { lockKind: row.kind, namespace: row.namespace, name: row.name };
       const entries = withoutDuplicateChanges(byLock.get(loggedLockKey(lock)) ?? []);
       byLock.delete(loggedLockKey(lock));
@@ -221,17 +211,17 @@ export class LiveUiDataSource {
         createdMs,
         now: { ...this.#currentHolder(row), expiredMs: this.#expiredMs(row, seenAt[row.kind]) },
         entries,
-        observed: observed.get(lockNameInLogRecord(lock)),
+        observed: observed.get(loggedLockName(lock)),
       };
     });
     const now = { holder: null, sinceMs: null, expiredMs: null };
-    const deleted = [...byLock.values()].map((entries): LockShownInUi => {
+    const deleted = [...byLock.values()].map((entries): ShownLock => {
       const [{ record }] = entries as [LockLogEntry];
       const { lockKind, namespace, name } = record;
       return { lockKind, namespace, name, row: null, now, entries: withoutDuplicateChanges(entries) };
     });
     // The locks of policy tests have no row, although they may still exist.
-    const isReal = ({ namespace, entries }: LockShownInUi): boolean =>
+    const isReal = ({ namespace, entries }: ShownLock): boolean =>
       !namespace.startsWith(testNamespacePrefix) || entries.some(({ kind }) => kind === 'rejection');
     return [...existing, ...deleted.filter(isReal)];
   }
@@ -240,7 +230,7 @@ export class LiveUiDataSource {
     const record = this.#store.get(lock)?.record ?? null;
     const holder = record?.holder ?? null;
     return {
-      holder: holder === null ? null : printable(holder, recordTextFieldMaxLength),
+      holder: holder === null ? null : printable(holder, recordTextLengthMax),
       sinceMs: holder === null ? null : (record?.acquireTime?.at ?? null),
     };
   }
@@ -273,7 +263,7 @@ export class LiveUiDataSource {
     const onEntry = (entry: LockLogEntry): void => {
       if (namespace === null || entry.record.namespace === namespace) this.#logs.add(entry);
     };
-    const onLoss = (loss: LockLossWithFacts): void => {
+    const onLoss = (loss: LossWithFacts): void => {
       if (this.#observed.push(loss) > changesMax) this.#observed.shift();
     };
     const backoff = new Backoff(logRetries);
@@ -282,7 +272,7 @@ export class LiveUiDataSource {
         this.#logErrors.delete(options);
         const collector = new LogCollector({ onEntry, onLoss });
         this.#collectors.set(options, collector);
-        await followLogs({ ...options, sinceMs: uiLogHistoryWindowMs }, this.#io, collector, signal);
+        await followLogs({ ...options, sinceMs: uiHistoryMs }, this.#io, collector, signal);
         return;
       } catch (error) {
         if (!(error instanceof LockwardenError || error instanceof KubeError)) throw error;
@@ -308,22 +298,22 @@ export class LiveUiDataSource {
 /** In the words of `lockwarden locks`. */
 export function protectionLabel(row: LockRow | null): string {
   if (row === null) return 'deleted';
-  return isLockExcludedByDesign(row) ? 'excluded' : protectionCell(row);
+  return isExcludedByDesign(row) ? 'excluded' : protectionCell(row);
 }
 
-export function protectionStatusForUi(
+export function shownProtectionOf(
   { own }: ClusterSnapshot,
   { verdict, lockedOut, causes, rows }: ClusterAssessment,
-): ProtectionStatusShownInUi {
+): ShownProtection {
   // A short sentence is enough, because the page's warnings list all missing permissions.
   const isDenied = verdict.answer === 'not known' && own.doubt?.kind === 'Denied';
-  const notable = worstNonTheftProblem(causes);
+  const notable = worstOtherProblem(causes);
   const counts = [...Map.groupBy(rows, protectionLabel)]
     .toSorted(([a], [b]) => Number(a === 'excluded') - Number(b === 'excluded'))
     .map(([label, { length }]) => `${length} ${label}`);
   return {
-    verdict: isDenied ? { ...verdict, sentence: readPermissionDeniedMessage } : verdict,
-    counts: counts.join(', ') + protectedLockCountCaveat(causes, verdict.locks),
+    verdict: isDenied ? { ...verdict, sentence: readDeniedMessage } : verdict,
+    counts: counts.join(', ') + protectedCountCaveat(causes, verdict.locks),
     lockedOut,
     notice: notable?.kind === 'LockedOut' ? null : (notable?.headline ?? null),
   };

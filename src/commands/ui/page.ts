@@ -4,27 +4,27 @@
  * INVARIANT: every text goes through `escapeHtml`, because lock names and holder identities are untrusted.
  */
 import { formatTimeSpan } from '../../core/span.ts';
-import { findingCodes, findingNeedsAttention } from '../../inspect/locks/finding-codes.ts';
-import { findingsToPrintForLock, problemsOfLockRow } from '../../inspect/cluster/rows/lock-rows.ts';
+import { findingCodes, needsAttention } from '../../inspect/locks/finding-codes.ts';
+import { shownFindingsOf, rowProblemsOf } from '../../inspect/cluster/rows/lock-rows.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
 import {
-  renderTimelineSvgFigure,
+  renderTimelineFigure,
   renderTimelineLegend,
-  renderOneRowTimelineSvg,
+  renderTimelineStrip,
   escapeHtml,
-  renderHolderHistoryTable,
+  renderHolderTable,
 } from '../review/drawing/html.ts';
-import { timelineLanesByHolder, rejectionsInDrawnPeriod } from '../review/drawing/layout.ts';
+import { lanesOf, drawnRejections } from '../review/drawing/layout.ts';
 import type { LoggedLockName, LoggedViolation } from '../../inspect/logs/entry.ts';
 import { describeOutcome, outcomeLabels, describeWriter } from '../../inspect/logs/rejections.ts';
 import { explainRejection } from '../review/story.ts';
 import type { LockTimeline } from '../../inspect/logs/timeline.ts';
 import { renderProtectionBanner, backticksToHtmlCode } from './banner.ts';
-import { protectionLabel, type LockShownInUi, type UiPageContent } from './live-locks.ts';
+import { protectionLabel, type ShownLock, type UiPageContent } from './live-locks.ts';
 import {
   periodToDraw,
   describeWatch,
-  lockTimelineForPeriod,
+  timelineToDraw,
   defaultTimeWindow,
   timeWindowLengthMs,
   selectableTimeWindows,
@@ -71,21 +71,21 @@ function pathOf({ lockKind, namespace, name }: LoggedLockName): string {
 }
 
 /** The labels beside a lock: the outcomes of violations in the time window, and current problems. */
-function chipsOf({ row, entries }: LockShownInUi, { nowMs }: UiPageContent, query: Query): readonly string[] {
+function chipsOf({ row, entries }: ShownLock, { nowMs }: UiPageContent, query: Query): readonly string[] {
   const sinceMs = nowMs - timeWindowLengthMs(query.window);
   const found = entries.map(
     (each) => each.kind === 'rejection' && each.lastMs >= sinceMs && outcomeLabels[each.record.enforcement],
   );
   const violations = Object.values(outcomeLabels).filter((each) => found.includes(each));
-  return [...violations, ...(row === null ? [] : findingsToPrintForLock(row)).map(({ code }) => code)];
+  return [...violations, ...(row === null ? [] : shownFindingsOf(row)).map(({ code }) => code)];
 }
 
 /** Counts as `lockwarden status` does. A rejected write is no problem: it shows that the protection works. */
 const countProblems = ({ lock: { row } }: LockWithProblems): number =>
-  row === null ? 0 : problemsOfLockRow(row).length;
+  row === null ? 0 : rowProblemsOf(row).length;
 
 interface LockWithProblems {
-  readonly lock: LockShownInUi;
+  readonly lock: ShownLock;
   readonly problems: readonly string[];
 }
 
@@ -99,7 +99,7 @@ export function renderLockListPage(content: UiPageContent, params: URLSearchPara
     .sort(
       (a, b) =>
         countProblems(b) - countProblems(a) ||
-        b.problems.filter(findingNeedsAttention).length - a.problems.filter(findingNeedsAttention).length,
+        b.problems.filter(needsAttention).length - a.problems.filter(needsAttention).length,
     );
   const pages = Math.max(1, Math.ceil(matching.length / pageLength));
   const page = Math.min(query.page, pages);
@@ -110,7 +110,7 @@ export function renderLockListPage(content: UiPageContent, params: URLSearchPara
     content,
   );
   const rows = shown
-    .map(({ lock, problems }) => lockRow(lock, problems, lockTimelineForPeriod(lock, period, content), query))
+    .map(({ lock, problems }) => lockRow(lock, problems, timelineToDraw(lock, period, content), query))
     .join('\n');
   const title = titleOf(matching, content);
   return document(
@@ -144,7 +144,7 @@ function titleOf(listed: readonly LockWithProblems[], { protection, isOutdated }
   return `${locks}${isWell ? ', no problems' : ''}`;
 }
 
-function matchesSearch({ namespace, name, now, entries }: LockShownInUi, query: Query): boolean {
+function matchesSearch({ namespace, name, now, entries }: ShownLock, query: Query): boolean {
   if (!`${namespace}/${name}`.toLowerCase().includes(query.lock)) return false;
   if (query.holder === '') return true;
   const holders = entries.flatMap(({ kind, record }) => [
@@ -200,12 +200,7 @@ function notes(content: UiPageContent): string {
   return `${watch}<details class="notes"><summary>Not everything is known</summary><ul>${items}</ul></details>`;
 }
 
-function lockRow(
-  lock: LockShownInUi,
-  problems: readonly string[],
-  timeline: LockTimeline,
-  query: Query,
-): string {
+function lockRow(lock: ShownLock, problems: readonly string[], timeline: LockTimeline, query: Query): string {
   const { lockKind, namespace, name, now } = lock;
   const holder = now.holder ?? 'nobody';
   const chips = problems.map((each) => `<i class="${each}">${each}</i>`).join(' ');
@@ -214,7 +209,7 @@ function lockRow(
 <span class="holder${now.holder === null ? ' none' : ''}" title="${escapeHtml(holder)}"><span>${escapeHtml(holder.slice(0, -tailLength))}</span><span>${escapeHtml(holder.slice(-tailLength))}</span></span>
 <span class="protection">${protectionLabel(lock.row)}</span>
 <span class="chips">${chips}</span>
-${renderOneRowTimelineSvg(timeline)}</a></li>`;
+${renderTimelineStrip(timeline)}</a></li>`;
 }
 
 function pager(count: number, page: number, pages: number, query: Query): string {
@@ -237,7 +232,7 @@ export function renderLockDetailPage(
   const lock = content.locks.find((each) => pathOf(each) === path);
   if (lock === undefined) return null;
   const query = parseQuery(params);
-  const history = lockTimelineForPeriod(lock, periodToDraw([lock], query.window, content), content);
+  const history = timelineToDraw(lock, periodToDraw([lock], query.window, content), content);
   const linkTo = (refusal: string): string => `${urlOf(path, query, { refusal })}#story`;
   const newestFirst = history.rejections.toReversed();
   const selected =
@@ -251,30 +246,30 @@ export function renderLockDetailPage(
 <p class="state">${stateOf(lock, content)}</p>
 ${findings(lock)}
 ${notes(content)}
-<div class="wide">${renderTimelineSvgFigure(history, linkTo)}</div>
+<div class="wide">${renderTimelineFigure(history, linkTo)}</div>
 ${narrowFigure(history)}
 ${selected === undefined ? '' : rejectionSection(newestFirst, selected, lock, linkTo)}
 <h2>Holders</h2>
-${renderHolderHistoryTable(history)}
+${renderHolderTable(history)}
 </div>`,
   );
 }
 
 /** For a phone: each holder's name stands above its row, so that nothing scrolls out of view. */
 function narrowFigure(history: LockTimeline): string {
-  const lanes = timelineLanesByHolder(history).map(
+  const lanes = lanesOf(history).map(
     ({ label, spans }) => [label, { ...history, spans, rejections: [] }] as const,
   );
   const rejectionLanes =
-    rejectionsInDrawnPeriod(history).length === 0 ? [] : [['rejections', { ...history, spans: [] }] as const];
+    drawnRejections(history).length === 0 ? [] : [['rejections', { ...history, spans: [] }] as const];
   const items = [...lanes, ...rejectionLanes].map(
-    ([label, lane]) => `<li><small>${escapeHtml(label)}</small>${renderOneRowTimelineSvg(lane)}</li>`,
+    ([label, lane]) => `<li><small>${escapeHtml(label)}</small>${renderTimelineStrip(lane)}</li>`,
   );
   const scale = `<p><span>${formatTimeSpan(history.toMs - history.fromMs)} ago</span><span>now</span></p>`;
   return `<div class="narrow"><ol>${items.join('')}</ol>${scale}</div>`;
 }
 
-function stateOf({ now: { holder, sinceMs }, row }: LockShownInUi, { nowMs }: UiPageContent): string {
+function stateOf({ now: { holder, sinceMs }, row }: ShownLock, { nowMs }: UiPageContent): string {
   if (row === null) return 'This lock does not exist any more.';
   if (holder === null) return 'Nobody holds this lock.';
   if (row.findings.some(({ code }) => code === 'expired'))
@@ -288,7 +283,7 @@ function stateOf({ now: { holder, sinceMs }, row }: LockShownInUi, { nowMs }: Ui
   return `Held by <b>${escapeHtml(holder)}</b>${since}.${lease}`;
 }
 
-function findings({ row }: LockShownInUi): string {
+function findings({ row }: ShownLock): string {
   const items = row?.findings.map(({ code, message, remedy, policy }) => {
     const advice = remedy === undefined ? '' : `<p>${backticksToHtmlCode(remedy)}</p>`;
     const yaml = policy === undefined ? '' : `<pre>${escapeHtml(policy)}</pre>`;
@@ -300,7 +295,7 @@ function findings({ row }: LockShownInUi): string {
 function rejectionSection(
   newestFirst: readonly LoggedViolation[],
   selected: LoggedViolation,
-  { entries }: LockShownInUi,
+  { entries }: ShownLock,
   linkTo: (reviewUid: string) => string,
 ): string {
   const items = newestFirst.slice(0, rejectionsMax).map((each) => {

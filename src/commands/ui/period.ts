@@ -1,12 +1,7 @@
 /** Computes the period that the timelines of `lockwarden ui` show. Pure. */
 import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';
 import { subtractPeriods, type TimePeriod } from '../../features/summary/coverage.ts';
-import {
-  protectionLabel,
-  uiLogHistoryWindowMs,
-  type LockShownInUi,
-  type UiPageContent,
-} from './live-locks.ts';
+import { protectionLabel, uiHistoryMs, type ShownLock, type UiPageContent } from './live-locks.ts';
 
 /** By their name in the URL. `auto` shows the last hour from its oldest event on. */
 export const selectableTimeWindows: Readonly<Record<string, readonly [ms: number, name: string]>> = {
@@ -15,12 +10,12 @@ export const selectableTimeWindows: Readonly<Record<string, readonly [ms: number
   '15m': [900_000, 'Last 15 minutes'],
   '1h': [3_600_000, 'Last hour'],
   '6h': [21_600_000, 'Last 6 hours'],
-  '24h': [uiLogHistoryWindowMs, 'Last 24 hours'],
+  '24h': [uiHistoryMs, 'Last 24 hours'],
 };
 export const defaultTimeWindow = 'auto';
 
 export const timeWindowLengthMs = (window: string): number =>
-  selectableTimeWindows[window]?.[0] ?? uiLogHistoryWindowMs;
+  selectableTimeWindows[window]?.[0] ?? uiHistoryMs;
 
 /** LIMIT: the timelines advance at this interval, because a drawing that moves more often is distracting. */
 const redrawEveryMs = 5_000;
@@ -36,7 +31,7 @@ type Seen = Pick<UiPageContent, 'nowMs' | 'seen' | 'watched'>;
 
 function watchedSinceMs({ nowMs, seen, watched = [] }: Seen): number {
   const sinceMs = Math.min(nowMs, ...[...seen, ...watched].map(({ fromMs }) => fromMs));
-  return Math.max(sinceMs, nowMs - uiLogHistoryWindowMs);
+  return Math.max(sinceMs, nowMs - uiHistoryMs);
 }
 
 /** The gaps are those of the logs, if any were read, because only they have the rejections. */
@@ -49,7 +44,7 @@ export function describeWatch(content: Seen): string {
   return `Watched since ${since.toISOString().slice(11, 16)} UTC${day}${gaps.length > 0 ? ', with gaps' : ''}`;
 }
 
-export function periodToDraw(locks: readonly LockShownInUi[], window: string, content: Seen): TimePeriod {
+export function periodToDraw(locks: readonly ShownLock[], window: string, content: Seen): TimePeriod {
   const toMs = Math.ceil(content.nowMs / redrawEveryMs) * redrawEveryMs;
   const fromMs = toMs - timeWindowLengthMs(window);
   if (window !== 'auto') return { fromMs, toMs };
@@ -72,8 +67,8 @@ export function periodToDraw(locks: readonly LockShownInUi[], window: string, co
 }
 
 /** Nothing is drawn before the lock was first seen, or before its creation unless the logs show an earlier object of the same name. */
-export function lockTimelineForPeriod(
-  { entries, now, observed, createdMs = null, ...lock }: LockShownInUi,
+export function timelineToDraw(
+  { entries, now, observed, createdMs = null, ...lock }: ShownLock,
   period: TimePeriod,
   { seen, watched = [] }: Seen,
 ): LockTimeline {

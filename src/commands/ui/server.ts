@@ -4,17 +4,12 @@ import { parsePort } from '../../webhook/replica/config.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import { printable } from '../../text/print/text.ts';
 import { listenOn } from '../../webhook/https/listen.ts';
-import {
-  logReaderIoPrintingCaveats,
-  locateLogSources,
-  type ReviewCommandIo,
-  type ReviewCommandSourceFlags,
-} from '../cli/review-io.ts';
-import { uiPageRefreshScript, uiPageCss } from './assets.ts';
-import { LiveUiDataSource } from './live-locks.ts';
+import { printingCaveats, locateLogSources, type ReviewIo, type SourceFlags } from '../cli/review-io.ts';
+import { refreshScript, uiPageCss } from './assets.ts';
+import { LiveLocks } from './live-locks.ts';
 import { renderLockDetailPage, renderLockListPage, notFoundPage } from './page.ts';
 
-export interface UiOptions extends Omit<ReviewCommandSourceFlags, 'cluster' | 'previous' | 'since'> {
+export interface UiOptions extends Omit<SourceFlags, 'cluster' | 'previous' | 'since'> {
   readonly port: string;
 }
 
@@ -26,15 +21,12 @@ export interface RunningUiServer {
 }
 
 /** Serves the page on 127.0.0.1. Rejections come from the logs of lockwarden's pods, unless the options name files or `--live`. */
-export async function serveUi(
-  { port, ...options }: UiOptions,
-  io: ReviewCommandIo,
-): Promise<RunningUiServer> {
+export async function serveUi({ port, ...options }: UiOptions, io: ReviewIo): Promise<RunningUiServer> {
   const portNumber = parsePort('--port', port);
   const cluster = options.files.length === 0 && options.live !== true;
-  const locks = await LiveUiDataSource.start(
+  const locks = await LiveLocks.start(
     await locateLogSources({ ...options, cluster, previous: false }),
-    logReaderIoPrintingCaveats(io),
+    printingCaveats(io),
   );
   const server = createServer((request, response) => {
     answer(locks, request).then(
@@ -77,13 +69,13 @@ const headers = {
 
 type Answer = readonly [status: number, type: string, body: string];
 
-async function answer(locks: LiveUiDataSource, request: IncomingMessage): Promise<Answer> {
+async function answer(locks: LiveLocks, request: IncomingMessage): Promise<Answer> {
   if (!ownHosts.test(request.headers.host ?? ''))
     return [403, 'plain', 'this page is for the machine that serves it: open it by a loopback address\n'];
   if (request.method !== 'GET' && request.method !== 'HEAD') return [405, 'plain', 'use GET\n'];
   const [path = '/', query = ''] = (request.url ?? '/').split('?', 2);
   if (path === '/style.css') return [200, 'css', uiPageCss];
-  if (path === '/live.js') return [200, 'javascript', uiPageRefreshScript];
+  if (path === '/live.js') return [200, 'javascript', refreshScript];
   const params = new URLSearchParams(query);
   const content = await locks.content();
   const page =

@@ -6,7 +6,7 @@ import type { LockState } from '../lock.ts';
 import { asText } from './json.ts';
 import { readJsonRecord } from './json-record.ts';
 import { parseTimestampMs } from './recorded-time.ts';
-import { readManagedFieldsStamps, type RenewTimeAndHolderPaths } from './stamps.ts';
+import { readStamps, type OwnedPaths } from './stamps.ts';
 import { readResourceVersion } from './version.ts';
 import { annotationOf, metadataOf } from './fields.ts';
 
@@ -17,7 +17,7 @@ import { annotationOf, metadataOf } from './fields.ts';
 export const leaderAnnotation = 'control-plane.alpha.kubernetes.io/leader';
 
 const annotationField = ['f:metadata', 'f:annotations', `f:${leaderAnnotation}`];
-const owned: RenewTimeAndHolderPaths = { renewTime: annotationField, holder: annotationField };
+const owned: OwnedPaths = { renewTime: annotationField, holder: annotationField };
 
 /** Never throws. */
 export function readAnnotatedLock(object: unknown): LockState {
@@ -27,7 +27,7 @@ export function readAnnotatedLock(object: unknown): LockState {
     uid: asText(uid),
     version: readResourceVersion(object),
     reading: typeof text === 'string' ? readJsonRecord(text) : { kind: 'none' },
-    stamps: readManagedFieldsStamps(managedFields, owned),
+    stamps: readStamps(managedFields, owned),
     createdAt: parseTimestampMs(asText(creationTimestamp)),
     terminating: asText(deletionTimestamp) !== '',
   };

@@ -2,8 +2,8 @@
 import type { LockRef, LockState } from '../lock.ts';
 import {
   adviceForDeadHolder,
-  type DurationlessLockRecord,
-  type DurationlessLockHolder,
+  type DurationlessRecord,
+  type DurationlessHolder,
   type PodTerminationKind,
 } from './durationless.ts';
 
@@ -15,21 +15,21 @@ interface HoldingPod {
   readonly state: 'runs' | 'gone' | 'unknown';
 }
 
-export interface HolderWithPodState extends DurationlessLockHolder {
+export interface HolderWithPodState extends DurationlessHolder {
   /** Null if neither the lock nor an admission request names a pod. */
   readonly pod: HoldingPod | null;
   /** Null if the pod runs, or its state is unknown. */
   readonly end: PodTerminationKind | null;
 }
 
-export interface DurationlessLock extends DurationlessLockRecord {
+export interface DurationlessLock extends DurationlessRecord {
   readonly lock: LockRef;
   readonly state: LockState;
   readonly holders: readonly HolderWithPodState[];
 }
 
 /** The texts are safe to print without escaping, because they quote only names and keys that the API server validates. */
-export interface DeadHolderPodReport {
+export interface DeadHolderReport {
   readonly pod: HoldingPod;
   readonly end: PodTerminationKind;
   /** A lower-case phrase: `the pod NAMESPACE/NAME holds it, and is gone`. */
@@ -43,11 +43,11 @@ const endings: Readonly<Record<PodTerminationKind, string>> = {
   stopped: 'has no container that runs',
 };
 
-export function deadHolderPodReportsOf({
+export function deadHolderReportsOf({
   lock,
   program,
   holders,
-}: DurationlessLock): readonly DeadHolderPodReport[] {
+}: DurationlessLock): readonly DeadHolderReport[] {
   return holders.flatMap(({ identity, role, pod, end }) => {
     if (pod === null || end === null) return [];
     const held = role === null ? 'it' : `its role ${role}`;

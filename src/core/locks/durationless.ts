@@ -16,7 +16,7 @@ import {
 } from './fields.ts';
 
 /** The strings come from the lock object, so escape them before they are shown. */
-export interface DurationlessLockHolder {
+export interface DurationlessHolder {
   readonly identity: string;
   /** One ConfigMap may hold several elections. Null if the object has only one. */
   readonly role: string | null;
@@ -24,10 +24,10 @@ export interface DurationlessLockHolder {
   readonly podName: string | null;
 }
 
-export interface DurationlessLockRecord {
-  readonly program: DurationlessLockProgram;
+export interface DurationlessRecord {
+  readonly program: DurationlessProgram;
   /** Empty if the lock is free. */
-  readonly holders: readonly DurationlessLockHolder[];
+  readonly holders: readonly DurationlessHolder[];
 }
 
 /** `finished`: the pod has failed, as after an eviction, or has succeeded. `stopped`: none of its containers runs. */
@@ -45,7 +45,7 @@ interface LeaselessKind {
   /** Reads no ConfigMap data, because only the metadata is listed. */
   readonly resembles: (object: unknown) => boolean;
   /** Takes the whole object. Null if it turns out not to be a lock of this program. */
-  readonly holdersOf: (object: unknown) => readonly DurationlessLockHolder[] | null;
+  readonly holdersOf: (object: unknown) => readonly DurationlessHolder[] | null;
   /** Advises how the lock gets a new holder after the holder's pod has ended. */
   readonly remedy: (holder: HolderWithTerminatedPod) => string;
 }
@@ -106,9 +106,9 @@ const leaselessKinds = {
   },
 } as const satisfies Readonly<Record<string, LeaselessKind>>;
 
-export type DurationlessLockProgram = keyof typeof leaselessKinds;
+export type DurationlessProgram = keyof typeof leaselessKinds;
 
-const programs = Object.keys(leaselessKinds) as readonly DurationlessLockProgram[];
+const programs = Object.keys(leaselessKinds) as readonly DurationlessProgram[];
 
 /** A ConfigMap's metadata is enough to tell. */
 export function mayBeDurationlessLock(kind: LockKind, object: unknown): boolean {
@@ -116,7 +116,7 @@ export function mayBeDurationlessLock(kind: LockKind, object: unknown): boolean 
 }
 
 /** Takes the whole object. Null if it is no such lock. Never throws. */
-export function readDurationlessLock(kind: LockKind, object: unknown): DurationlessLockRecord | null {
+export function readDurationlessLock(kind: LockKind, object: unknown): DurationlessRecord | null {
   for (const program of resembled(kind, object)) {
     const holders = leaselessKinds[program].holdersOf(object);
     if (holders !== null) return { program, holders };
@@ -125,10 +125,7 @@ export function readDurationlessLock(kind: LockKind, object: unknown): Durationl
 }
 
 /** Apart from object names, the advice contains no text that the lock's writers control. */
-export function adviceForDeadHolder(
-  program: DurationlessLockProgram,
-  holder: HolderWithTerminatedPod,
-): string {
+export function adviceForDeadHolder(program: DurationlessProgram, holder: HolderWithTerminatedPod): string {
   return leaselessKinds[program].remedy(holder);
 }
 
@@ -149,7 +146,7 @@ export function podTerminationKindOf(pod: unknown): PodTerminationKind | null {
   return containers.length > 0 && containers.every(hasStopped) ? 'stopped' : null;
 }
 
-function resembled(kind: LockKind, object: unknown): readonly DurationlessLockProgram[] {
+function resembled(kind: LockKind, object: unknown): readonly DurationlessProgram[] {
   const hasLease = !hasRecordInAnnotation(kind)
     ? specOf(object).leaseDurationSeconds != null
     : hasLeaderAnnotation(object);
@@ -182,11 +179,11 @@ function inData(prefix: string, labels: Readonly<Record<string, string>>): Omit<
 /** SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#dns-subdomain-names */
 const objectName = /^[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$/;
 
-function podHolder(identity: string, role: string | null): DurationlessLockHolder {
+function podHolder(identity: string, role: string | null): DurationlessHolder {
   return { identity, role, podName: objectName.test(identity) ? identity : null };
 }
 
-function holderOfLease(object: unknown): readonly DurationlessLockHolder[] {
+function holderOfLease(object: unknown): readonly DurationlessHolder[] {
   const identity = asText(specOf(object).holderIdentity);
   return identity === '' ? [] : [{ identity, role: null, podName: null }];
 }

@@ -7,7 +7,7 @@
  * SOURCE: https://github.com/fabric8io/kubernetes-client (LeaderElectionRecord.java: `leaseDuration` as an ISO-8601 duration)
  */
 import { parseTree, type Node, type ParseError } from 'jsonc-parser';
-import { emptyLockRecord, type LockRecordParseResult } from '../lock.ts';
+import { emptyLockRecord, type RecordReading } from '../lock.ts';
 import { parseJson } from './json.ts';
 import { readClientWrittenTime } from './recorded-time.ts';
 import type { ElectionRecordFields } from './fields.ts';
@@ -32,7 +32,7 @@ const knownKeys = [
 ] as const satisfies readonly (keyof ElectionRecordFields)[];
 
 /** The empty text and `{}` mean that nobody holds the lock. */
-export function readJsonRecord(text: string): LockRecordParseResult {
+export function readJsonRecord(text: string): RecordReading {
   if (text.trim() === '') return { kind: 'record', record: emptyLockRecord };
   if (text.length > lengthMax) return unreadable(`it is longer than ${lengthMax} characters`);
   if ((text.match(/[[{]/g) ?? []).length > bracketsMax) return unreadable('it is nested');
@@ -67,7 +67,7 @@ function propertiesOf(text: string): Properties | string {
   return properties;
 }
 
-function recordOf(properties: Properties): LockRecordParseResult {
+function recordOf(properties: Properties): RecordReading {
   const holder = textOf(properties, 'holderIdentity');
   const renewTime = textOf(properties, 'renewTime');
   const acquireTime = textOf(properties, 'acquireTime');
@@ -150,6 +150,6 @@ function shown(key: string): string {
   return key.slice(0, 64);
 }
 
-function unreadable(why: string): LockRecordParseResult {
+function unreadable(why: string): RecordReading {
   return { kind: 'unreadable', why };
 }

@@ -7,10 +7,10 @@ import { parseVersion } from '../resource-version.ts';
 import { lockRecordOf } from '../stamps.ts';
 import { asText, reuseStringIfEqual } from './json.ts';
 import { parseTimestampMs, readClientWrittenTime } from './recorded-time.ts';
-import { readManagedFieldsStamps, type RenewTimeAndHolderPaths } from './stamps.ts';
+import { readStamps, type OwnedPaths } from './stamps.ts';
 import { metadataOf, specOf } from './fields.ts';
 
-const owned: RenewTimeAndHolderPaths = {
+const owned: OwnedPaths = {
   renewTime: ['f:spec', 'f:renewTime'],
   holder: ['f:spec', 'f:holderIdentity'],
 };
@@ -35,7 +35,7 @@ export function readLease(object: unknown, known: LockState | null = null): Lock
         ...(asText(preferredHolder) !== '' && { preferredHolder: asText(preferredHolder) }),
       },
     },
-    stamps: readManagedFieldsStamps(managedFields, owned),
+    stamps: readStamps(managedFields, owned),
     createdAt: parseTimestampMs(asText(creationTimestamp)),
     terminating: asText(deletionTimestamp) !== '',
   };

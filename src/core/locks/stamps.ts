@@ -3,27 +3,21 @@
  * writes.
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/apis/meta/v1/types.go (ManagedFieldsEntry)
  */
-import { managedFieldsEntriesMax, type ManagedFieldsStamp, type ManagedFieldsStamps } from '../lock.ts';
+import { stampsMax, type Stamp, type Stamps } from '../lock.ts';
 import { asList, asText, fieldsOf, valueAtPath, isObject, asUnchecked } from './json.ts';
 import { parseTimestampMs } from './recorded-time.ts';
 import type { ManagedFieldsEntry } from './fields.ts';
 
 /** Paths in an entry's `fieldsV1`. */
-export interface RenewTimeAndHolderPaths {
+export interface OwnedPaths {
   readonly renewTime: readonly string[];
   readonly holder: readonly string[];
 }
 
 /** Never throws. An entry that is not an object is counted, but has no time and owns no field. */
-export function readManagedFieldsStamps(
-  managedFields: unknown,
-  fields: RenewTimeAndHolderPaths,
-): ManagedFieldsStamps {
+export function readStamps(managedFields: unknown, fields: OwnedPaths): Stamps {
   const list = asList(managedFields);
-  const kept =
-    list.length <= managedFieldsEntriesMax
-      ? list
-      : ownersFirst(list, fields).slice(0, managedFieldsEntriesMax);
+  const kept = list.length <= stampsMax ? list : ownersFirst(list, fields).slice(0, stampsMax);
   return {
     entries: kept.map((entry) => readEntry(entry, fields)),
     count: list.length,
@@ -31,7 +25,7 @@ export function readManagedFieldsStamps(
 }
 
 /** The owners must survive when a long list is cut. The API server sorts entries from old to new, which puts them last. */
-function ownersFirst(list: readonly unknown[], fields: RenewTimeAndHolderPaths): readonly unknown[] {
+function ownersFirst(list: readonly unknown[], fields: OwnedPaths): readonly unknown[] {
   const owns = (entry: unknown, path: readonly string[]): boolean =>
     isObject(valueAtPath(asUnchecked<ManagedFieldsEntry>(entry).fieldsV1, path));
   const isOwner = (entry: unknown): boolean => owns(entry, fields.renewTime) || owns(entry, fields.holder);
@@ -59,7 +53,7 @@ function writerOf(manager: string, operation: string, version: string, subresour
   return writer;
 }
 
-function readEntry(entry: unknown, fields: RenewTimeAndHolderPaths): ManagedFieldsStamp {
+function readEntry(entry: unknown, fields: OwnedPaths): Stamp {
   const {
     manager,
     operation,

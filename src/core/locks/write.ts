@@ -22,7 +22,7 @@ export interface LockAdmissionRequest {
   readonly fieldManager?: string | null;
 }
 
-export const releaseCommandFieldManager = 'lockwarden-release';
+export const releaseFieldManager = 'lockwarden-release';
 export const releaseReasonAnnotation = 'lockwarden.dev/release-reason';
 
 /**
@@ -33,7 +33,7 @@ export const releaseReasonAnnotation = 'lockwarden.dev/release-reason';
 export const podNameKey = 'authentication.kubernetes.io/pod-name';
 export const podUidKey = 'authentication.kubernetes.io/pod-uid';
 const nodeNameKey = 'authentication.kubernetes.io/node-name';
-export const requesterUserExtraKeys = [podNameKey, podUidKey, nodeNameKey];
+export const requesterExtraKeys = [podNameKey, podUidKey, nodeNameKey];
 
 export function toLockWrite(request: LockAdmissionRequest): LockWrite | { readonly notALock: string } {
   const kind = lockKindOf(request.kind);
@@ -48,7 +48,7 @@ export function toLockWrite(request: LockAdmissionRequest): LockWrite | { readon
     requester: requesterOf(request.userInfo),
     dryRun: request.dryRun,
     // The annotation stays on the lock, so it is read only from a write by `lockwarden release` itself.
-    ...(request.fieldManager === releaseCommandFieldManager && {
+    ...(request.fieldManager === releaseFieldManager && {
       releaseReason: asText(annotationOf(request.object, releaseReasonAnnotation)),
     }),
   };

@@ -5,51 +5,39 @@
  * those that it has not. The response to its patch has the lists of all replicas. The first replica to add a bypass there also reports it.
  */
 import { abortAfter, repeatUntilAborted } from '../../runtime/ports.ts';
-import { endsLeaseOfAnotherHolder } from '../../core/decide.ts';
+import { endsForeignLease } from '../../core/decide.ts';
 import type { Decision } from '../../core/decision.ts';
 import { requesterPodOf } from '../../core/identity.ts';
 import { describeLock, type LockRef, type LockState, type LockWrite } from '../../core/lock.ts';
-import { identityContainsPodName } from '../../core/pod-names.ts';
+import { containsPodName } from '../../core/pod-names.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 import type { ObservedStoredLock } from '../../core/stored.ts';
-import { detectEarlyLeaseEnd, isWriteByForeignFieldManager, earlyLeaseEndSeenByWatch } from './early-end.ts';
-import {
-  subsecondManagedFieldsTimeMs,
-  managedFieldsTimeOfWrite,
-  type WatchEventArrivalTime,
-} from '../history/watched-write.ts';
+import { detectEarlyLeaseEnd, isByForeignManager, watchedEndingOf } from './early-end.ts';
+import { refinedStampMs, writeStampOf, type WatchArrival } from '../history/watched-write.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import { webhookBypassSchema, type WriteThatBypassedWebhook } from './bypass.ts';
-import { WebhookBypassListComparer, webhookBypassCheckIntervalMs } from './bypass-lists.ts';
-import { webhookBypassesConfigMapName } from '../../webhook/replica/names.ts';
-import {
-  replicasWithStaleBypassReports,
-  readWebhookBypassReports,
-  lockWriteHashOf,
-  type ReplicaWebhookBypassReport,
-} from './bypasses.ts';
-import type { LockProtectionReporter } from '../protection/protection-report.ts';
+import { bypassSchema, type Bypass } from './bypass.ts';
+import { BypassLists, bypassIntervalMs } from './bypass-lists.ts';
+import { bypassesConfigMapName } from '../../webhook/replica/names.ts';
+import { outdatedBypassKeys, readBypassReports, lockWriteHashOf, type BypassReport } from './bypasses.ts';
+import type { ProtectionReporter } from '../protection/protection-report.ts';
 import type { ReplicaRoster } from '../../webhook/replica/roster.ts';
 import type { PickDependencies } from '../../webhook/replica/context.ts';
 import { ConfigMapPublisher, type ConfigMapPublisherOptions } from '../../webhook/replica/publisher.ts';
-import type { WebhookConfigurationWriter } from '../../webhook/replica/webhook-writer.ts';
+import type { WebhookWriter } from '../../webhook/replica/webhook-writer.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 
-export type WebhookBypassCallback = (
-  bypass: WriteThatBypassedWebhook,
-  object: { readonly uid: string; readonly id: string },
-) => void;
+export type BypassCallback = (bypass: Bypass, object: { readonly uid: string; readonly id: string }) => void;
 
 interface Options
   extends
     ConfigMapPublisherOptions,
     PickDependencies<'clock' | 'isStandalone' | 'memories' | 'nowMs' | 'readiness' | 'sync'> {
   readonly store: Pick<PolicyStore, 'effectiveFor'>;
-  readonly protection: Pick<LockProtectionReporter, 'installation'>;
-  readonly webhookWriter: Pick<WebhookConfigurationWriter, 'configuration'>;
+  readonly protection: Pick<ProtectionReporter, 'installation'>;
+  readonly webhookWriter: Pick<WebhookWriter, 'configuration'>;
   readonly roster: Pick<ReplicaRoster, 'living' | 'unheard'>;
-  readonly report: WebhookBypassCallback;
+  readonly report: BypassCallback;
 }
 
 /** A stored write is compared with the snapshots from its own time, however late the watch delivers it. */
@@ -79,8 +67,8 @@ const urgentMs = 250;
 /** LIMIT: for the last write of a stopping replica. The whole shutdown has only a few seconds. */
 const lastWriteMs = 1_000;
 
-export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
-  readonly #lists: WebhookBypassListComparer;
+export class BypassMonitor extends ConfigMapPublisher<Options> {
+  readonly #lists: BypassLists;
   readonly #stopping = new AbortController();
   #snapshots: readonly Snapshot[] = [];
   /** This replica has allowed a write that looks like a theft. Unless the others learn of it soon, they report a bypass. */
@@ -88,14 +76,14 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
 
   constructor(options: Options) {
     super(options, {
-      name: webhookBypassesConfigMapName,
+      name: bypassesConfigMapName,
       check: (signal) => this.#compare(signal),
       onError: (error, retryInMs) =>
         options.logger.warn({ reason: messageOf(error), retryInMs }, 'stored writes not compared'),
-      outdatedIn: (configMap) => replicasWithStaleBypassReports(configMap, options.nowMs()),
-      backoff: { baseMs: webhookBypassCheckIntervalMs, capMs: 2 * webhookBypassCheckIntervalMs },
+      outdatedIn: (configMap) => outdatedBypassKeys(configMap, options.nowMs()),
+      backoff: { baseMs: bypassIntervalMs, capMs: 2 * bypassIntervalMs },
     });
-    this.#lists = new WebhookBypassListComparer(options.config.replicaName);
+    this.#lists = new BypassLists(options.config.replicaName);
   }
 
   override start(): void {
@@ -118,11 +106,11 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
     const { nowMs, isStandalone } = this.options;
     const key = lockWriteHashOf(lock, before, after);
     // The watch has shown this write already, so the API server stored it without waiting for the response.
-    if (this.#lists.isOpen(key) && endsLeaseOfAnotherHolder(write, decision)) return;
+    if (this.#lists.isOpen(key) && endsForeignLease(write, decision)) return;
     if (decision.violations[0]?.reason === 'ForeignRelease') this.#lists.markForeign(key);
     this.#lists.allowed(key, nowMs(), !isStandalone);
     const looksStolen =
-      decision.transition === 'takeover' || (before !== null && isWriteByForeignFieldManager(before, after));
+      decision.transition === 'takeover' || (before !== null && isByForeignManager(before, after));
     this.#isUrgent ||= !isStandalone && looksStolen && decision.expiry.verdict === 'live';
     this.wake();
   }
@@ -133,7 +121,7 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
     const isDeletion = isDeleted || (state.terminating && before?.state.terminating === false);
     const [after, arrival] = [isDeletion ? null : state, this.#arrival()];
     const ending =
-      before?.holder == null ? earlyLeaseEndSeenByWatch(this.options.memories.memoryOf(lock), arrival) : null;
+      before?.holder == null ? watchedEndingOf(this.options.memories.memoryOf(lock), arrival) : null;
     const end = detectEarlyLeaseEnd({ before, after, ending }, arrival);
     const settings = end && this.options.store.effectiveFor(lock)?.settings;
     if (end === null || settings == null) return;
@@ -145,7 +133,7 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
       id: `${state.uid.slice(0, 8)}@${state.version}`,
       key: lockWriteHashOf(lock, before?.state ?? null, after),
       uid: state.uid,
-      bypass: webhookBypassSchema.parse({ lock: describeLock(lock), ...end, newHolder }),
+      bypass: bypassSchema.parse({ lock: describeLock(lock), ...end, newHolder }),
       seenAt: arrival.at,
       isTheft: end.isForeign && isRejected,
       judges: () => (this.#wasOffAt(earliestMs) ? null : this.#judgesOf(lock, writtenAt, end.isForeign)),
@@ -154,7 +142,7 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
   }
 
   /** Null while the replicas are still checking a write to the lock. */
-  recentOf(lock: string): readonly WriteThatBypassedWebhook[] | null {
+  recentOf(lock: string): readonly Bypass[] | null {
     return this.#lists.recentOf(lock, this.options.clock.monotonicMs());
   }
 
@@ -166,7 +154,7 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
     return this.#lists.wasReleasedByStranger(lock, holder, atMs);
   }
 
-  #arrival(): WatchEventArrivalTime {
+  #arrival(): WatchArrival {
     const { clock, memories, nowMs } = this.options;
     const at = clock.monotonicMs();
     return { at, waitedMs: at - memories.pauses.earliestArrival(at), serverMs: nowMs() };
@@ -178,18 +166,13 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
    */
   #isTooLate({ before, after, requester }: LockWrite, { expiry }: Decision): boolean {
     const { waitedMs, serverMs } = this.#arrival();
-    const [stamp, pod] = [managedFieldsTimeOfWrite(before, after), requesterPodOf(requester)];
-    if (
-      waitedMs === 0 ||
-      (pod !== null && identityContainsPodName(lockRecordOf(before)?.holder ?? '', pod.name))
-    )
+    const [stamp, pod] = [writeStampOf(before, after), requesterPodOf(requester)];
+    if (waitedMs === 0 || (pod !== null && containsPodName(lockRecordOf(before)?.holder ?? '', pod.name)))
       return false;
-    const writtenMs =
-      stamp === null ? lockRecordOf(after)?.renewTime?.at : subsecondManagedFieldsTimeMs(stamp, after);
+    const writtenMs = stamp === null ? lockRecordOf(after)?.renewTime?.at : refinedStampMs(stamp, after);
     // A deletion has no stamp. It counts as too late only if the lease has expired meanwhile.
     if (writtenMs == null) return expiry.verdict === 'expired';
-    const isSuspect =
-      expiry.verdict !== 'live' || (before !== null && isWriteByForeignFieldManager(before, after));
+    const isSuspect = expiry.verdict !== 'live' || (before !== null && isByForeignManager(before, after));
     return isSuspect && serverMs - writtenMs > callMs;
   }
 
@@ -228,16 +211,16 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
 
   /** Resolves to the delay until the next round. @throws KubeError */
   async #compare(signal: AbortSignal): Promise<number> {
-    if (!(await this.#publish(signal))) return this.#lists.isBusy ? webhookBypassCheckIntervalMs : Infinity;
+    if (!(await this.#publish(signal))) return this.#lists.isBusy ? bypassIntervalMs : Infinity;
     if (this.#lists.hasClaims) await this.#publish(signal);
-    for (let restedMs = 0; restedMs < webhookBypassCheckIntervalMs && !signal.aborted; restedMs += urgentMs) {
+    for (let restedMs = 0; restedMs < bypassIntervalMs && !signal.aborted; restedMs += urgentMs) {
       await this.options.sleep(urgentMs, signal);
       if (this.#isUrgent) await this.write(this.#entry(), signal);
     }
     return this.#lists.isBusy ? 0 : repairMs;
   }
 
-  #entry(): ReplicaWebhookBypassReport | null {
+  #entry(): BypassReport | null {
     this.#isUrgent = false;
     return this.#lists.entry(Math.floor(this.options.nowMs()), this.options.clock.monotonicMs());
   }
@@ -246,7 +229,7 @@ export class WebhookBypassMonitor extends ConfigMapPublisher<Options> {
   async #publish(signal: AbortSignal): Promise<boolean> {
     const own = this.#entry();
     if (own === null) return false;
-    const entries = readWebhookBypassReports(await this.write(own, signal));
+    const entries = readBypassReports(await this.write(own, signal));
     for (const each of this.#lists.compare(entries)) this.options.report(each.bypass, each);
     return true;
   }

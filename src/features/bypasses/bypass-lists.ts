@@ -4,18 +4,18 @@
  * INVARIANT: a replica that does not answer neither hides a theft nor causes a false alarm about a normal handover. Without its list, a
  * write is reported only if the lock's stored versions show a theft, and the report names the missing replica.
  */
-import type { WriteThatBypassedWebhook } from './bypass.ts';
+import type { Bypass } from './bypass.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
-import { webhookBypassRetentionMs, type ReplicaWebhookBypassReport } from './bypasses.ts';
+import { bypassRetentionMs, type BypassReport } from './bypasses.ts';
 
 /** A stored write that ended a live lease. It is a bypass unless some replica has allowed it. */
-interface SuspectedWebhookBypass {
+interface SuspectedBypass {
   /** Names the stored version of the lock, alike on every replica. */
   readonly id: string;
   /** The hash under which a replica would have listed the write as allowed. */
   readonly key: string;
   readonly uid: string;
-  readonly bypass: WriteThatBypassedWebhook;
+  readonly bypass: Bypass;
   /** When the watch showed it, on the monotonic clock. */
   readonly seenAt: number;
   /** Whether the stored versions alone prove a theft that the policy rejects. */
@@ -27,8 +27,8 @@ interface SuspectedWebhookBypass {
   readonly judges: () => readonly string[] | null;
 }
 
-interface Case extends SuspectedWebhookBypass {
-  bypass: WriteThatBypassedWebhook;
+interface Case extends SuspectedBypass {
+  bypass: Bypass;
   isTheft: boolean;
   state: 'new' | 'listed' | 'claimed';
   replicas: readonly string[];
@@ -36,7 +36,7 @@ interface Case extends SuspectedWebhookBypass {
 }
 
 /** LIMIT: a replica compares the lists at most this often, however many leaders step down. */
-export const webhookBypassCheckIntervalMs = 2_000;
+export const bypassIntervalMs = 2_000;
 /** LIMIT: for each suspect. That gives ten seconds to a replica that is slow, or backs off after an outage of the API server. */
 const comparisonsMax = 6;
 /** LIMIT: a list of this many writes takes 5 KiB. If more locks change their holder in one burst, some writes are not checked. */
@@ -46,24 +46,24 @@ const rememberedMax = 10_000;
 /** LIMIT: as many bypasses as `lockwarden status` prints. */
 const foundMax = 5;
 /** LIMIT: how long the diagnosis of a lost lock waits to learn of a bypass: two comparisons, and as long again for a busy API server. */
-const decidedMs = 4 * webhookBypassCheckIntervalMs;
+const decidedMs = 4 * bypassIntervalMs;
 /** LIMIT: how long a bypass is offered as evidence for why its lock lost a leader. */
 const recentMs = 60_000;
 
-export class WebhookBypassListComparer {
+export class BypassLists {
   readonly #name: string;
   /** By hash, when each write was allowed, on the API server's clock. */
   readonly #allowed = new Map<string, number>();
   /** The hashes of allowed writes that released another pod's lock. */
   #foreign: readonly string[] = [];
   /** The foreign releases that other replicas have allowed. */
-  #foreignElsewhere: readonly WriteThatBypassedWebhook[] = [];
+  #foreignElsewhere: readonly Bypass[] = [];
   readonly #open = new Set<Case>();
   #notAllowed: readonly string[] = [];
   /** The latest bypasses, whichever replica has reported them. */
-  #known: readonly SuspectedWebhookBypass[] = [];
+  #known: readonly SuspectedBypass[] = [];
   /** The latest bypasses that this replica has reported. */
-  #found: readonly WriteThatBypassedWebhook[] = [];
+  #found: readonly Bypass[] = [];
   #claimed: readonly string[] = [];
   /** Counts the changes to the entry that other replicas must learn of, to tell whether it must be written again. */
   readonly #news = { made: 0, sent: 0, stored: 0 };
@@ -99,13 +99,11 @@ export class WebhookBypassListComparer {
   wasReleasedByStranger(lock: string, holder: string, atMs: number): boolean {
     return this.#foreignElsewhere.some(
       (each) =>
-        each.lock === lock &&
-        each.holder === holder &&
-        Math.abs(each.atMs - atMs) <= webhookBypassCheckIntervalMs,
+        each.lock === lock && each.holder === holder && Math.abs(each.atMs - atMs) <= bypassIntervalMs,
     );
   }
 
-  stored(suspect: SuspectedWebhookBypass): void {
+  stored(suspect: SuspectedBypass): void {
     const { lock, holder, change } = suspect.bypass;
     // A deletion does not show its author. If a thief then recreates the lock, the open suspects that ended the same holder's lease count
     // as thefts too.
@@ -118,18 +116,18 @@ export class WebhookBypassListComparer {
   }
 
   /** Null while the replicas are still comparing a write to the lock. */
-  recentOf(lock: string, at: number): readonly WriteThatBypassedWebhook[] | null {
-    const within = (ms: number) => (each: SuspectedWebhookBypass) =>
+  recentOf(lock: string, at: number): readonly Bypass[] | null {
+    const within = (ms: number) => (each: SuspectedBypass) =>
       each.bypass.lock === lock && at - each.seenAt < ms;
     if ([...this.#open].some(within(decidedMs))) return null;
     return this.#known.filter(within(recentMs)).map(({ bypass }) => bypass);
   }
 
   /** This replica's entry for the ConfigMap. Null if it need not be written now. */
-  entry(atMs: number, at: number): ReplicaWebhookBypassReport | null {
+  entry(atMs: number, at: number): BypassReport | null {
     for (const each of this.#open)
-      if (each.state === 'new' && at - each.seenAt >= webhookBypassCheckIntervalMs / 2) this.#list(each);
-    this.#found = this.#found.filter((each) => atMs - each.atMs < webhookBypassRetentionMs);
+      if (each.state === 'new' && at - each.seenAt >= bypassIntervalMs / 2) this.#list(each);
+    this.#found = this.#found.filter((each) => atMs - each.atMs < bypassRetentionMs);
     const isComparing = [...this.#open].some(({ state }) => state !== 'new');
     if (!isComparing && this.#found.length === 0 && this.#news.made === this.#news.stored) return null;
     this.#news.sent = this.#news.made;
@@ -146,7 +144,7 @@ export class WebhookBypassListComparer {
   }
 
   /** Takes the entries as read right after this replica stored its own, and returns the bypasses that it must report. */
-  compare(entries: ReadonlyMap<string, ReplicaWebhookBypassReport>): readonly SuspectedWebhookBypass[] {
+  compare(entries: ReadonlyMap<string, BypassReport>): readonly SuspectedBypass[] {
     const others = new Map([...entries].filter(([name]) => name !== this.#name));
     const reported: Case[] = [];
     for (const each of this.#open) {
@@ -169,7 +167,7 @@ export class WebhookBypassListComparer {
     this.#notAllowed = [...this.#notAllowed, open.id].slice(-listedMax);
   }
 
-  #decide(open: Case, others: ReadonlyMap<string, ReplicaWebhookBypassReport>, isClaimed: boolean): void {
+  #decide(open: Case, others: ReadonlyMap<string, BypassReport>, isClaimed: boolean): void {
     if ([...others.values()].some(({ foreign }) => foreign?.includes(open.key)))
       this.#foreignElsewhere = [...this.#foreignElsewhere, open.bypass].slice(-listedMax);
     const silent = this.#silentAbout(open, others);
@@ -183,18 +181,12 @@ export class WebhookBypassListComparer {
   }
 
   /** The replicas that have not yet said whether they allowed the write. Null if one has allowed it, or may have. */
-  #silentAbout(
-    open: Case,
-    others: ReadonlyMap<string, ReplicaWebhookBypassReport>,
-  ): readonly string[] | null {
+  #silentAbout(open: Case, others: ReadonlyMap<string, BypassReport>): readonly string[] | null {
     const { id, key, bypass, replicas } = open;
     const undenied = [...others.values()].filter(({ notAllowed }) => !notAllowed.includes(id));
     if (undenied.some(({ allowed }) => allowed.includes(key))) return null;
     // A replica whose list has overflowed may have allowed this write too.
-    if (
-      !open.isTheft &&
-      undenied.some(({ droppedAtMs }) => droppedAtMs > bypass.atMs - webhookBypassCheckIntervalMs)
-    )
+    if (!open.isTheft && undenied.some(({ droppedAtMs }) => droppedAtMs > bypass.atMs - bypassIntervalMs))
       return null;
     // A list of replicas that lacks even this one is incomplete, so an unknown replica may have allowed the write.
     if (!replicas.includes(this.#name)) return ['another replica'];

@@ -2,10 +2,10 @@
 import { z } from 'zod';
 import { printable } from '../../text/print/text.ts';
 
-export const webhookBypassLogMessage = 'lock write bypassed lockwarden';
-export const webhookBypassEventReason = 'LockwardenBypassed';
+export const bypassMessage = 'lock write bypassed lockwarden';
+export const bypassEventReason = 'LockwardenBypassed';
 /** Carries the bypass as JSON. */
-export const webhookBypassEventAnnotation = 'lockwarden.dev/bypass';
+export const bypassAnnotation = 'lockwarden.dev/bypass';
 
 const changes = {
   takeover: 'taken over',
@@ -21,7 +21,7 @@ export type LeaseEndingWriteKind = keyof typeof changes;
 /** LIMIT: enough for a namespace and a name. Identities need a limit, because any tenant can choose them. */
 const text = z.string().transform((each) => printable(each, 400));
 
-export const webhookBypassSchema = z.object({
+export const bypassSchema = z.object({
   /** As `lease/NAMESPACE/NAME`. */
   lock: text,
   change: z.enum(Object.keys(changes) as LeaseEndingWriteKind[]),
@@ -33,19 +33,14 @@ export const webhookBypassSchema = z.object({
   unconfirmedBy: text.optional(),
 });
 
-export type WriteThatBypassedWebhook = Readonly<z.infer<typeof webhookBypassSchema>>;
+export type Bypass = Readonly<z.infer<typeof bypassSchema>>;
 
 /** For log lines and Events, which are untrusted. Null if invalid. */
-export function parseWebhookBypass(value: unknown): WriteThatBypassedWebhook | null {
-  return webhookBypassSchema.safeParse(value).data ?? null;
+export function parseBypass(value: unknown): Bypass | null {
+  return bypassSchema.safeParse(value).data ?? null;
 }
 
-export function describeWebhookBypass({
-  change,
-  holder,
-  newHolder,
-  unconfirmedBy,
-}: WriteThatBypassedWebhook): string {
+export function describeBypass({ change, holder, newHolder, unconfirmedBy }: Bypass): string {
   const taker = newHolder === null || newHolder === holder ? '' : ` by \`${newHolder}\``;
   const verdict =
     unconfirmedBy === undefined
@@ -54,5 +49,5 @@ export function describeWebhookBypass({
   return `it was ${changes[change]}${taker} while the lease of \`${holder}\` was live, and ${verdict}`;
 }
 
-export const webhookBypassAdvice =
+export const bypassAdvice =
   'An API server stored the write without an answer from lockwarden. Check that the old holder no longer leads, and that every API server reaches its pods within two seconds. One that does not logs "failed calling webhook".';

@@ -8,10 +8,10 @@ import type { ConfigMap } from '../../kube-client/objects.ts';
 import { describeLock, type LockRef, type LockState } from '../../core/lock.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 import { parseJson } from '../../core/locks/json.ts';
-import { webhookBypassSchema, type WriteThatBypassedWebhook } from './bypass.ts';
+import { bypassSchema, type Bypass } from './bypass.ts';
 
 /** LIMIT: a bypass is shown for as long as Kubernetes keeps Events. */
-export const webhookBypassRetentionMs = 3_600_000;
+export const bypassRetentionMs = 3_600_000;
 
 const entrySchema = z.object({
   /** When the entry was written, in Unix milliseconds on the API server's clock. */
@@ -19,7 +19,7 @@ const entrySchema = z.object({
   /** The ids of recent stored writes that ended a live lease, and about which this replica was not asked. Usually another one was. */
   notAllowed: z.array(z.string()),
   /** The latest bypasses that this replica has reported. */
-  found: z.array(webhookBypassSchema),
+  found: z.array(bypassSchema),
   /** The hashes of the latest allowed writes. Older releases write neither this field nor those below it. */
   allowed: z.array(z.string()).default([]),
   /** The hashes of allowed writes that released another pod's lock. In a watch event, they look like the holder's own release. */
@@ -30,7 +30,7 @@ const entrySchema = z.object({
   claimed: z.array(z.string()).default([]),
 });
 
-export type ReplicaWebhookBypassReport = z.infer<typeof entrySchema>;
+export type BypassReport = z.infer<typeof entrySchema>;
 
 /**
  * The same for a write's admission request and its watch event. It includes the replaced resource version, because many releases of a lock
@@ -44,9 +44,7 @@ export function lockWriteHashOf(lock: LockRef, before: LockState | null, after: 
 }
 
 /** By replica name. A damaged entry is omitted. */
-export function readWebhookBypassReports(
-  configMap: ConfigMap,
-): ReadonlyMap<string, ReplicaWebhookBypassReport> {
+export function readBypassReports(configMap: ConfigMap): ReadonlyMap<string, BypassReport> {
   const entries = Object.entries(configMap.data ?? {}).flatMap(([replica, text = '']) => {
     const { data } = entrySchema.safeParse(parseJson(text));
     return data === undefined ? [] : [[replica, data] as const];
@@ -54,18 +52,15 @@ export function readWebhookBypassReports(
   return new Map(entries);
 }
 
-export function recentWebhookBypasses(
-  configMap: ConfigMap,
-  nowMs: number,
-): readonly WriteThatBypassedWebhook[] {
-  return [...readWebhookBypassReports(configMap).values()]
+export function recentBypasses(configMap: ConfigMap, nowMs: number): readonly Bypass[] {
+  return [...readBypassReports(configMap).values()]
     .flatMap(({ found }) => found)
-    .filter(({ atMs }) => nowMs - atMs < webhookBypassRetentionMs)
+    .filter(({ atMs }) => nowMs - atMs < bypassRetentionMs)
     .sort((a, b) => b.atMs - a.atMs);
 }
 
-export function replicasWithStaleBypassReports(configMap: ConfigMap, nowMs: number): readonly string[] {
-  return [...readWebhookBypassReports(configMap)].flatMap(([key, { atMs }]) =>
-    nowMs - atMs > webhookBypassRetentionMs ? key : [],
+export function outdatedBypassKeys(configMap: ConfigMap, nowMs: number): readonly string[] {
+  return [...readBypassReports(configMap)].flatMap(([key, { atMs }]) =>
+    nowMs - atMs > bypassRetentionMs ? key : [],
   );
 }

@@ -2,23 +2,15 @@
  * Detects stored writes that ended a holder's lease before it expired. The detection does not use the webhook's rules, so a mistake in
  * those rules cannot hide a theft from it. Pure.
  */
-import {
-  isDeletionOfLease,
-  mergeEndedLeaseWithSharedFact,
-  type EndedLeaseWithSharedFacts,
-} from '../../core/ending.ts';
+import { isDeletionOfLease, mergeEnding, type MergedEnding } from '../../core/ending.ts';
 import type { LockMemory } from '../../core/lock-memory.ts';
 import type { LockState } from '../../core/lock.ts';
-import { isByAnotherFieldManager, lockRecordOf } from '../../core/stamps.ts';
+import { isByAnotherManager, lockRecordOf } from '../../core/stamps.ts';
 import type { ObservedStoredLock } from '../../core/stored.ts';
 import { lockWriteKindOf } from '../../core/transition.ts';
 import type { LeaseEndingWriteKind } from './bypass.ts';
-import { classifyNonHolderFieldManager } from '../history/event.ts';
-import {
-  remainingLeaseAtWrite,
-  managedFieldsTimeOfWrite,
-  type WatchEventArrivalTime,
-} from '../history/watched-write.ts';
+import { classifyManager } from '../history/event.ts';
+import { remainingLeaseAtWrite, writeStampOf, type WatchArrival } from '../history/watched-write.ts';
 
 interface EarlyLeaseEnd {
   readonly change: LeaseEndingWriteKind;
@@ -32,47 +24,40 @@ interface EarlyLeaseEnd {
 }
 
 /** One watch event. A null state means that the object does not exist. */
-interface LockBeforeAndAfterWrite {
+interface StoredChange {
   readonly before: ObservedStoredLock | null;
   readonly after: LockState | null;
   /** Set if an earlier write, such as a deletion or a release, has already removed the lease from the object. */
-  readonly ending: EndedLeaseWithSharedFacts | null;
+  readonly ending: MergedEnding | null;
 }
 
 /** The early end that this replica's watch has seen, if any. For a deletion, the shared facts may tell who did it. */
-export function earlyLeaseEndSeenByWatch(
+export function watchedEndingOf(
   { ending, known: { deleted } }: LockMemory,
-  { at }: WatchEventArrivalTime,
-): EndedLeaseWithSharedFacts | null {
+  { at }: WatchArrival,
+): MergedEnding | null {
   return (
     ending &&
-    mergeEndedLeaseWithSharedFact(
-      ending,
-      deleted && isDeletionOfLease(deleted, ending.promise.state) ? deleted : null,
-      at,
-    )
+    mergeEnding(ending, deleted && isDeletionOfLease(deleted, ending.promise.state) ? deleted : null, at)
   );
 }
 
-export function detectEarlyLeaseEnd(
-  stored: LockBeforeAndAfterWrite,
-  arrival: WatchEventArrivalTime,
-): EarlyLeaseEnd | null {
+export function detectEarlyLeaseEnd(stored: StoredChange, arrival: WatchArrival): EarlyLeaseEnd | null {
   const { before, after, ending } = stored;
   const change = ending === null ? changeOf(stored) : secondStepOf(stored, ending);
   const promise = ending?.promise ?? before;
   if (change === null || promise?.holder == null) return null;
-  const stamp = managedFieldsTimeOfWrite(before?.state ?? null, after);
+  const stamp = writeStampOf(before?.state ?? null, after);
   const { isLive, leftMs } = remainingLeaseAtWrite(promise, after, stamp, arrival);
   if (!isLive) return null;
   const isForeign =
-    change === 'takeover' || ending?.by === 'other' || isWriteByForeignFieldManager(promise.state, after);
+    change === 'takeover' || ending?.by === 'other' || isByForeignManager(promise.state, after);
   const atMs = Math.floor(Math.max(0, Math.min(stamp ?? Infinity, arrival.serverMs)));
   return { change, holder: promise.holder, leftMs, atMs, isForeign };
 }
 
 /** Null if the write leaves the lease intact, or if the lock had none. */
-function changeOf({ before, after }: LockBeforeAndAfterWrite): LeaseEndingWriteKind | null {
+function changeOf({ before, after }: StoredChange): LeaseEndingWriteKind | null {
   // With a finalizer, the DELETE was checked when the deletion began, perhaps by a replica that no longer runs. So the final removal does
   // not count.
   if (before === null || (after === null && before.state.terminating)) return null;
@@ -95,8 +80,8 @@ function changeOf({ before, after }: LockBeforeAndAfterWrite): LeaseEndingWriteK
  * very write.
  */
 function secondStepOf(
-  { before, after }: LockBeforeAndAfterWrite,
-  { promise, by }: EndedLeaseWithSharedFacts,
+  { before, after }: StoredChange,
+  { promise, by }: MergedEnding,
 ): LeaseEndingWriteKind | null {
   const record = lockRecordOf(after);
   if (record === null || record.holder === promise.holder || by === 'holder') return null;
@@ -105,9 +90,9 @@ function secondStepOf(
 }
 
 /** False for lockwarden's own early release, which is an intended handover. */
-export function isWriteByForeignFieldManager(promised: LockState, after: LockState | null): boolean {
+export function isByForeignManager(promised: LockState, after: LockState | null): boolean {
   const isOwnRelease = after?.stamps.entries.some(
-    ({ manager, ownsHolder }) => ownsHolder && classifyNonHolderFieldManager(manager) === 'lockwarden',
+    ({ manager, ownsHolder }) => ownsHolder && classifyManager(manager) === 'lockwarden',
   );
-  return isOwnRelease !== true && isByAnotherFieldManager(promised, after);
+  return isOwnRelease !== true && isByAnotherManager(promised, after);
 }

@@ -1,17 +1,17 @@
 import type { Replica } from '../../webhook/feature.ts';
-import type { LockProtectionReporter } from '../protection/protection-report.ts';
-import type { ActivitySummaryConfigMapWriter } from '../summary/writer.ts';
-import { WebhookBypassMonitor } from './bypass-check.ts';
-import { createWebhookBypassReporter } from './reporter.ts';
+import type { ProtectionReporter } from '../protection/protection-report.ts';
+import type { SummaryWriter } from '../summary/writer.ts';
+import { BypassMonitor } from './bypass-check.ts';
+import { createBypassReporter } from './reporter.ts';
 
 export function addBypasses(
   replica: Replica,
-  protection: LockProtectionReporter,
-  summary: ActivitySummaryConfigMapWriter,
-): WebhookBypassMonitor {
+  protection: ProtectionReporter,
+  summary: SummaryWriter,
+): BypassMonitor {
   const { context, store, webhookWriter, roster, tested } = replica;
-  const report = createWebhookBypassReporter(context, replica.lockEvents, summary);
-  const bypasses = new WebhookBypassMonitor({ ...context, store, protection, webhookWriter, roster, report });
+  const report = createBypassReporter(context, replica.lockEvents, summary);
+  const bypasses = new BypassMonitor({ ...context, store, protection, webhookWriter, roster, report });
   replica.locks.onEvent((lock, before, stored, isDeleted) => {
     if (!tested.has(lock)) bypasses.event(lock, before, stored, isDeleted);
   });

@@ -3,43 +3,43 @@ import { createHash } from 'node:crypto';
 import { lockKinds, parseLockRef } from '../../core/lock.ts';
 import { apiVersionOf } from '../../core/locks/lock-object.ts';
 import {
-  webhookBypassEventAnnotation,
-  webhookBypassLogMessage,
-  webhookBypassEventReason,
-  webhookBypassAdvice,
-  describeWebhookBypass,
+  bypassAnnotation,
+  bypassMessage,
+  bypassEventReason,
+  bypassAdvice,
+  describeBypass,
 } from './bypass.ts';
 import type { KubernetesEventSink, PickDependencies } from '../../webhook/replica/context.ts';
-import type { ActivitySummaryConfigMapWriter } from '../summary/writer.ts';
-import type { WebhookBypassCallback } from './bypass-check.ts';
-import { initCounterSeriesAtZero } from '../../webhook/metrics/registry.ts';
+import type { SummaryWriter } from '../summary/writer.ts';
+import type { BypassCallback } from './bypass-check.ts';
+import { initAtZero } from '../../webhook/metrics/registry.ts';
 
-export function createWebhookBypassReporter(
+export function createBypassReporter(
   { logger, metrics }: PickDependencies<'logger' | 'metrics'>,
   events: KubernetesEventSink,
-  summary: Pick<ActivitySummaryConfigMapWriter, 'bypassed'>,
-): WebhookBypassCallback {
+  summary: Pick<SummaryWriter, 'bypassed'>,
+): BypassCallback {
   const count = metrics.registry.counter(
     'lockwarden_bypasses_total',
     'Stored writes that ended a live lease, and that no replica had allowed. One replica counts each.',
     'kind',
   );
-  initCounterSeriesAtZero(count, { kind: lockKinds });
+  initAtZero(count, { kind: lockKinds });
   return (bypass, { uid, id }) => {
     const lock = parseLockRef(bypass.lock);
     count.inc({ kind: lock.kind });
     // Listed one by one, so that the test of the public log fields finds the keys in the source.
     const { change, holder, newHolder, atMs, unconfirmedBy } = bypass;
     const fields = { lock: bypass.lock, change, holder, newHolder, atMs, unconfirmedBy };
-    logger.warn({ ...fields, remedy: webhookBypassAdvice }, webhookBypassLogMessage);
+    logger.warn({ ...fields, remedy: bypassAdvice }, bypassMessage);
     summary.bypassed(bypass.atMs);
     events.record({
       regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },
       type: 'Warning',
-      reason: webhookBypassEventReason,
+      reason: bypassEventReason,
       action: 'Update',
-      note: describeWebhookBypass(bypass),
-      annotations: { [webhookBypassEventAnnotation]: JSON.stringify(bypass) },
+      note: describeBypass(bypass),
+      annotations: { [bypassAnnotation]: JSON.stringify(bypass) },
       id: createHash('sha256').update(`${id} bypass`).digest('hex').slice(0, 16),
     });
   };

@@ -14,7 +14,7 @@ import { roundingMs } from './timing.ts';
 const rolloutMs = 600_000;
 
 /** All can share the type of a Deployment, because its fields are optional. */
-export const apiResourceByWorkloadKind: Readonly<Record<Workload['kind'], Resource<Deployment>>> = {
+export const workloadResources: Readonly<Record<Workload['kind'], Resource<Deployment>>> = {
   Deployment: deployments,
   StatefulSet: statefulSets,
   Generated: daemonSets,
@@ -22,30 +22,30 @@ export const apiResourceByWorkloadKind: Readonly<Record<Workload['kind'], Resour
 
 export function workloadKindOfResource(resource: string): Workload['kind'] | null {
   const kinds = ['Deployment', 'StatefulSet', 'Generated'] as const;
-  return kinds.find((kind) => apiResourceByWorkloadKind[kind].plural === resource) ?? null;
+  return kinds.find((kind) => workloadResources[kind].plural === resource) ?? null;
 }
 
-export function namespacedWorkloadKey(namespace: string, { kind, name }: Workload): string {
+export function workloadKey(namespace: string, { kind, name }: Workload): string {
   return `${kind}/${namespace}/${name}`;
 }
 
 /** Takes `NAMESPACE/NAME`. Null if the name suggests no workload. */
-export function workloadKeyFromPodName(pod: string | null): string | null {
+export function guessWorkloadKey(pod: string | null): string | null {
   const [namespace = '', name = ''] = pod?.split('/') ?? [];
   const workload = workloadOf(name);
-  return workload && namespacedWorkloadKey(namespace, workload);
+  return workload && workloadKey(namespace, workload);
 }
 
 /** Pod names of other forms prove nothing, because the static pods of one program have different names on different nodes. */
-export function arePodsOfDifferentDeployments(a: string | null, b: string | null): boolean {
-  const keys = [a, b].map(workloadKeyFromPodName);
+export function differInDeployment(a: string | null, b: string | null): boolean {
+  const keys = [a, b].map(guessWorkloadKey);
   // A log or an identity may not tell a pod's namespace, so only the names are compared.
   const [ofA, ofB] = keys.map((key) => key?.split('/')[2]);
   return keys.every((key) => key?.startsWith('Deployment/') === true) && ofA !== ofB;
 }
 
 /** Only a Deployment's pods have a revision hash in their names. */
-export function arePodsOfDifferentReplicaSets(a: string, b: string): boolean {
+export function differInReplicaSet(a: string, b: string): boolean {
   const [ofA = '', ofB = ''] = [a, b].map((pod) => pod.slice(pod.indexOf('/') + 1));
   const randomLength = 5;
   return (
@@ -54,21 +54,21 @@ export function arePodsOfDifferentReplicaSets(a: string, b: string): boolean {
 }
 
 /** The fact that `pod`'s workload holds an unexpired lock; empty if the name suggests no workload. */
-export function factThatWorkloadHoldsLock(
+export function holdsFact(
   pod: string | null,
   known: Pick<DiagnosisFactOfKind<'holds'>, 'lock' | 'atMs' | 'earlierPods'>,
 ): readonly DiagnosisFactOfKind<'holds'>[] {
-  const workload = workloadKeyFromPodName(pod);
+  const workload = guessWorkloadKey(pod);
   return pod === null || workload === null ? [] : [{ kind: 'holds', workload, holderPod: pod, ...known }];
 }
 
-export function factThatWorkloadHoldsLockFromState(
+export function holdsFactFromState(
   lock: LockRef,
   state: LockState,
   pod: string | null,
 ): readonly DiagnosisFactOfKind<'holds'>[] {
   const earlierPods = lockRecordOf(state)?.transitions === 0 ? [] : null;
-  return factThatWorkloadHoldsLock(pod, {
+  return holdsFact(pod, {
     lock: describeLock(lock),
     atMs: state.createdAt ?? 0,
     earlierPods,
@@ -78,16 +78,16 @@ export function factThatWorkloadHoldsLockFromState(
 /**
  * As when a rollout renames the lock. A lock that was in use together with the lost one does not count, because shards hold one lock each.
  */
-export function hasWorkloadMovedToOtherLock(
+export function hasWorkloadMoved(
   holding: DiagnosisFactOfKind<'holds'>,
   { lock, pod, atMs, vacantMs }: Pick<LockLoss, 'lock' | 'pod' | 'atMs' | 'vacantMs'>,
 ): boolean {
   const { workload, holderPod, earlierPods, seenMs = Infinity } = holding;
   // An older sighting proves nothing: the workload may have given the other lock up since, as in a rollback.
   if (seenMs < (vacantMs ?? atMs)) return false;
-  if (pod === null || holding.lock === lock || workload !== workloadKeyFromPodName(pod)) return false;
+  if (pod === null || holding.lock === lock || workload !== guessWorkloadKey(pod)) return false;
   const laterMs = holding.atMs + roundingMs - atMs;
   if (!workload.startsWith('Deployment/')) return laterMs >= 0 && laterMs < rolloutMs;
-  if (!arePodsOfDifferentReplicaSets(holderPod, pod)) return false;
-  return earlierPods?.every((each) => arePodsOfDifferentReplicaSets(each, pod)) ?? laterMs > -rolloutMs;
+  if (!differInReplicaSet(holderPod, pod)) return false;
+  return earlierPods?.every((each) => differInReplicaSet(each, pod)) ?? laterMs > -rolloutMs;
 }

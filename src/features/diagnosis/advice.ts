@@ -3,14 +3,14 @@ import { lockKindPatterns } from '../../core/kind-names.ts';
 import { annotationLockKinds } from '../../core/lock.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
 import { quoteForShell } from '../../text/print/shell.ts';
-import { joinAsEnglishList } from '../../text/print/words.ts';
+import { joinWords } from '../../text/print/words.ts';
 import { mayHaveReleased, type Circumstances } from './circumstances.ts';
-import { hasGivenUpOnlyAfterTakeover, type LockLossCause, type LockLoss } from './evidence.ts';
+import { gaveUpAfterTakeover, type LockLossCause, type LockLoss } from './evidence.ts';
 import { isUnanswered, errorBehindTimeouts, clearestFailure, controlPlaneSign } from './failed-requests.ts';
-import { wasContainerKilledBySignal } from './pod-facts.ts';
-import { webhookOrPolicyNamedInError, connectFailureMessagePattern } from './failure.ts';
+import { wasKilledBySignal } from './pod-facts.ts';
+import { admitterNamedIn, connectFailurePattern } from './failure.ts';
 import { isLockNameIncomplete, describePartlyNamedLock } from './lock-names.ts';
-import { slowEtcdReadThresholdMs } from './meanwhile.ts';
+import { slowReadMs } from './meanwhile.ts';
 
 /** Apache Camel's Leases are recognised by their default name, because the evidence has no labels. */
 function ifCamel({ lock }: LockLoss): string {
@@ -22,7 +22,7 @@ function ifCamel({ lock }: LockLoss): string {
 export const uniqueIdentityAdvice =
   'Give each process an identity of its own, such as its pod’s name and a random suffix. With one identity, all of them lead.';
 
-export const adviceByLockLossCause: Readonly<Record<LockLossCause, (around: Circumstances) => string>> = {
+export const adviceByCause: Readonly<Record<LockLossCause, (around: Circumstances) => string>> = {
   Released: () => 'Nothing: this was an orderly handover.',
   PodDeleted: (around) =>
     (around.mayBeUninstalled
@@ -87,7 +87,7 @@ export const adviceByLockLossCause: Readonly<Record<LockLossCause, (around: Circ
   LockDeleted: () =>
     'Find what deletes the lock, such as a cleanup job or a deployment tool that prunes. A policy with `deletion: Deny` rejects the deletion of a live lock.',
   SharedIdentity: () => uniqueIdentityAdvice,
-  BrokenRecord: ({ loss }) => unparsableLeaderAnnotationAdvice(loss.lock),
+  BrokenRecord: ({ loss }) => brokenRecordAdvice(loss.lock),
   InvalidLock: (around) => correctSetting(clearestFailure(around)?.message ?? ''),
   Unknown: missing,
 };
@@ -95,7 +95,7 @@ export const adviceByLockLossCause: Readonly<Record<LockLossCause, (around: Circ
 /** The webhook or admission policy that blocked the requests; null if no error or log line names one. */
 export function blockerOf(around: Circumstances): string | null {
   const witnesses = [clearestFailure(around), errorBehindTimeouts(around), controlPlaneSign(around)];
-  return witnesses.flatMap((each) => webhookOrPolicyNamedInError(each?.message ?? '') ?? [])[0] ?? null;
+  return witnesses.flatMap((each) => admitterNamedIn(each?.message ?? '') ?? [])[0] ?? null;
 }
 
 function grant(around: Circumstances): string {
@@ -151,13 +151,13 @@ function checkControlPlane(around: Circumstances): string {
     return 'Either the API server was away, or a piece of the audit log is missing. If the log is complete, check the API server and etcd at that time.';
   const isEtcd =
     controlPlaneSign(around)?.about === 'etcd' ||
-    (meanwhile?.server != null && meanwhile.answerMs >= slowEtcdReadThresholdMs);
+    (meanwhile?.server != null && meanwhile.answerMs >= slowReadMs);
   return outage === null && isEtcd
     ? 'etcd was slow: check its disk, its CPU and its network.'
     : 'Check the API server and etcd at that time.';
 }
 
-export function unparsableLeaderAnnotationAdvice(lock: string): string {
+export function brokenRecordAdvice(lock: string): string {
   const [kind = '', namespace = '', name = ''] = lock.split('/');
   const object = annotationLockKinds.some((each) => each.toLowerCase() === kind) ? kind : 'configmap';
   const [where, which] = [
@@ -178,13 +178,13 @@ function missing(around: Circumstances): string {
   if (loss.ending === 'waiting')
     return 'Nobody seems to renew this lock. `lockwarden locks` shows whether it has expired; if so, update the candidate’s client.';
   if (clearestFailure(around) !== null) return behindFailures(around);
-  if (hasGivenUpOnlyAfterTakeover(loss))
+  if (gaveUpAfterTakeover(loss))
     return `The holder gave up only after another had taken the lock, so two may have led at once. It was frozen, or the lock was taken early. ${wouldTell(around, 'lockwarden’s log', auditLog)}`;
   if (loss.gaveUpMs !== null)
     return `No error is known to belong to this loss: a request may have hung, the process may have been paused, or another candidate had the lock. ${wouldTell(around, 'lockwarden’s log', auditLog)}`;
   if (loss.ending === 'silent')
     return `It may have released the lock. ${wouldTell(around, holderLog, 'lockwarden’s log')}`;
-  if (end !== null && !wasContainerKilledBySignal(end) && loss.isLastRenewal)
+  if (end !== null && !wasKilledBySignal(end) && loss.isLastRenewal)
     return `A leader exits like this when it misses its renew deadline. Its log would tell why${previousLog(around)}.`;
   if (around.isKilledNearDeletion)
     return 'Its pod was deleted within seconds of that end, and the clocks cannot tell which came first. The end of the holder’s log shows whether it crashed.';
@@ -201,7 +201,7 @@ const auditLog = 'the audit log (diagnose --audit-log)';
 function wouldTell({ isAudited, loss }: Circumstances, ...sources: readonly string[]): string {
   const read = [isAudited && auditLog, loss.process !== null && holderLog];
   const unread = sources.filter((each) => !read.includes(each));
-  return `${joinAsEnglishList(unread, 'or').replace(/^the/, 'The')} would tell.`;
+  return `${joinWords(unread, 'or').replace(/^the/, 'The')} would tell.`;
 }
 
 function waitForOwner(owner: string, lock: string): string {
@@ -219,7 +219,7 @@ function behindFailures(around: Circumstances): string {
     return 'Another client wrote the lock, or a write that had timed out was stored. Look for a second process with the same identity; the audit log (diagnose --audit-log) names the writer.';
   if (error === 'other')
     return 'The error above is incomplete, or none of the usual ones. The lines around it in the log may say more.';
-  if (connectFailureMessagePattern.test(message))
+  if (connectFailurePattern.test(message))
     return 'The pod could not connect. Check its network (NetworkPolicies, DNS, kube-proxy); the logs of other leaders would tell whether the API server was away.';
   // A slow webhook is a suspect only if a write timed out: admission never sees a read, nor a request that the client's rate limiter held
   // back.

@@ -3,47 +3,43 @@
  * in which the API server worked. Never throws.
  */
 import { describeLock, type LockRef } from '../../core/lock.ts';
-import { formatDurationInSeconds } from '../../core/message.ts';
+import { formatSeconds } from '../../core/message.ts';
 import { printable } from '../../text/print/text.ts';
 import {
   isKubectlOrLockwarden,
   isSameClient,
-  type ClientInAuditLog,
+  type AuditedClient,
   type LockWriteEvent,
 } from '../history/event.ts';
-import {
-  mostRecentlyRenewedTerm,
-  emptyLeadershipHistory,
-  type LockLeadershipHistory,
-} from '../history/history.ts';
-import { hasLeaseOfTermExpiredAt, lateRenewalThresholdMs, type LeadershipTerm } from '../history/term.ts';
+import { latestTerm, emptyHistory, type TermHistory } from '../history/history.ts';
+import { hasTermExpired, lateRenewalThresholdMs, type LeadershipTerm } from '../history/term.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
-import { factThatWorkloadHoldsLock } from './abandoned.ts';
+import { holdsFact } from './abandoned.ts';
 import { ApiServerAvailability } from './contact.ts';
 import { mayBeElectionLock } from './elections.ts';
 import {
-  lockLossWithDefaults,
-  emptyDiagnosisEvidence,
-  evidenceTextMaxLength,
+  newLoss,
+  emptyEvidence,
+  evidenceLengthMax,
   type DiagnosisEvidence,
   type DiagnosisFact,
   type DiagnosisFactOfKind,
   type LockLoss,
 } from './evidence.ts';
-import { classifyLockRequestError, isPermanentError, type LockRequestErrorKind } from './failure.ts';
-import { defaultTerminationGracePeriodMs } from './pod-facts.ts';
+import { classifyRequestError, isPermanentError, type LockRequestErrorKind } from './failure.ts';
+import { defaultGraceMs } from './pod-facts.ts';
 import {
-  displayNameOfAuditedClient,
-  podNameOfAuditedClient,
-  lockLossFromEndedTerm,
-  lockLossFromTermChange,
-  lockLossIfStillLeaderless,
+  describeClient,
+  clientPodName,
+  lossFromTerm,
+  lossFromChange,
+  lossIfLeaderless,
 } from './term-losses.ts';
 import { usualDeadlineMs, usualLeaseMs } from './timing.ts';
 
 type Failure = DiagnosisFactOfKind<'failed'>;
 
-export interface RequestTimingInAuditLog {
+export interface AuditedTiming {
   readonly arrivedMs: number;
   readonly doneMs: number;
   /** Audit logs have this only for slow requests. */
@@ -54,12 +50,12 @@ export interface RequestTimingInAuditLog {
 interface WrittenLock {
   readonly lock: LockRef;
   readonly key: string;
-  readonly history: LockLeadershipHistory;
+  readonly history: TermHistory;
 }
 
-interface FailedLockRequestInAuditLog extends RequestTimingInAuditLog {
+interface AuditedFailure extends AuditedTiming {
   readonly lock: LockRef;
-  readonly client: ClientInAuditLog;
+  readonly client: AuditedClient;
   readonly status: number;
   readonly message: string;
   readonly isRead: boolean;
@@ -68,7 +64,7 @@ interface FailedLockRequestInAuditLog extends RequestTimingInAuditLog {
 }
 
 /** One client's consecutive writes to a lock, which were audited without content. */
-export interface ConsecutiveLockWritesByClient {
+export interface WriterRun {
   readonly lock: string;
   readonly writer: string;
   readonly fromMs: number;
@@ -77,9 +73,9 @@ export interface ConsecutiveLockWritesByClient {
 }
 
 interface Followed {
-  history: LockLeadershipHistory;
+  history: TermHistory;
   /** The latest run of writes without content. */
-  blind: ConsecutiveLockWritesByClient | null;
+  blind: WriterRun | null;
   /** 0 if the audit log does not show the creation. */
   createdMs: number;
   /** Whether the last write was a deletion after a release. */
@@ -113,9 +109,9 @@ const podsMax = 8;
 /** LIMIT: to guess an unknown lease. Typical clients renew five times per lease, and the slowest every 26 s. */
 const [renewalsPerLease, retryMaxMs] = [5, 30_000];
 
-export class AuditLogEvidenceCollector {
-  readonly writers: ConsecutiveLockWritesByClient[] = [];
-  readonly #evidence = emptyDiagnosisEvidence();
+export class AuditEvidenceCollector {
+  readonly writers: WriterRun[] = [];
+  readonly #evidence = emptyEvidence();
   readonly #followed = new Map<string, Followed>();
   /** The pods that have written a lock. Only their deletions are evidence. */
   readonly #pods = new Map<string, true>();
@@ -150,7 +146,7 @@ export class AuditLogEvidenceCollector {
   }
 
   /** A stored write to any lock or liveness Lease shows that the API server worked. Call this before passing the same write to `wrote`. */
-  stored(times: RequestTimingInAuditLog): void {
+  stored(times: AuditedTiming): void {
     this.#timed(times);
     // A write that took seconds does not show that a leader could have renewed in time.
     if (times.doneMs - times.arrivedMs < slowMs) this.#served(times.doneMs);
@@ -159,9 +155,9 @@ export class AuditLogEvidenceCollector {
   wrote({ lock, key, history }: WrittenLock, write: LockWriteEvent): void {
     if (!this.#followed.has(key) && !mayBeElectionLock(lock, this.#ownNamespace)) return;
     const followed = this.#open(key);
-    const [before, term] = [mostRecentlyRenewedTerm(followed.history), mostRecentlyRenewedTerm(history)];
+    const [before, term] = [latestTerm(followed.history), latestTerm(history)];
     const { did, client, atMs } = write;
-    const pod = podNameOfAuditedClient(client);
+    const pod = clientPodName(client);
     followed.history = history;
     followed.isCleanedUp = did === 'deleted' && before?.release != null;
     if (pod !== null) setInLruMap(this.#pods, pod, true, locksMax);
@@ -169,17 +165,13 @@ export class AuditLogEvidenceCollector {
     if (did === 'wrote' || (did === 'deleted' && term?.record === null))
       this.#noteWriter(key, followed, write);
     for (const change of history.changes)
-      this.#addLoss(
-        withFailures(lockLossFromTermChange(key, change), change.from, followed.failures, change.atMs),
-      );
+      this.#addLoss(withFailures(lossFromChange(key, change), change.from, followed.failures, change.atMs));
 
     // Only an acquisition or a renewal ends a run of failed requests. A release or an edit does not show that anybody can lead.
     if (term !== null && (term.release !== null || term.renewedMs !== atMs)) return;
     if (!hasLease(before) && followed.failures.some((each) => each.pod === pod)) {
       const blocked = blockedLoss(key, followed.failures);
-      this.#addLoss(
-        blocked && lockLossWithDefaults({ ...blocked, next: { holder: write.record?.holder ?? null, atMs } }),
-      );
+      this.#addLoss(blocked && newLoss({ ...blocked, next: { holder: write.record?.holder ?? null, atMs } }));
     }
     for (const failure of followed.failures.splice(0)) this.#add('facts', failure);
     if (term === null || client === null) return;
@@ -188,7 +180,7 @@ export class AuditLogEvidenceCollector {
       followed.pods = [...followed.pods.filter((each) => each !== pod), pod].slice(-podsMax);
   }
 
-  failed(request: FailedLockRequestInAuditLog): void {
+  failed(request: AuditedFailure): void {
     const { lock, client, doneMs: atMs, status, sentHolder, isRead } = request;
     this.#timed(request);
     const { error, spent } = errorOf(request);
@@ -198,12 +190,12 @@ export class AuditLogEvidenceCollector {
     const key = describeLock(lock);
     const { failures, users, history } = this.#open(key);
     users.add(client.user);
-    const [term, pod] = [mostRecentlyRenewedTerm(history), podNameOfAuditedClient(client)];
+    const [term, pod] = [latestTerm(history), clientPodName(client)];
     const isHolder =
       isSameClient(term?.client ?? null, client) &&
       (sentHolder === '' || sentHolder === term?.record?.holder || pod !== null);
     const how = { isHolder, isRead, isAfterRead: false, isAudited: true, error };
-    const message = printable(`${status} ${request.message}${spent}`.trim(), evidenceTextMaxLength);
+    const message = printable(`${status} ${request.message}${spent}`.trim(), evidenceLengthMax);
     const failure: Failure = { kind: 'failed', atMs, lock: key, pod, process: null, ...how, message };
     failures[Math.min(failures.length, failuresMax)] = failure;
   }
@@ -215,7 +207,7 @@ export class AuditLogEvidenceCollector {
         pod,
         reason,
         fromMs,
-        toMs: fromMs + defaultTerminationGracePeriodMs,
+        toMs: fromMs + defaultGraceMs,
       });
   }
 
@@ -243,7 +235,7 @@ export class AuditLogEvidenceCollector {
 
   #open(key: string): Followed {
     const followed = this.#followed.get(key) ?? {
-      history: emptyLeadershipHistory,
+      history: emptyHistory,
       blind: null,
       createdMs: 0,
       isCleanedUp: false,
@@ -266,7 +258,7 @@ export class AuditLogEvidenceCollector {
   }
 
   #noteWriter(lock: string, followed: Followed, { client, atMs }: LockWriteEvent): void {
-    const writer = displayNameOfAuditedClient(client);
+    const writer = describeClient(client);
     if (followed.blind?.writer !== writer) {
       followed.blind = { lock, writer, fromMs: atMs, toMs: atMs, writes: 0 };
       if (this.writers.length < foundMax) this.writers.push(followed.blind);
@@ -276,10 +268,10 @@ export class AuditLogEvidenceCollector {
     followed.blind.writes += 1;
   }
 
-  #timed({ spentMs: { etcd }, doneMs }: RequestTimingInAuditLog): void {
+  #timed({ spentMs: { etcd }, doneMs }: AuditedTiming): void {
     if (etcd < slowMs || doneMs - this.#slowEtcdMs < slowMs) return;
     this.#slowEtcdMs = doneMs;
-    const message = `etcd took ${formatDurationInSeconds(etcd)} for one request`;
+    const message = `etcd took ${formatSeconds(etcd)} for one request`;
     this.#add('facts', { kind: 'sign', atMs: doneMs, about: 'etcd', pod: null, message });
   }
 
@@ -289,11 +281,11 @@ export class AuditLogEvidenceCollector {
     if (atMs - lastMs >= holeMinMs && this.#admissionMs < lastMs) {
       const silent = new Set<string>();
       for (const { history } of this.#followed.values()) {
-        const term = mostRecentlyRenewedTerm(history);
+        const term = latestTerm(history);
         if (term?.release !== null || term.renewals === 0) continue;
         const lateMs = term.renewedMs + lateRenewalThresholdMs(term);
         if (lateMs > lastMs && lateMs < atMs)
-          silent.add(term.pod ?? term.record?.holder ?? displayNameOfAuditedClient(term.client));
+          silent.add(term.pod ?? term.record?.holder ?? describeClient(term.client));
       }
       if (silent.size >= silentLeadersMin) this.#contact.failed(atMs);
     }
@@ -310,9 +302,9 @@ function holdingAtEnd(
   { history, pods, createdMs }: Followed,
   endMs: number,
 ): readonly DiagnosisFact[] {
-  const term = mostRecentlyRenewedTerm(history);
-  if (term?.release !== null || !hasLease(term) || hasLeaseOfTermExpiredAt(term, endMs)) return [];
-  return factThatWorkloadHoldsLock(pods.at(-1) ?? null, {
+  const term = latestTerm(history);
+  if (term?.release !== null || !hasLease(term) || hasTermExpired(term, endMs)) return [];
+  return holdsFact(pods.at(-1) ?? null, {
     lock,
     atMs: createdMs,
     earlierPods: pods.slice(0, -1),
@@ -324,18 +316,18 @@ function lossAtEnd(
   { history, failures, isCleanedUp }: Followed,
   endMs: number,
 ): LockLoss | null {
-  const term = mostRecentlyRenewedTerm(history);
+  const term = latestTerm(history);
   if (term === null || !hasLease(term)) return blockedLoss(key, failures);
   // A lock that is deleted and not created again was cleaned up, not lost. Without request bodies, deletions are the only releases that can be
   // recognised.
   if (term.release !== null && (term.release.by === 'deleter' || term.record === null)) return null;
   if (isCleanedUp && failures.length === 0) return null;
   const isHidden = history.contest?.rivals.some((each) => mayHaveTaken(each, term, endMs)) === true;
-  const vacancy = isHidden ? null : lockLossIfStillLeaderless(key, term, endMs);
+  const vacancy = isHidden ? null : lossIfLeaderless(key, term, endMs);
   const failingMs = (failures.findLast(({ isHolder }) => isHolder)?.atMs ?? 0) - term.renewedMs;
   const isFailing = failingMs >= (usualDeadlineMs / usualLeaseMs) * term.leaseMs;
   return withFailures(
-    vacancy ?? (isFailing ? lockLossFromEndedTerm(key, term, 'failing') : null),
+    vacancy ?? (isFailing ? lossFromTerm(key, term, 'failing') : null),
     term,
     failures,
     endMs,
@@ -370,7 +362,7 @@ function withFailures(
  * it can still be said that the writes have stopped.
  */
 function mayHaveTaken(rival: LeadershipTerm, term: LeadershipTerm, endMs: number): boolean {
-  return rival.renewedMs > term.renewedMs && (term.record !== null || !hasLeaseOfTermExpiredAt(rival, endMs));
+  return rival.renewedMs > term.renewedMs && (term.record !== null || !hasTermExpired(rival, endMs));
 }
 
 /** For a lock that nobody was seen to hold. Null unless requests were rejected more than once, or kept failing for a minute. */
@@ -384,7 +376,7 @@ function blockedLoss(lock: string, failures: readonly Failure[]): LockLoss | nul
   const [first] = lasting.length >= 2 ? lasting : isLong ? failures : [];
   if (first === undefined) return null;
   const failing = { fromMs: first.atMs, toMs: recent.at(-1) ?? first.atMs };
-  return lockLossWithDefaults({
+  return newLoss({
     lock,
     ending: 'blocked',
     atMs: first.atMs,
@@ -404,14 +396,14 @@ const errorsBySpent = [
  * `error` is null if it is normal in an election, as a conflict is. For a timeout, the audit log tells where the request hung, which the
  * client never learns.
  */
-function errorOf({ status, message, spentMs }: FailedLockRequestInAuditLog): {
+function errorOf({ status, message, spentMs }: AuditedFailure): {
   readonly error: LockRequestErrorKind | null;
   readonly spent: string;
 } {
   const slow = status === 504 ? errorsBySpent.find(([where]) => spentMs[where] >= slowMs) : undefined;
   if (slow !== undefined)
-    return { error: slow[1], spent: ` (${slow[2]} ${formatDurationInSeconds(spentMs[slow[0]])})` };
-  const error = classifyLockRequestError(message, status);
+    return { error: slow[1], spent: ` (${slow[2]} ${formatSeconds(spentMs[slow[0]])})` };
+  const error = classifyRequestError(message, status);
   const isNormal = error === 'conflict' || error === 'noLock' || (error === 'other' && status < 500);
   return { error: isNormal ? null : error, spent: '' };
 }

@@ -4,12 +4,7 @@
  */
 import type { Circumstances } from './circumstances.ts';
 import { causesOfLockLoss } from './classify.ts';
-import {
-  lockLossWithDefaults,
-  type DiagnosisFact,
-  type DiagnosisFactOfKind,
-  type LockLoss,
-} from './evidence.ts';
+import { newLoss, type DiagnosisFact, type DiagnosisFactOfKind, type LockLoss } from './evidence.ts';
 
 type Bypass = DiagnosisFactOfKind<'bypass'>;
 
@@ -19,7 +14,7 @@ const endsOfTerms: readonly Bypass['change'][] = ['delete', 'create', 'takeover'
 const sameTermMs = 60_000;
 
 /** One loss for each such term, unless an incident in `known` covers it. */
-export function lockLossesFromWebhookBypasses(
+export function lossesFromBypasses(
   facts: readonly DiagnosisFact[],
   known: readonly Circumstances[],
 ): readonly LockLoss[] {
@@ -53,5 +48,5 @@ function lossIn(steps: readonly Bypass[]): readonly LockLoss[] {
   const { lock, holder, atMs } = first;
   const next = taking === undefined ? null : { holder: taking.newHolder, atMs: taking.atMs };
   const ending = first.change === 'takeover' ? 'taken' : 'replaced';
-  return [lockLossWithDefaults({ lock, holder, ending, atMs, next })];
+  return [newLoss({ lock, holder, ending, atMs, next })];
 }

@@ -4,9 +4,9 @@
  */
 import type { Pod } from '../../kube-client/objects.ts';
 import { parseLockRef } from '../../core/lock.ts';
-import { identityContainsNodeName } from '../../core/pod-names.ts';
-import { withCandidateAddedOrUpdated, type ElectionCandidatePod } from '../history/candidates.ts';
-import { hasWorkloadMovedToOtherLock, workloadKeyFromPodName } from './abandoned.ts';
+import { containsNodeName } from '../../core/pod-names.ts';
+import { withCandidate, type CandidatePod } from '../history/candidates.ts';
+import { hasWorkloadMoved, guessWorkloadKey } from './abandoned.ts';
 import type {
   LockAcquisition,
   DiagnosisEvidence,
@@ -14,20 +14,20 @@ import type {
   DiagnosisFactOfKind,
   LockLoss,
 } from './evidence.ts';
-import { wasRejectedForDuplicateIdentity } from './failure.ts';
-import { evidenceWithPodNamesCorrected } from './known-pods.ts';
-import { evidenceWithLockNamesCompleted } from './lock-names.ts';
-import { mergeDuplicateLockLosses } from './merge.ts';
-import { namespacedPodName, defaultTerminationGracePeriodMs } from './pod-facts.ts';
+import { isSecondPodRejection } from './failure.ts';
+import { withPodsCorrected } from './known-pods.ts';
+import { withLocksCompleted } from './lock-names.ts';
+import { mergeLosses } from './merge.ts';
+import { namespacedPodName, defaultGraceMs } from './pod-facts.ts';
 
 /** A pod that was listed in the cluster. It is `gone` if it has finished or is being deleted. */
-export interface PodWithWorkloadAndState extends Pick<ElectionCandidatePod, 'pod' | 'workload'> {
+export interface ListedPod extends Pick<CandidatePod, 'pod' | 'workload'> {
   readonly state: 'runs' | 'gone';
   /** Empty if it is not known. */
   readonly node: string;
 }
 
-export function podWithWorkloadAndState(pod: Pod): PodWithWorkloadAndState {
+export function listedPodOf(pod: Pod): ListedPod {
   const hasEnded =
     pod.metadata?.deletionTimestamp != null || ['Succeeded', 'Failed'].includes(pod.status?.phase ?? '');
   return {
@@ -58,14 +58,11 @@ function ownerKeyOf(pod: Pod): string {
   const owner = workloadOwningPod(pod);
   if (owner === null) return `Pod/${namespacedPodName(pod)}`;
   const { kind, name } = owner;
-  const byName = kind === 'ReplicaSet' ? workloadKeyFromPodName(namespacedPodName(pod)) : null;
+  const byName = kind === 'ReplicaSet' ? guessWorkloadKey(namespacedPodName(pod)) : null;
   return byName ?? `${kind === 'DaemonSet' ? 'Generated' : kind}/${pod.metadata?.namespace ?? ''}/${name}`;
 }
 
-export function isLockWantedByCandidate(
-  candidates: readonly ElectionCandidatePod[],
-  sinceMs: number,
-): boolean {
+export function isLockWanted(candidates: readonly CandidatePod[], sinceMs: number): boolean {
   return candidates.some(
     ({ did, atMs, state }) => (did === 'failed' || did === 'waited') && atMs > sinceMs && state !== 'gone',
   );
@@ -75,18 +72,17 @@ export function isLockWantedByCandidate(
  * A pod that waits for the lock, or whose request failed. Conflicts and rejections for a shared identity are ignored, because both occur in
  * a working election.
  */
-export function candidatePodFromDiagnosisFact(fact: DiagnosisFact): readonly ElectionCandidatePod[] {
+export function candidateFromFact(fact: DiagnosisFact): readonly CandidatePod[] {
   if (fact.kind === 'stands')
     return [{ ...signOf(fact.pod ?? '', 'waited', fact.atMs), waitsFor: fact.waitsFor }];
-  const hasFailed =
-    fact.kind === 'failed' && fact.error !== 'conflict' && !wasRejectedForDuplicateIdentity(fact);
+  const hasFailed = fact.kind === 'failed' && fact.error !== 'conflict' && !isSecondPodRejection(fact);
   return hasFailed ? [signOf(fact.pod ?? '', 'failed', fact.atMs)] : [];
 }
 
-function signOf(pod: string, did: ElectionCandidatePod['did'], atMs: number): ElectionCandidatePod {
+function signOf(pod: string, did: CandidatePod['did'], atMs: number): CandidatePod {
   return {
     pod,
-    workload: workloadKeyFromPodName(pod) ?? `Pod/${pod}`,
+    workload: guessWorkloadKey(pod) ?? `Pod/${pod}`,
     did,
     atMs,
     state: 'unknown',
@@ -97,13 +93,13 @@ function signOf(pod: string, did: ElectionCandidatePod['did'], atMs: number): El
 /** `isListed` tells whether `pods` has all pods of a namespace. By default, that is assumed for every namespace in `pods`. */
 export function findCandidatesByLock(
   found: DiagnosisEvidence,
-  pods: readonly PodWithWorkloadAndState[] = [],
+  pods: readonly ListedPod[] = [],
   isListed?: (namespace: string) => boolean,
-): ReadonlyMap<string, readonly ElectionCandidatePod[]> {
-  const evidence = evidenceWithPodNamesCorrected(evidenceWithLockNamesCompleted(found));
+): ReadonlyMap<string, readonly CandidatePod[]> {
+  const evidence = withPodsCorrected(withLocksCompleted(found));
   const namespaces = new Set(pods.map(({ pod }) => namespaceOf(pod)));
   const census = new Census(evidence.facts, pods, isListed ?? ((each) => namespaces.has(each)));
-  const losses = Map.groupBy(mergeDuplicateLockLosses(evidence), ({ lock }) => lock);
+  const losses = Map.groupBy(mergeLosses(evidence), ({ lock }) => lock);
   const taken = Map.groupBy(evidence.acquisitions, ({ lock }) => lock);
   const facts = Map.groupBy(
     evidence.facts.filter((fact) => 'lock' in fact),
@@ -133,12 +129,12 @@ interface LockEvidence {
 /** LIMIT: for each workload and lock. A DaemonSet may have thousands of pods, each with a lock. */
 const replicasMax = 200;
 
-function candidatesOf(evidence: LockEvidence, census: Census): readonly ElectionCandidatePod[] {
+function candidatesOf(evidence: LockEvidence, census: Census): readonly CandidatePod[] {
   const { lock } = evidence;
   const signs = signsIn(evidence)
     .filter(({ pod }) => pod !== '')
     .map((each) => census.placed(each))
-    .reduce<readonly ElectionCandidatePod[]>(withCandidateAddedOrUpdated, []);
+    .reduce<readonly CandidatePod[]>(withCandidate, []);
   const { moved = [], stayed = [] } = Object.groupBy(signs, (each) =>
     census.hasMovedOn(lock, each) ? 'moved' : 'stayed',
   );
@@ -152,16 +148,14 @@ function candidatesOf(evidence: LockEvidence, census: Census): readonly Election
     ...outsiderOf(evidence, stayed, census),
     ...replicas,
   ];
-  const isOfNode = signs.some(({ pod }) =>
-    identityContainsNodeName(parseLockRef(lock).name, census.nodeOf(pod)),
-  );
+  const isOfNode = signs.some(({ pod }) => containsNodeName(parseLockRef(lock).name, census.nodeOf(pod)));
   return isOfNode || isMutex(evidence, census) ? all.map((each) => ({ ...each, mayShare: true })) : all;
 }
 
-function signsIn(evidence: LockEvidence): readonly ElectionCandidatePod[] {
+function signsIn(evidence: LockEvidence): readonly CandidatePod[] {
   const { losses, taken, facts } = evidence;
   const past = [
-    ...facts.flatMap(candidatePodFromDiagnosisFact),
+    ...facts.flatMap(candidateFromFact),
     ...taken.map(({ pod, atMs, untilMs }) => signOf(pod ?? '', 'held', untilMs ?? atMs)),
     ...losses.map(({ pod, ending, atMs, next }) => {
       const did = ending === 'blocked' ? 'failed' : ending === 'waiting' ? 'waited' : 'held';
@@ -193,9 +187,9 @@ function liveTermOf({ taken, losses }: LockEvidence): LockAcquisition | null {
  */
 function outsiderOf(
   evidence: LockEvidence,
-  signs: readonly ElectionCandidatePod[],
+  signs: readonly CandidatePod[],
   census: Census,
-): readonly ElectionCandidatePod[] {
+): readonly CandidatePod[] {
   const { holder = null, untilMs = 0 } = liveTermOf(evidence) ?? {};
   const own = signs.find(({ isHolder }) => isHolder === true);
   if (holder === null || (own !== undefined && own.state !== 'gone')) return [];
@@ -203,8 +197,8 @@ function outsiderOf(
     ({ did, state, workload }) => did === 'waited' && state === 'runs' && workload !== own?.workload,
   );
   // The waiting pods must have run for a whole grace period. Otherwise the holder could be a terminating pod that they replace.
-  const startedMs = untilMs - defaultTerminationGracePeriodMs;
-  const isOutlasted = ({ pod }: PodWithWorkloadAndState): boolean =>
+  const startedMs = untilMs - defaultGraceMs;
+  const isOutlasted = ({ pod }: ListedPod): boolean =>
     waiting.some((each) => each.pod === pod) && census.ranBetween(pod, startedMs, startedMs);
   if (!waiting.some(({ workload }) => census.podsOf(workload).every(isOutlasted))) return [];
   const workload = `Process/${parseLockRef(evidence.lock).namespace}/${holder}`;
@@ -220,8 +214,7 @@ function isMutex({ losses, taken, facts }: LockEvidence, census: Census): boolea
       ? { pod, atMs: releasedMs ?? 0 }
       : [],
   );
-  if (releases.some(({ pod, atMs }) => census.ranBetween(pod, atMs, atMs + defaultTerminationGracePeriodMs)))
-    return true;
+  if (releases.some(({ pod, atMs }) => census.ranBetween(pod, atMs, atMs + defaultGraceMs))) return true;
   return releases.length > 0 && !releases.some(({ pod }) => census.knowsEndOf(pod));
 }
 
@@ -231,8 +224,8 @@ function namespaceOf(pod: string): string {
 
 /** Knows which pods and workloads still exist, and when the pods ran. */
 class Census {
-  readonly #pods: ReadonlyMap<string, PodWithWorkloadAndState>;
-  readonly #byWorkload: ReadonlyMap<string, readonly PodWithWorkloadAndState[]>;
+  readonly #pods: ReadonlyMap<string, ListedPod>;
+  readonly #byWorkload: ReadonlyMap<string, readonly ListedPod[]>;
   /**
    * From the workload that a pod's name suggests to its real owner. Kubernetes truncates long names, and operators name pods as they like.
    */
@@ -242,20 +235,20 @@ class Census {
 
   constructor(
     facts: readonly DiagnosisFact[],
-    pods: readonly PodWithWorkloadAndState[],
+    pods: readonly ListedPod[],
     isListed: (namespace: string) => boolean,
   ) {
     this.#pods = new Map(pods.map((each) => [each.pod, each]));
     this.#byWorkload = Map.groupBy(pods, ({ workload }) => workload);
     const owned = pods.filter(({ workload }) => !workload.startsWith('Pod/'));
-    this.#owners = new Map(owned.map(({ pod, workload }) => [workloadKeyFromPodName(pod), workload]));
+    this.#owners = new Map(owned.map(({ pod, workload }) => [guessWorkloadKey(pod), workload]));
     this.#facts = Map.groupBy(facts, (fact) =>
       'workload' in fact ? fact.workload : fact.kind === 'running' || fact.kind === 'deleted' ? fact.pod : '',
     );
     this.#isListed = isListed;
   }
 
-  placed(sign: ElectionCandidatePod): ElectionCandidatePod {
+  placed(sign: CandidatePod): CandidatePod {
     const listed = this.#pods.get(sign.pod);
     if (listed !== undefined) return { ...sign, workload: listed.workload, state: listed.state };
     const isRemoved = this.#about(sign.workload).some(({ kind }) => kind === 'gone');
@@ -267,7 +260,7 @@ class Census {
     };
   }
 
-  podsOf(workload: string): readonly PodWithWorkloadAndState[] {
+  podsOf(workload: string): readonly ListedPod[] {
     return this.#byWorkload.get(workload) ?? [];
   }
 
@@ -286,13 +279,13 @@ class Census {
   }
 
   /** Whether the workload has since moved to another lock. False for a pod that still runs and tries to get the old one. */
-  hasMovedOn(lock: string, { pod, did, atMs, state, isHolder }: ElectionCandidatePod): boolean {
+  hasMovedOn(lock: string, { pod, did, atMs, state, isHolder }: CandidatePod): boolean {
     if (isHolder === true || (state !== 'gone' && did !== 'held')) return false;
-    return this.#about(workloadKeyFromPodName(pod) ?? pod).some(
+    return this.#about(guessWorkloadKey(pod) ?? pod).some(
       (fact) =>
         fact.kind === 'holds' &&
         fact.lock !== lock &&
-        (fact.atMs > atMs || hasWorkloadMovedToOtherLock(fact, { lock, pod, atMs, vacantMs: null })),
+        (fact.atMs > atMs || hasWorkloadMoved(fact, { lock, pod, atMs, vacantMs: null })),
     );
   }
 

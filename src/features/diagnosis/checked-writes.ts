@@ -4,19 +4,19 @@
  */
 import { resolveHolderPod } from '../../core/holder-pod.ts';
 import { serviceAccountOf } from '../../core/identity.ts';
-import { identityContainsPodName, workloadOf } from '../../core/pod-names.ts';
+import { containsPodName, workloadOf } from '../../core/pod-names.ts';
 import { printable } from '../../text/print/text.ts';
-import { isSecondPodWithIdentityViolation } from './shared-identity.ts';
+import { isSecondPodViolation } from './shared-identity.ts';
 import { leaseExpiryToleranceMs } from '../history/term.ts';
 import {
-  lockLossWithDefaults,
-  evidenceTextMaxLength,
+  newLoss,
+  evidenceLengthMax,
   type DiagnosisEvidence,
   type DiagnosisFactOfKind,
   type LockLoss,
 } from './evidence.ts';
-import { holderProtectingRejectionReasons } from './failure.ts';
-import { guessPodFromHolderIdentity } from './pod-facts.ts';
+import { protectiveReasons } from './failure.ts';
+import { guessHolderPod } from './pod-facts.ts';
 
 /** docs/review.md describes these fields of the log. */
 interface Judged {
@@ -50,28 +50,28 @@ interface Change extends Judged {
   readonly leaseDurationMs: number | null;
 }
 
-export function lockNameInLogRecord({ lockKind, namespace, name }: Omit<Judged, 'holder'>): string {
+export function loggedLockName({ lockKind, namespace, name }: Omit<Judged, 'holder'>): string {
   return `${lockKind.toLowerCase()}/${namespace}/${name}`;
 }
 
 /**
  * Dated at the rejection's first and last occurrence. Empty unless it may have kept a legitimate client from renewing or taking the lock.
  */
-export function failedRequestsFromRejection(
+export function failuresFromRejection(
   record: LoggedViolatingWrite,
 ): readonly DiagnosisFactOfKind<'failed'>[] {
   const { holder, wouldBeHolder, reason } = record;
   const message = printable(
     `admission webhook "lockwarden" denied the request: ${reason}`,
-    evidenceTextMaxLength,
+    evidenceLengthMax,
   );
   if (
     record.enforcement !== 'Deny' ||
     record.dryRun ||
     wouldBeHolder === null ||
     isStepOfTheft(record) ||
-    isSecondPodWithIdentityViolation(record) ||
-    holderProtectingRejectionReasons.includes(reason)
+    isSecondPodViolation(record) ||
+    protectiveReasons.includes(reason)
   )
     return [];
   const how = {
@@ -85,7 +85,7 @@ export function failedRequestsFromRejection(
   return [...new Set([record.firstSeen, record.lastSeen])].map((time) => ({
     kind: 'failed',
     atMs: Date.parse(time),
-    lock: lockNameInLogRecord(record),
+    lock: loggedLockName(record),
     pod: null,
     error: 'admission',
     ...how,
@@ -98,14 +98,12 @@ function isStepOfTheft(record: LoggedViolatingWrite): boolean {
   if (holder === null || holder !== wouldBeHolder) return false;
   if (reason === 'ForeignRelease') return true;
   return (
-    pod !== null &&
-    resolveHolderPod(record, holder)?.certainty === 'likely' &&
-    !identityContainsPodName(holder, pod)
+    pod !== null && resolveHolderPod(record, holder)?.certainty === 'likely' && !containsPodName(holder, pod)
   );
 }
 
 /** For a release (`stranger`) or deletion (`deleter`) of another client's lock that lockwarden let through; null otherwise. */
-export function classifyReleaseOrDeleteByNonHolder({
+export function foreignReleaserOf({
   reason,
   enforcement,
   dryRun,
@@ -114,16 +112,16 @@ export function classifyReleaseOrDeleteByNonHolder({
   return reason === 'ForeignRelease' ? 'stranger' : reason === 'LiveLockDeleted' ? 'deleter' : null;
 }
 
-export function addEvidenceFromViolation(
+export function addViolationEvidence(
   { facts, losses }: DiagnosisEvidence,
   record: LoggedViolatingWrite,
 ): void {
-  facts.push(...failedRequestsFromRejection(record));
-  const releaser = classifyReleaseOrDeleteByNonHolder(record);
+  facts.push(...failuresFromRejection(record));
+  const releaser = foreignReleaserOf(record);
   if (releaser === null) return;
   const atMs = Date.parse(record.firstSeen);
-  const known = { lock: lockNameInLogRecord(record), holder: record.holder, atMs, releasedMs: atMs };
-  losses.push(lockLossWithDefaults({ ...known, ending: 'freed', releaser }));
+  const known = { lock: loggedLockName(record), holder: record.holder, atMs, releasedMs: atMs };
+  losses.push(newLoss({ ...known, ending: 'freed', releaser }));
 }
 
 /**
@@ -132,13 +130,9 @@ export function addEvidenceFromViolation(
  */
 const exactMs = 2_500;
 
-export function addEvidenceFromHolderChange(
-  evidence: DiagnosisEvidence,
-  change: Change,
-  changedMs: number,
-): void {
+export function addChangeEvidence(evidence: DiagnosisEvidence, change: Change, changedMs: number): void {
   const { holder, newHolder, elapsedMinMs: min, elapsedMaxMs: max, leaseDurationMs: leaseMs } = change;
-  const lock = lockNameInLogRecord(change);
+  const lock = loggedLockName(change);
   if (change.transition === 'acquire' || change.transition === 'create-held') {
     const taken = { lock, atMs: changedMs, holder: newHolder, pod: null };
     evidence.acquisitions.push({ ...taken, isElection: false, isLogged: false });
@@ -158,19 +152,19 @@ export function addEvidenceFromHolderChange(
         }
       : { isElection: true, next: { holder: newHolder, atMs: changedMs } };
   evidence.losses.push(
-    lockLossWithDefaults({ lock, ending, holder, leaseMs, atMs, isLastRenewal, ...end, ...ownPodOf(change) }),
+    newLoss({ lock, ending, holder, leaseMs, atMs, isLastRenewal, ...end, ...ownPodOf(change) }),
   );
 }
 
 function releaseNoteOf({ requester, releaseReason }: Change): Partial<LockLoss> {
   if (releaseReason === null) return {};
-  return { releaseNote: printable(`${requester} freed it by hand: ${releaseReason}`, evidenceTextMaxLength) };
+  return { releaseNote: printable(`${requester} freed it by hand: ${releaseReason}`, evidenceLengthMax) };
 }
 
 /** The requester's pod, if the holder's identity names it. Its namespace is that of its ServiceAccount, and may not be the lock's. */
 function ownPodOf({ holder, pod, requester }: Change): Partial<LockLoss> {
   const account = serviceAccountOf({ username: requester, groups: [], pod: null });
-  if (account === null || pod === null || !identityContainsPodName(holder ?? '', pod)) return {};
+  if (account === null || pod === null || !containsPodName(holder ?? '', pod)) return {};
   return { pod: `${account.namespace}/${pod}`, isPodKnown: true };
 }
 
@@ -181,8 +175,7 @@ function releaserOf(change: Change): LockLoss['releaser'] {
   const { holder, pod, releaseReason, requester } = change;
   if (releaseReason !== null || requester.endsWith(':lockwarden')) return 'lockwarden';
   const named = resolveHolderPod(change, holder ?? '');
-  if (pod === null || named?.certainty !== 'likely' || identityContainsPodName(holder ?? '', pod))
-    return null;
+  if (pod === null || named?.certainty !== 'likely' || containsPodName(holder ?? '', pod)) return null;
   return workloadOf(pod)?.name === workloadOf(named.name)?.name ? 'stranger' : null;
 }
 
@@ -192,8 +185,7 @@ function endingOf(change: Change, isLastRenewal: boolean): LockLoss['ending'] | 
     case 'release':
       return releaserOf(change) === null ? 'released' : 'freed';
     case 'delete':
-      return guessPodFromHolderIdentity(lockNameInLogRecord(change), holder ?? '') ===
-        `${change.namespace}/${pod ?? ''}`
+      return guessHolderPod(loggedLockName(change), holder ?? '') === `${change.namespace}/${pod ?? ''}`
         ? 'released'
         : null;
     case 'takeover':

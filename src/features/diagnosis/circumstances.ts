@@ -1,22 +1,12 @@
 /** Selects, by lock, pod and time, the facts that bear on one loss of a lock. Pure. */
-import { arePodsOfDifferentDeployments, workloadKeyFromPodName } from './abandoned.ts';
-import { candidatePodFromDiagnosisFact, isLockWantedByCandidate } from './candidates.ts';
+import { differInDeployment, guessWorkloadKey } from './abandoned.ts';
+import { candidateFromFact, isLockWanted } from './candidates.ts';
 import type { DiagnosisFactOfKind as Fact, LockLoss } from './evidence.ts';
 import type { FactIndex } from './fact-index.ts';
-import { wasRejectedForDuplicateIdentity } from './failure.ts';
-import { wasRequestDelayedInApiServer } from './meanwhile.ts';
-import {
-  defaultTerminationGracePeriodMs as graceMs,
-  guessPodFromHolderIdentity,
-  wasContainerKilledBySignal,
-} from './pod-facts.ts';
-import {
-  isPlaceholderLogTimestamp,
-  roundingMs,
-  simultaneousMs,
-  usualDeadlineMs,
-  usualLeaseMs,
-} from './timing.ts';
+import { isSecondPodRejection } from './failure.ts';
+import { wasDelayedInServer } from './meanwhile.ts';
+import { defaultGraceMs as graceMs, guessHolderPod, wasKilledBySignal } from './pod-facts.ts';
+import { isUndated, roundingMs, simultaneousMs, usualDeadlineMs, usualLeaseMs } from './timing.ts';
 import { whyAbandoned } from './demand.ts';
 
 type Failure = Fact<'failed'>;
@@ -149,7 +139,7 @@ function endOf(loss: LockLoss, leaseMs: number, facts: FactIndex): Basis['end'] 
   const end = factsOfPod('ended', loss, facts).find(
     (each) => each.atMs + roundingMs > sinceMs && each.atMs <= untilMs,
   );
-  return end ? { ...end, isKilled: wasContainerKilledBySignal(end) } : null;
+  return end ? { ...end, isKilled: wasKilledBySignal(end) } : null;
 }
 
 /** A healthy holder may take a little longer than usual to renew, but not until its renew deadline, at which it exits by itself. */
@@ -194,12 +184,12 @@ export function earliest(...times: (number | null | undefined)[]): number {
 function requestEvidence({ loss, leaseMs, facts, fromMs, toMs }: Scope): RequestEvidence {
   const { ending, process, next } = loss;
   const ofLock = facts('failed', loss.lock);
-  const counts = (each: Failure) => !wasRejectedForDuplicateIdentity(each);
+  const counts = (each: Failure) => !isSecondPodRejection(each);
   const during = (list: typeof ofLock, untilMs: number) =>
     fromMs < toMs ? list.between(fromMs, untilMs, 10 * nearMax).filter(counts) : [];
   // Logs without timestamps all begin at the same made-up time, so only failures of the same process can be compared.
   const isOther = (each: Failure) =>
-    !isOfHolder(each, loss) && (!isPlaceholderLogTimestamp(toMs) || each.process === process);
+    !isOfHolder(each, loss) && (!isUndated(toMs) || each.process === process);
   const openMs = loss.releasedMs ?? (loss.isLastRenewal ? loss.atMs + leaseMs : null);
   const whileFree = next && openMs !== null ? ofLock.between(openMs, next.atMs).filter(counts) : [];
   const afterNext =
@@ -307,7 +297,7 @@ function signsOf({ loss, facts, fromMs, toMs }: Scope): readonly Fact<'sign'>[] 
  */
 function bestMeasurement(all: readonly Fact<'meanwhile'>[]): Fact<'meanwhile'> | null {
   return (
-    all.find(({ server }) => server && wasRequestDelayedInApiServer(server)) ??
+    all.find(({ server }) => server && wasDelayedInServer(server)) ??
     all.find(({ server }) => server) ??
     all.toSorted((a, b) => a.answerMs - b.answerMs)[0] ??
     null
@@ -365,25 +355,24 @@ function demandEvidence(
   { failures }: RequestEvidence,
 ): DemandEvidence {
   const { lock, pod, atMs, next, vacantMs } = loss;
-  const workload = workloadKeyFromPodName(pod) ?? '';
+  const workload = guessWorkloadKey(pod) ?? '';
   const gone = facts('gone', workload).all.at(-1);
   const lingersUntilMs = (gone?.atMs ?? 0) + graceMs + afterGraceMs;
   const mayBeUninstalled =
     (gone?.isScaledDown === false && lingersUntilMs >= atMs) ||
-    (next?.holder != null &&
-      arePodsOfDifferentDeployments(guessPodFromHolderIdentity(lock, next.holder), pod));
+    (next?.holder != null && differInDeployment(guessHolderPod(lock, next.holder), pod));
   if (next || vacantMs === null) return { abandonment: null, isBlocked: false, mayBeUninstalled };
 
   // The pods of a removed workload keep running and failing for a while, so only their later requests show that the lock is still needed.
   // Those of another workload show it at any time.
   const endedMs = Math.max(atMs + leaseMs + graceMs, lingersUntilMs);
   const candidates = [facts('failed', lock), facts('stands', lock)]
-    .flatMap((list) => list.near(Infinity, nearMax).flatMap(candidatePodFromDiagnosisFact))
-    .filter((each) => each.atMs > endedMs || arePodsOfDifferentDeployments(each.pod, pod));
+    .flatMap((list) => list.near(Infinity, nearMax).flatMap(candidateFromFact))
+    .filter((each) => each.atMs > endedMs || differInDeployment(each.pod, pod));
   const failing = candidates.filter(({ did }) => did === 'failed');
   const sinceMs = Math.max(atMs, vacantMs - backOffMs);
   const signs = {
-    isAskedFor: isLockWantedByCandidate(candidates, sinceMs),
+    isAskedFor: isLockWanted(candidates, sinceMs),
     wasUndisturbed:
       !deletion &&
       !probeKill &&
@@ -394,7 +383,7 @@ function demandEvidence(
   };
   return {
     abandonment: whyAbandoned(loss, facts, signs),
-    isBlocked: isLockWantedByCandidate(failing, sinceMs),
+    isBlocked: isLockWanted(failing, sinceMs),
     mayBeUninstalled,
   };
 }

@@ -3,8 +3,8 @@
  *
  * INVARIANT: each cause needs evidence of its own. None is inferred from the absence of others, and the answer in doubt is `Unknown`.
  */
-import { identityContainsPodName } from '../../core/pod-names.ts';
-import { isLeaseLiveAtAge, leaseExpiryToleranceMs } from '../history/term.ts';
+import { containsPodName } from '../../core/pod-names.ts';
+import { isLiveAtAge, leaseExpiryToleranceMs } from '../history/term.ts';
 import { isReleasePrompt, earliest, mayHaveReleased, type Circumstances } from './circumstances.ts';
 import type { LockLossCause } from './evidence.ts';
 import {
@@ -15,8 +15,8 @@ import {
   isUnanswered,
   wasDownForOthers,
 } from './failed-requests.ts';
-import { wasRejectedForDuplicateIdentity } from './failure.ts';
-import { slowEtcdReadThresholdMs, wasRequestDelayedInApiServer } from './meanwhile.ts';
+import { isSecondPodRejection } from './failure.ts';
+import { slowReadMs, wasDelayedInServer } from './meanwhile.ts';
 import { roundingMs } from './timing.ts';
 
 type Found = LockLossCause | null;
@@ -83,7 +83,7 @@ export function rootCauseOf(around: Circumstances): LockLossCause {
 
 function isSecondPod({ failures }: Circumstances): boolean {
   const last = failures.findLast(({ error }) => error === 'admission');
-  return last !== undefined && wasRejectedForDuplicateIdentity(last);
+  return last !== undefined && isSecondPodRejection(last);
 }
 
 function sharedIdentity(around: Circumstances): Found {
@@ -115,9 +115,9 @@ function wasEmptiedAndTaken({ loss, leaseMs, dueMs, deletion }: Circumstances): 
   if (!next || releasedMs === null || next.holder === holder || releaser === 'lockwarden' || deletion)
     return false;
   const isReleaser = (identity: string | null) =>
-    releaserPod !== null && identityContainsPodName(identity ?? '', releaserPod);
+    releaserPod !== null && containsPodName(identity ?? '', releaserPod);
   const isForeign = releaser !== null || (isReleaser(next.holder) && !isReleaser(holder));
-  return isForeign && releasedMs <= (dueMs ?? Infinity) && isLeaseLiveAtAge(next.atMs - atMs, leaseMs);
+  return isForeign && releasedMs <= (dueMs ?? Infinity) && isLiveAtAge(next.atMs - atMs, leaseMs);
 }
 
 /** Nobody knows who sent a release that bypassed the webhook. It was somebody else if the holder led on until it found the lock taken. */
@@ -129,7 +129,7 @@ function bypassedRelease({ bypass, loss, deletion }: Circumstances): Found {
 function forcedRelease({ loss, leaseMs }: Circumstances): Found {
   const { releaseNote, releasedMs, isLastRenewal, atMs } = loss;
   if (releaseNote === undefined || releasedMs === null || !isLastRenewal) return null;
-  return isLeaseLiveAtAge(releasedMs - atMs, leaseMs) ? 'TakenEarly' : null;
+  return isLiveAtAge(releasedMs - atMs, leaseMs) ? 'TakenEarly' : null;
 }
 
 function handover({ loss, leaseMs, deletion, probeKill }: Circumstances): Found {
@@ -181,7 +181,7 @@ function failedRequests(around: Circumstances): Found {
 /** A probe is blamed only if no renewal had failed before the kubelet killed the container. */
 function failedProbe({ probeKill, failures, meanwhile }: Circumstances): Found {
   if (!probeKill || failures.some(({ atMs }) => atMs < probeKill.atMs)) return null;
-  return meanwhile?.server && wasRequestDelayedInApiServer(meanwhile.server) ? null : 'ProbeFailed';
+  return meanwhile?.server && wasDelayedInServer(meanwhile.server) ? null : 'ProbeFailed';
 }
 
 function containerEnd({ end, loss, dueMs, leaseMs, deletion, isKilledNearDeletion }: Circumstances): Found {
@@ -210,10 +210,10 @@ function heldUp({ meanwhile, failures, loss, end }: Circumstances): Found {
   const { answerMs, peers, server } = meanwhile;
   const timeouts = failures.filter(isUnanswered);
   const hasTimedOut = timeouts.length > 0 || (!loss.isLogged && end?.isKilled === false);
-  if (answerMs >= slowEtcdReadThresholdMs) {
+  if (answerMs >= slowReadMs) {
     // Slow reads may be a problem of that replica alone, unless the holder timed out too, or the replica could still read the /debug
     // endpoints while other clients were delayed.
-    const isShared = server && (wasRequestDelayedInApiServer(server) || peers.late > peers.onTime);
+    const isShared = server && (wasDelayedInServer(server) || peers.late > peers.onTime);
     return hasTimedOut || isShared ? 'ControlPlaneUnavailable' : null;
   }
   if (server && server.writeMs > 0) return 'BlockedByAdmission';
@@ -283,7 +283,7 @@ function hasStalled(around: Circumstances): boolean {
 
 /** Whether the holder's requests timed out without reaching the API server, and only its node was affected. */
 function neverArrived({ meanwhile, failures }: Circumstances): boolean {
-  if (!meanwhile?.server || meanwhile.answerMs >= slowEtcdReadThresholdMs) return false;
+  if (!meanwhile?.server || meanwhile.answerMs >= slowReadMs) return false;
   const { late, areLateOnNode } = meanwhile.peers;
   // A read that timed out also points to the holder's network, because admission never delays reads.
   return (
@@ -292,15 +292,13 @@ function neverArrived({ meanwhile, failures }: Circumstances): boolean {
 }
 
 /** How long a free lock may stay without a leader. A new candidate first waits for a whole lease, and then tries again. */
-export function allowedLeaderlessTimeMs(leaseMs: number): number {
+export function leaderlessMaxMs(leaseMs: number): number {
   return Math.max(10_000, Math.min(leaseMs, 120_000) + 5_000);
 }
 
 /** By when a working candidate should have taken a lock that expired or was released. */
 export function takeoverDueMs({ loss, leaseMs, outage }: Circumstances): number {
-  return (
-    Math.max(loss.releasedMs ?? loss.atMs + leaseMs, outage?.toMs ?? 0) + allowedLeaderlessTimeMs(leaseMs)
-  );
+  return Math.max(loss.releasedMs ?? loss.atMs + leaseMs, outage?.toMs ?? 0) + leaderlessMaxMs(leaseMs);
 }
 
 /** LIMIT: an older failure explains nothing. Candidates retry within half a minute, and lockwarden logs repeats with a delay. */

@@ -3,7 +3,7 @@
  *
  * INVARIANT: commands, Events and gauges all get this answer from `whyAbandoned`, and differ only in the facts that they have.
  */
-import { hasWorkloadMovedToOtherLock, workloadKeyFromPodName } from './abandoned.ts';
+import { hasWorkloadMoved, guessWorkloadKey } from './abandoned.ts';
 import type { DiagnosisFactOfKind as Fact, LockLoss } from './evidence.ts';
 import type { FactIndex } from './fact-index.ts';
 
@@ -26,7 +26,7 @@ interface Signs {
 /** Null if somebody wants to lead, or if nobody has looked for pods that might. */
 export function whyAbandoned(loss: LockLoss, facts: FactIndex, signs: Signs): string | null {
   if (signs.isAskedFor) return null;
-  const key = workloadKeyFromPodName(loss.pod) ?? '';
+  const key = guessWorkloadKey(loss.pod) ?? '';
   const workload = `the workload ${key.slice(key.indexOf('/') + 1)}`;
   const other = facts('holds', key)
     .near(Infinity, holdingsMax)
@@ -47,9 +47,7 @@ export function replacesLock(holding: Fact<'holds'>, loss: LockLoss, runsOn = fa
   if (holding.lock === loss.lock) return false;
   const nameOf = (lock: string) => lock.slice(lock.indexOf('/'));
   const isSuperseded = !loss.isElection || isOld(loss) || nameOf(holding.lock) === nameOf(loss.lock);
-  return (
-    (isSuperseded && holding.seenMs === undefined) || (!runsOn && hasWorkloadMovedToOtherLock(holding, loss))
-  );
+  return (isSuperseded && holding.seenMs === undefined) || (!runsOn && hasWorkloadMoved(holding, loss));
 }
 
 export function isOld({ atMs, vacantMs }: LockLoss): boolean {

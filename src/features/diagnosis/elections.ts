@@ -1,15 +1,15 @@
 /** Tells elections from Leases with another purpose, and reads what a lock object reveals about its past holders. */
 import { describeLock, type LockRef, type LockState } from '../../core/lock.ts';
-import { serverTimeOfLastRenewal, lockRecordOf } from '../../core/stamps.ts';
+import { lastRenewalStamp, lockRecordOf } from '../../core/stamps.ts';
 import { builtInSettings, isExcludedNamespace, nodeLeaseNamespace } from '../../policy/built-in.ts';
 import { isKubectlOrLockwarden } from '../history/event.ts';
 import { leaseExpiryToleranceMs } from '../history/term.ts';
-import { truncatedIdentity, lockLossWithDefaults, type DiagnosisEvidence } from './evidence.ts';
-import { guessPodFromHolderIdentity } from './pod-facts.ts';
+import { truncatedIdentity, newLoss, type DiagnosisEvidence } from './evidence.ts';
+import { guessHolderPod } from './pod-facts.ts';
 import { roundingMs } from './timing.ts';
 
 /** SOURCE: https://kubernetes.io/docs/concepts/architecture/leases/ */
-export function isNodeOrApiServerLease({ namespace, name }: Pick<LockRef, 'namespace' | 'name'>): boolean {
+export function isSystemLease({ namespace, name }: Pick<LockRef, 'namespace' | 'name'>): boolean {
   return (
     namespace === nodeLeaseNamespace || (namespace === 'kube-system' && /^(kube-)?apiserver-/.test(name))
   );
@@ -19,19 +19,19 @@ export function isNodeOrApiServerLease({ namespace, name }: Pick<LockRef, 'names
  * True also for the control plane's locks, whose writes lockwarden does not check. False for lockwarden's own, which it reports separately.
  */
 export function mayBeElectionLock(lock: LockRef, ownNamespace: string): boolean {
-  if (isNodeOrApiServerLease(lock)) return false;
+  if (isSystemLease(lock)) return false;
   return isExcludedNamespace(lock.namespace) || builtInSettings(lock, ownNamespace) !== null;
 }
 
 /** Adds the holder's acquisition, and a loss if the lock is free or has expired at `nowMs`. */
-export function addEvidenceFromLockObject(
+export function addLockEvidence(
   evidence: DiagnosisEvidence,
   ref: LockRef,
   state: LockState,
   nowMs: number,
 ): void {
   const record = lockRecordOf(state);
-  const stamp = serverTimeOfLastRenewal(state);
+  const stamp = lastRenewalStamp(state);
   if (record === null || stamp === null) return;
   const { leaseDurationMs: leaseMs, transitions } = record;
   const holder = truncatedIdentity(record.holder);
@@ -45,13 +45,13 @@ export function addEvidenceFromLockObject(
     );
     const ending = byOutsider ? 'freed' : 'released';
     if (acquiredMs !== null)
-      evidence.losses.push(lockLossWithDefaults({ lock, ending, atMs, releasedMs: atMs, vacantMs: nowMs }));
+      evidence.losses.push(newLoss({ lock, ending, atMs, releasedMs: atMs, vacantMs: nowMs }));
     return;
   }
   if (leaseMs === null) return;
   // Some clients write both times anew with each write, so they must be a second apart to show a renewal.
   const isElection = acquiredMs !== null && renewedMs !== null && renewedMs - acquiredMs >= roundingMs;
-  const pod = guessPodFromHolderIdentity(lock, holder);
+  const pod = guessHolderPod(lock, holder);
   if (isElection && !isClockOff) {
     evidence.acquisitions.push({
       lock,
@@ -63,12 +63,9 @@ export function addEvidenceFromLockObject(
       isLogged: false,
     });
     const replaced = { lock, atMs: acquiredMs, leaseMs, isElection, next: { holder, atMs: acquiredMs } };
-    if ((transitions ?? 0) > 0)
-      evidence.losses.push(lockLossWithDefaults({ ...replaced, ending: 'replaced' }));
+    if ((transitions ?? 0) > 0) evidence.losses.push(newLoss({ ...replaced, ending: 'replaced' }));
   }
   if (nowMs - atMs <= leaseMs + leaseExpiryToleranceMs) return;
   const known = { lock, holder, leaseMs, atMs, heldMs: atMs, isElection, isClockOff };
-  evidence.losses.push(
-    lockLossWithDefaults({ ...known, ending: 'expired', isLastRenewal: true, vacantMs: nowMs }),
-  );
+  evidence.losses.push(newLoss({ ...known, ending: 'expired', isLastRenewal: true, vacantMs: nowMs }));
 }

@@ -2,22 +2,13 @@
 import type { CoreEvent } from '../../kube-client/objects.ts';
 import { parseJson } from '../../core/locks/json.ts';
 import { printable } from '../../text/print/text.ts';
-import { webhookBypassEventAnnotation, parseWebhookBypass } from '../bypasses/bypass.ts';
-import { sharedIdentityEvidenceAnnotation, sharedIdentityEventReason } from './shared-identity.ts';
-import {
-  lockLossWithDefaults,
-  lockLossSchema,
-  evidenceTextMaxLength,
-  type DiagnosisEvidence,
-} from './evidence.ts';
-import { addLockLossToEvidence, lockLossEventAnnotation, parseLockLossWithFacts } from './incident-record.ts';
-import {
-  parseOptionalTimestampMs,
-  guessPodFromHolderIdentity,
-  defaultTerminationGracePeriodMs,
-} from './pod-facts.ts';
+import { bypassAnnotation, parseBypass } from '../bypasses/bypass.ts';
+import { sharingAnnotation, sharedIdentityReason } from './shared-identity.ts';
+import { newLoss, lockLossSchema, evidenceLengthMax, type DiagnosisEvidence } from './evidence.ts';
+import { addLossEvidence, incidentAnnotation, parseLossWithFacts } from './incident-record.ts';
+import { parseOptionalTimestampMs, guessHolderPod, defaultGraceMs } from './pod-facts.ts';
 
-export function addEvidenceFromKubernetesEvent(
+export function addEventEvidence(
   evidence: DiagnosisEvidence,
   event: CoreEvent,
   isGone: (uid: string) => boolean = () => false,
@@ -26,13 +17,9 @@ export function addEvidenceFromKubernetesEvent(
   // A user who may write Events in one namespace must not be able to make up incidents about objects in another.
   if (namespace !== (event.metadata?.namespace ?? '')) return;
   const lock = `${kind.toLowerCase()}/${namespace}/${name}`;
-  const observed = parseLockLossWithFacts(
-    parseJson(event.metadata?.annotations?.[lockLossEventAnnotation] ?? ''),
-  );
-  if (observed?.loss.lock === lock) addLockLossToEvidence(evidence, observed);
-  const bypass = parseWebhookBypass(
-    parseJson(event.metadata?.annotations?.[webhookBypassEventAnnotation] ?? ''),
-  );
+  const observed = parseLossWithFacts(parseJson(event.metadata?.annotations?.[incidentAnnotation] ?? ''));
+  if (observed?.loss.lock === lock) addLossEvidence(evidence, observed);
+  const bypass = parseBypass(parseJson(event.metadata?.annotations?.[bypassAnnotation] ?? ''));
   if (bypass?.lock === lock) evidence.facts.push({ kind: 'bypass', ...bypass });
 
   const { reason, message = '' } = event;
@@ -40,32 +27,29 @@ export function addEvidenceFromKubernetesEvent(
   if (atMs === null) return;
   // SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/resourcelock/leaselock.go (RecordEvent)
   if (reason === 'LeaderElection' && kind === 'Lease' && message.endsWith(' became leader')) {
-    const holder = printable(message.slice(0, -' became leader'.length), evidenceTextMaxLength);
-    const pod = guessPodFromHolderIdentity(lock, holder);
+    const holder = printable(message.slice(0, -' became leader'.length), evidenceLengthMax);
+    const pod = guessHolderPod(lock, holder);
     evidence.acquisitions.push({ lock, atMs, holder, pod, isElection: true, isLogged: false });
   }
   if (reason === 'LockReleased' && lockLossSchema.shape.lock.safeParse(lock).success) {
-    const releaseNote = printable(message, evidenceTextMaxLength);
+    const releaseNote = printable(message, evidenceLengthMax);
     const release = { releasedMs: atMs, releaser: 'lockwarden', releaseNote } as const;
-    evidence.losses.push(lockLossWithDefaults({ lock, ending: 'freed', atMs, ...release }));
+    evidence.losses.push(newLoss({ lock, ending: 'freed', atMs, ...release }));
   }
   if (kind === 'Pod') addStop(evidence, event, atMs, isGone(uid));
 }
 
 /** The loss is dated at the last time that a replica observed the sharing. */
-export function addSharedIdentityFromEvent({ losses }: DiagnosisEvidence, event: CoreEvent): void {
+export function addSharingEvidence({ losses }: DiagnosisEvidence, event: CoreEvent): void {
   const { kind = '', namespace = '', name = '' } = event.involvedObject ?? {};
-  const sharing = printable(
-    event.metadata?.annotations?.[sharedIdentityEvidenceAnnotation] ?? '',
-    evidenceTextMaxLength,
-  );
+  const sharing = printable(event.metadata?.annotations?.[sharingAnnotation] ?? '', evidenceLengthMax);
   const atMs =
     parseOptionalTimestampMs(event.series?.lastObservedTime) ?? parseOptionalTimestampMs(event.eventTime);
-  if (event.reason !== sharedIdentityEventReason || sharing === '' || atMs === null) return;
+  if (event.reason !== sharedIdentityReason || sharing === '' || atMs === null) return;
   if (namespace !== (event.metadata?.namespace ?? '')) return;
   const lock = `${kind.toLowerCase()}/${namespace}/${name}`;
   if (lockLossSchema.shape.lock.safeParse(lock).success)
-    losses.push(lockLossWithDefaults({ lock, ending: 'shared', atMs, sharing, isElection: true }));
+    losses.push(newLoss({ lock, ending: 'shared', atMs, sharing, isElection: true }));
 }
 
 /**
@@ -73,7 +57,7 @@ export function addSharedIdentityFromEvent({ losses }: DiagnosisEvidence, event:
  * SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/kuberuntime/kuberuntime_container.go (killContainer)
  */
 function addStop({ facts }: DiagnosisEvidence, event: CoreEvent, atMs: number, isGone: boolean): void {
-  const [reason, message] = [event.reason, printable(event.message ?? '', evidenceTextMaxLength)];
+  const [reason, message] = [event.reason, printable(event.message ?? '', evidenceLengthMax)];
   const pod = `${event.involvedObject?.namespace ?? ''}/${event.involvedObject?.name ?? ''}`;
   if (reason === 'Killing' && /failed (?:liveness|startup) probe/.test(message)) {
     // Kubernetes merges repeated kills into one Event, which dates only the first and the last.
@@ -87,7 +71,7 @@ function addStop({ facts }: DiagnosisEvidence, event: CoreEvent, atMs: number, i
   }
   // The kubelet also says "Stopping container" when it restarts a container, so that shows a deletion only if the pod is gone.
   const isDeleted = isGone && reason === 'Killing' && message.startsWith('Stopping container');
-  const period = { fromMs: atMs - 1_000, toMs: atMs + defaultTerminationGracePeriodMs };
+  const period = { fromMs: atMs - 1_000, toMs: atMs + defaultGraceMs };
   if (isDeleted || reason === 'Evicted')
     facts.push({ kind: 'deleted', pod, reason: isDeleted ? '' : reason, ...period });
 }

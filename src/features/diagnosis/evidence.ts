@@ -10,8 +10,8 @@ import { z } from 'zod';
 import { lockKindPatterns } from '../../core/kind-names.ts';
 import type { Lockout } from '../lockouts/lockout.ts';
 import { printable } from '../../text/print/text.ts';
-import { webhookBypassSchema } from '../bypasses/bypass.ts';
-import { isPlaceholderLogTimestamp, roundingMs } from './timing.ts';
+import { bypassSchema } from '../bypasses/bypass.ts';
+import { isUndated, roundingMs } from './timing.ts';
 
 export const lockLossCauses = [
   'Released',
@@ -40,9 +40,9 @@ export const lockLossCauses = [
 export type LockLossCause = (typeof lockLossCauses)[number];
 
 /** LIMIT: enough for a namespace and a name, or for an error of the API server. */
-export const evidenceTextMaxLength = 400;
+export const evidenceLengthMax = 400;
 
-const text = z.string().transform((each) => printable(each, evidenceTextMaxLength));
+const text = z.string().transform((each) => printable(each, evidenceLengthMax));
 /** LIMIT: up to the year 9999, so that every time can be printed as a date. */
 const ms = z.number().min(0).max(253_402_300_799_000);
 
@@ -149,9 +149,7 @@ export const lockLossSchema = z.object({
 export type LockLoss = Readonly<z.infer<typeof lockLossSchema>>;
 
 /** Truncates the identities, because any tenant can make them arbitrarily long. */
-export function lockLossWithDefaults(
-  known: Pick<LockLoss, 'lock' | 'ending' | 'atMs'> & Partial<LockLoss>,
-): LockLoss {
+export function newLoss(known: Pick<LockLoss, 'lock' | 'ending' | 'atMs'> & Partial<LockLoss>): LockLoss {
   const { holder = null, next = null } = known;
   return {
     pod: null,
@@ -176,16 +174,12 @@ export function lockLossWithDefaults(
 }
 
 /** A running leader gives up before its lease expires, so such a holder was frozen, or its lock was stolen. */
-export function hasGivenUpOnlyAfterTakeover({ gaveUpMs, next }: LockLoss): boolean {
-  return (
-    gaveUpMs !== null &&
-    !isPlaceholderLogTimestamp(gaveUpMs) &&
-    gaveUpMs > (next?.atMs ?? Infinity) + roundingMs
-  );
+export function gaveUpAfterTakeover({ gaveUpMs, next }: LockLoss): boolean {
+  return gaveUpMs !== null && !isUndated(gaveUpMs) && gaveUpMs > (next?.atMs ?? Infinity) + roundingMs;
 }
 
 export function truncatedIdentity(holder: string | null): string | null {
-  return holder && printable(holder, evidenceTextMaxLength);
+  return holder && printable(holder, evidenceLengthMax);
 }
 
 export const diagnosisFactSchema = z.discriminatedUnion('kind', [
@@ -241,7 +235,7 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
    * A write ended an unexpired lease although no replica had allowed it. Only the CLI produces this, because an older CLI could not parse
    * it in a replica's log or Event.
    */
-  webhookBypassSchema.extend({ kind: z.literal('bypass') }),
+  bypassSchema.extend({ kind: z.literal('bypass') }),
   /** The kubelet began to kill a container, because its liveness or startup probe had failed. */
   z.object({ kind: z.literal('probeKill'), atMs: ms, pod: text, message: text }),
   /** The control plane's health, as a replica measured it while the renewal of `lock` was late (see meanwhile.ts). */
@@ -303,9 +297,7 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
 export type DiagnosisFact = Readonly<z.infer<typeof diagnosisFactSchema>>;
 export type DiagnosisFactOfKind<Kind extends DiagnosisFact['kind']> = Extract<DiagnosisFact, { kind: Kind }>;
 
-export function isFailedRequestOrWaitingFact(
-  fact: DiagnosisFact,
-): fact is DiagnosisFactOfKind<'failed' | 'stands'> {
+export function isCandidateFact(fact: DiagnosisFact): fact is DiagnosisFactOfKind<'failed' | 'stands'> {
   return fact.kind === 'failed' || fact.kind === 'stands';
 }
 
@@ -339,10 +331,7 @@ export type HolderPodFinder = (
 } | null;
 
 /** A lockout, in which lockwarden rejects candidates while nobody leads, as one replica or one candidate's log reports it. */
-export interface ObservedCandidateLockout extends Pick<
-  Lockout,
-  'lock' | 'reason' | 'isReleasable' | 'refusedAtMs'
-> {
+export interface ObservedLockout extends Pick<Lockout, 'lock' | 'reason' | 'isReleasable' | 'refusedAtMs'> {
   readonly sinceMs: number;
   /** The last renewal before the lockout, if it is known. */
   readonly renewedAtMs?: number | undefined;
@@ -357,11 +346,11 @@ export interface DiagnosisEvidence {
   readonly losses: LockLoss[];
   readonly facts: DiagnosisFact[];
   readonly acquisitions: LockAcquisition[];
-  lockouts?: ObservedCandidateLockout[];
+  lockouts?: ObservedLockout[];
   /** Absent unless the evidence was read from a cluster. */
   findPod?: HolderPodFinder;
 }
 
-export function emptyDiagnosisEvidence(): DiagnosisEvidence {
+export function emptyEvidence(): DiagnosisEvidence {
   return { losses: [], facts: [], acquisitions: [] };
 }

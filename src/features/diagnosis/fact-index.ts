@@ -1,4 +1,4 @@
-import { mergeOverlappingPeriods } from '../summary/coverage.ts';
+import { mergePeriods } from '../summary/coverage.ts';
 import type { DiagnosisFact, DiagnosisFactOfKind } from './evidence.ts';
 import { TimeSortedList } from './timing.ts';
 
@@ -11,9 +11,11 @@ export type FactIndex = <Kind extends DiagnosisFact['kind']>(
 export function indexFacts(facts: readonly DiagnosisFact[]): FactIndex {
   const served = facts.filter((fact) => fact.kind === 'served');
   const mergeServed = (isAudited: boolean) =>
-    mergeOverlappingPeriods(served.filter((each) => each.isAudited === isAudited)).map(
-      (period): DiagnosisFact => ({ kind: 'served', isAudited, ...period }),
-    );
+    mergePeriods(served.filter((each) => each.isAudited === isAudited)).map((period): DiagnosisFact => ({
+      kind: 'served',
+      isAudited,
+      ...period,
+    }));
   // An outage is reported again with every lock that was lost in it.
   const outages = facts.filter((fact) => fact.kind === 'outage');
   const all = [

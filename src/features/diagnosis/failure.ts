@@ -19,15 +19,15 @@ const admitter =
   /(?:admission webhook|failed calling webhook) \\{0,7}"{1,2}([^"\\]+)|ValidatingAdmissionPolicy '([^']+)'/;
 
 /** These rejections by lockwarden protect a healthy holder, so they do not count as failures. */
-export const holderProtectingRejectionReasons: readonly string[] = [
+export const protectiveReasons: readonly string[] = [
   'PrematureTakeover',
   'PrematureRecreation',
   'ForeignRelease',
   'ForeignRenewal',
 ];
-const protectsHolder = new RegExp(holderProtectingRejectionReasons.join('|'));
+const protectsHolder = new RegExp(protectiveReasons.join('|'));
 
-export const connectFailureMessagePattern =
+export const connectFailurePattern =
   /dial tcp|no route to host|network is unreachable|no such host|UnknownHost|connect timed out|ConnectTimeout|NewConnectionError|dns error/i;
 
 /** The first match wins. Errors of webhooks and etcd come first, because they quote connection errors of their own. */
@@ -96,7 +96,7 @@ const patterns: readonly (readonly [LockRequestErrorKind | null, RegExp])[] = [
     'noAnswer',
     /Exceeded retry deadline|Connection (?:broken|aborted)|RemoteDisconnected|Max retries exceeded|No more API server nodes/,
   ],
-  ['noAnswer', connectFailureMessagePattern],
+  ['noAnswer', connectFailurePattern],
 ];
 
 const byStatus: Readonly<Partial<Record<number, LockRequestErrorKind>>> = {
@@ -112,7 +112,7 @@ const byStatus: Readonly<Partial<Record<number, LockRequestErrorKind>>> = {
  * Null if lockwarden rightly protected the holder. If the message is not recognised, the HTTP status decides, because some clients log only
  * that.
  */
-export function classifyLockRequestError(
+export function classifyRequestError(
   message: string,
   status = statusIn(message),
 ): LockRequestErrorKind | null {
@@ -137,7 +137,7 @@ export function isPermanentError(kind: LockRequestErrorKind | null): boolean {
 }
 
 /** SOURCE: core/second-pod.ts */
-export function wasRejectedForDuplicateIdentity({ message }: DiagnosisFactOfKind<'failed'>): boolean {
+export function isSecondPodRejection({ message }: DiagnosisFactOfKind<'failed'>): boolean {
   return message.includes('two pods go by one identity');
 }
 
@@ -150,7 +150,7 @@ export function isTransientFailure({ error, message }: DiagnosisFactOfKind<'fail
 }
 
 /** `the webhook NAME` or `the admission policy NAME`; null if the error names neither. */
-export function webhookOrPolicyNamedInError(message: string): string | null {
+export function admitterNamedIn(message: string): string | null {
   const [, webhook, policy] = admitter.exec(message) ?? [];
   if (webhook !== undefined) return `the webhook ${webhook}`;
   return policy === undefined ? null : `the admission policy ${policy}`;

@@ -1,29 +1,29 @@
 /** Finds the pods that could take a lock after its last holder. Pure. */
 import type { Pod } from '../../kube-client/objects.ts';
-import { arePodsOfDifferentReplicaSets, workloadKeyFromPodName } from './abandoned.ts';
+import { differInReplicaSet, guessWorkloadKey } from './abandoned.ts';
 import { isOld } from './demand.ts';
 import type { DiagnosisFactOfKind as Fact, LockLoss } from './evidence.ts';
-import { findLeaderElectFlagInPod } from './remedy/election-flags.ts';
+import { findElectionFlag } from './remedy/election-flags.ts';
 import { namespacedPodName } from './pod-facts.ts';
 import { roundingMs } from './timing.ts';
 
 /** Whether a pod runs the program that held the lock. Both are named as `NAMESPACE/NAME`. */
 export function isHeir(pod: string, loss: LockLoss): boolean {
   if (pod === loss.pod) return true;
-  const workload = workloadKeyFromPodName(loss.pod);
-  if (workload === null || workload !== workloadKeyFromPodName(pod)) return false;
-  return !isOld(loss) || !arePodsOfDifferentReplicaSets(pod, loss.pod ?? '');
+  const workload = guessWorkloadKey(loss.pod);
+  if (workload === null || workload !== guessWorkloadKey(pod)) return false;
+  return !isOld(loss) || !differInReplicaSet(pod, loss.pod ?? '');
 }
 
 /** `only` is the pod itself if there is just one, because a single replica may have turned its election off. */
 export function candidatesFact(loss: LockLoss, count: number, only: Pod | null): Fact<'candidates'> {
-  const isOff = only !== null && mayHaveChanged(only, loss) && findLeaderElectFlagInPod(only)?.isOn === false;
+  const isOff = only !== null && mayHaveChanged(only, loss) && findElectionFlag(only)?.isOn === false;
   return { kind: 'candidates', lock: loss.lock, atMs: loss.vacantMs ?? loss.atMs, count: isOff ? 0 : count };
 }
 
 /** A flag that the holder had too is about another election. */
 function mayHaveChanged(pod: Pod, loss: LockLoss): boolean {
-  return workloadKeyFromPodName(loss.pod)?.startsWith('Deployment/')
-    ? arePodsOfDifferentReplicaSets(namespacedPodName(pod), loss.pod ?? '')
+  return guessWorkloadKey(loss.pod)?.startsWith('Deployment/')
+    ? differInReplicaSet(namespacedPodName(pod), loss.pod ?? '')
     : Date.parse(pod.metadata?.creationTimestamp ?? '') > loss.atMs - roundingMs;
 }

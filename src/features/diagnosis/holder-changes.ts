@@ -3,8 +3,8 @@
  * CLI reads these Events, because the lock object shows only its current holder.
  */
 
-export const lockFlappingEventReason = 'LockFlapping';
+export const flappingReason = 'LockFlapping';
 
-export const twoWorkloadsOneLockEventReason = 'TwoWorkloads';
+export const twoWorkloadsReason = 'TwoWorkloads';
 /** Has the `NAMESPACE/NAME` of the pod that held the lock before another workload took it. */
-export const formerHolderPodAnnotation = 'lockwarden.dev/former-pod';
+export const formerPodAnnotation = 'lockwarden.dev/former-pod';

@@ -19,15 +19,15 @@ import { slowFailoverWarning } from './remedy/durations.ts';
 export const leaderLostLogMessage = 'lock lost its leader';
 /** Logged only for a lock that the replica has reported as having no leader. */
 export const leaderRegainedLogMessage = 'lock has a leader again';
-export const lockLossEventAnnotation = 'lockwarden.dev/incident';
+export const incidentAnnotation = 'lockwarden.dev/incident';
 
-export interface LockLossWithFacts {
+export interface LossWithFacts {
   readonly loss: LockLoss;
   readonly facts: readonly DiagnosisFact[];
 }
 
 /** All fields except `time`. They are not nested, so that log stores can index them. */
-export function leaderLostLogFields(incident: LockLossIncident, observed: LockLossWithFacts): object {
+export function leaderLostLogFields(incident: LockLossIncident, observed: LossWithFacts): object {
   const { lock, cause, time: since, holder, pod, nextHolder, leaderlessMs, ongoing, abandoned } = incident;
   const advice = adviceOf(incident);
   const fields = { lock, cause, since, holder, pod, nextHolder, leaderlessMs, ongoing };
@@ -50,9 +50,9 @@ export function leaderRegainedLogFields(loss: LockLoss): object {
 }
 
 /** All replicas pass the same `id` for the same loss, so that only one creates the Event. */
-export function kubernetesEventForLockLoss(
+export function incidentEvent(
   incident: LockLossIncident,
-  observed: LockLossWithFacts,
+  observed: LossWithFacts,
   lock: LockRef & { readonly uid: string },
   id: string,
 ): EventContent {
@@ -71,7 +71,7 @@ export function kubernetesEventForLockLoss(
     action: 'Diagnose',
     note: truncateEventNote(note),
     id,
-    annotations: { [lockLossEventAnnotation]: JSON.stringify(observed) },
+    annotations: { [incidentAnnotation]: JSON.stringify(observed) },
   };
 }
 
@@ -82,15 +82,12 @@ const observedSchema = z.object({
 });
 
 /** Parses the `observed` field of a log line, or an Event's annotation. Null if it is not valid. */
-export function parseLockLossWithFacts(value: unknown): LockLossWithFacts | null {
+export function parseLossWithFacts(value: unknown): LossWithFacts | null {
   const { data } = observedSchema.safeParse(value);
   return data === undefined ? null : { loss: data.loss, facts: data.facts.filter((each) => each !== null) };
 }
 
-export function addLockLossToEvidence(
-  { losses, facts }: DiagnosisEvidence,
-  observed: LockLossWithFacts,
-): void {
+export function addLossEvidence({ losses, facts }: DiagnosisEvidence, observed: LossWithFacts): void {
   const seenMs = observed.loss.vacantMs ?? observed.loss.atMs;
   losses.push(observed.loss);
   for (const fact of observed.facts) facts.push(fact.kind === 'holds' ? { ...fact, seenMs } : fact);

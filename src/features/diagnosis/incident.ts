@@ -1,11 +1,11 @@
 /** Turns evidence into incidents. An incident reports one lost lock, with its cause, evidence and advice in words. Pure. */
-import { webhookBypassAdvice } from '../bypasses/bypass.ts';
-import { adviceByLockLossCause, blockerOf, mayBeAuditGap } from './advice.ts';
-import { lockLossesFromWebhookBypasses } from './bypassed-losses.ts';
+import { bypassAdvice } from '../bypasses/bypass.ts';
+import { adviceByCause, blockerOf, mayBeAuditGap } from './advice.ts';
+import { lossesFromBypasses } from './bypassed-losses.ts';
 import { circumstancesOf, earliest, type Circumstances } from './circumstances.ts';
 import { causesOfLockLoss, rootCauseOf } from './classify.ts';
 import {
-  hasGivenUpOnlyAfterTakeover,
+  gaveUpAfterTakeover,
   type DiagnosisEvidence,
   type DiagnosisFact,
   type DiagnosisFactOfKind,
@@ -14,12 +14,12 @@ import {
 } from './evidence.ts';
 import { indexFacts } from './fact-index.ts';
 import { causeProvenBy, clearestFailure, errorBehindTimeouts, isUnanswered } from './failed-requests.ts';
-import { evidenceWithPodNamesCorrected, GuessedPodNameVerifier } from './known-pods.ts';
-import { evidenceWithLockNamesCompleted } from './lock-names.ts';
-import { mergeDuplicateLockLosses } from './merge.ts';
-import { remedyForLockLoss, type ClusterLookupsForRemedy, type LockLossRemedy } from './remedy/remedy.ts';
-import { describeLockLossEvidence, formatDiagnosisDuration } from './sentences.ts';
-import { isPlaceholderLogTimestamp, roundingMs, TimeSortedList } from './timing.ts';
+import { withPodsCorrected, KnownPods } from './known-pods.ts';
+import { withLocksCompleted } from './lock-names.ts';
+import { mergeLosses } from './merge.ts';
+import { remedyFor, type RemedyLookups, type LockLossRemedy } from './remedy/remedy.ts';
+import { describeLossEvidence, formatDiagnosisDuration } from './sentences.ts';
+import { isUndated, roundingMs, TimeSortedList } from './timing.ts';
 
 /** An element of `incidents` in the JSON output of `diagnose`. Times are RFC 3339; unknown values are null. */
 export interface LockLossIncident {
@@ -75,7 +75,7 @@ interface Explained {
   readonly incidents: readonly LockLossIncident[];
 }
 
-const unknownSite: ClusterLookupsForRemedy = {
+const unknownSite: RemedyLookups = {
   ownNamespace: 'lockwarden-system',
   candidateOf: () => null,
   leaseMsOf: () => null,
@@ -86,7 +86,7 @@ const plainEnds: readonly LockLossCause[] = ['Released', 'PodDeleted', 'NoCandid
 
 const iso = (ms: number) => new Date(ms).toISOString();
 
-export function lockLossIncidentsInEvidence(evidence: DiagnosisEvidence): readonly LockLossIncident[] {
+export function incidentsIn(evidence: DiagnosisEvidence): readonly LockLossIncident[] {
   return diagnoseLockLosses(evidence).incidents;
 }
 
@@ -99,13 +99,13 @@ export function diagnoseLockLosses(
   sinceMs = 0,
   site = unknownSite,
 ): LockLossDiagnosis & { readonly whyAbandoned: ReadonlyMap<string, string> } {
-  const evidence = evidenceWithPodNamesCorrected(evidenceWithLockNamesCompleted(found));
-  const pods = new GuessedPodNameVerifier(evidence);
-  const losses = mergeDuplicateLockLosses(evidence);
+  const evidence = withPodsCorrected(withLocksCompleted(found));
+  const pods = new KnownPods(evidence);
+  const losses = mergeLosses(evidence);
   const facts = withoutLastTimeouts(evidence.facts, losses);
   const index = indexFacts(facts);
   const seen = losses.map((loss) => circumstancesOf(loss, index));
-  const bypassed = lockLossesFromWebhookBypasses(facts, seen).map((loss) =>
+  const bypassed = lossesFromBypasses(facts, seen).map((loss) =>
     circumstancesOf(pods.completed(loss), index),
   );
   const explained = [...seen, ...bypassed].map((around) => ({
@@ -128,7 +128,7 @@ function withoutLastTimeouts(
   facts: readonly DiagnosisFact[],
   losses: readonly LockLoss[],
 ): readonly DiagnosisFact[] {
-  const replaced = losses.filter((loss) => loss.process !== null && hasGivenUpOnlyAfterTakeover(loss));
+  const replaced = losses.filter((loss) => loss.process !== null && gaveUpAfterTakeover(loss));
   const byProcess = Map.groupBy(replaced, ({ process }) => process);
   const isTimeout = (failure: Failure) => isUnanswered(failure) || failure.error === 'limiter';
   const isLast = ({ process, lock, atMs }: Failure) =>
@@ -188,7 +188,7 @@ function otherFailuresOf(
   const told = new Set(explained.flatMap(failuresToldBy));
   const others = [...new Set(all)]
     .filter((each) => !told.has(each) && !isRepeat(each))
-    .filter(({ atMs }) => atMs >= sinceMs || isPlaceholderLogTimestamp(atMs))
+    .filter(({ atMs }) => atMs >= sinceMs || isUndated(atMs))
     .sort((a, b) => a.atMs - b.atMs);
   return [...Map.groupBy(others, ({ lock }) => lock)].map(([lock, failures]) => ({
     lock,
@@ -243,16 +243,16 @@ function focusOn(cause: LockLossCause, around: Circumstances): Circumstances {
   return failures.length > 0 && !shows(clearestFailure(around)) ? { ...around, failures } : around;
 }
 
-function wordsOf(cause: LockLossCause, around: Circumstances, site: ClusterLookupsForRemedy) {
+function wordsOf(cause: LockLossCause, around: Circumstances, site: RemedyLookups) {
   const { loss, bypass, abandonment } = around;
-  const advice = bypass ? webhookBypassAdvice : adviceByLockLossCause[cause](around);
-  const evidence = [...describeLockLossEvidence(cause, around)];
+  const advice = bypass ? bypassAdvice : adviceByCause[cause](around);
+  const evidence = [...describeLossEvidence(cause, around)];
   const hasWorkedOn = site.hasWorkedOn?.(loss) === true;
   if (hasWorkedOn) evidence.push('The pod went on writing after it had lost the lock: see FormerLeader.');
   // Neither longer durations nor an early release would stop a pod that works without the lock, or help a lock that nobody needs.
   const isFutile = bypass !== null || abandonment !== null || hasWorkedOn;
   const isInDoubt = cause === 'ControlPlaneUnavailable' && mayBeAuditGap(around);
-  const remedy = isFutile || isInDoubt ? null : remedyForLockLoss(cause, around, site);
+  const remedy = isFutile || isInDoubt ? null : remedyFor(cause, around, site);
   return {
     group: groupOf(cause, around),
     evidence,
@@ -278,7 +278,7 @@ function stoppedLeadingMs({ loss, end, leaseMs, bypass }: Circumstances): number
   }
   // A leader that noticed the loss only after the takeover has stopped renewing at an unknown time.
   const firstMs = earliest(endedMs, gaveUpMs, end?.atMs);
-  return Number.isFinite(firstMs) && !hasGivenUpOnlyAfterTakeover(loss) ? firstMs : null;
+  return Number.isFinite(firstMs) && !gaveUpAfterTakeover(loss) ? firstMs : null;
 }
 
 function groupOf(cause: LockLossCause, around: Circumstances): string {
@@ -295,7 +295,7 @@ function withOutagesGrouped(incidents: readonly LockLossIncident[]): readonly Lo
   let [group, lastMs] = ['', -Infinity];
   return incidents.map((incident) => {
     const atMs = Date.parse(incident.time);
-    if (incident.cause !== 'ControlPlaneUnavailable' || isPlaceholderLogTimestamp(atMs)) return incident;
+    if (incident.cause !== 'ControlPlaneUnavailable' || isUndated(atMs)) return incident;
     if (atMs - lastMs > sameOutageMs) group = `the outage at ${incident.time.slice(0, 19)}Z`;
     lastMs = atMs;
     return { ...incident, group };

@@ -3,31 +3,31 @@
  * guess is accepted only if other evidence shows that pod, or if only a pod could have such a name. Pure.
  */
 import { parseLockRef } from '../../core/lock.ts';
-import { possiblePodNamesInIdentity } from '../../core/holder-pod.ts';
-import { workloadOf, identityContainsPodName } from '../../core/pod-names.ts';
+import { guessPodNames } from '../../core/holder-pod.ts';
+import { workloadOf, containsPodName } from '../../core/pod-names.ts';
 import { addOnNamespace, isAddOnLock } from '../../policy/add-ons.ts';
 import {
-  isFailedRequestOrWaitingFact,
+  isCandidateFact,
   type DiagnosisEvidence,
   type DiagnosisFactOfKind,
   type LockLoss,
   type HolderPodFinder,
 } from './evidence.ts';
 import { isLockNameIncomplete } from './lock-names.ts';
-import { guessPodFromHolderIdentity } from './pod-facts.ts';
+import { guessHolderPod } from './pod-facts.ts';
 
 type Mention = Pick<LockLoss, 'lock' | 'pod' | 'atMs'> &
   Partial<Pick<LockLoss, 'holder' | 'heldMs' | 'isPodKnown'>> &
   Pick<DiagnosisFactOfKind<'stands'>, 'process'>;
 
-export class GuessedPodNameVerifier {
+export class KnownPods {
   /** The `NAMESPACE/NAME` of every pod that the evidence shows to have existed, by its name alone. */
   readonly #byName: ReadonlyMap<string, readonly string[]>;
   readonly #find: HolderPodFinder | undefined;
 
   constructor({ facts, losses, acquisitions, findPod }: DiagnosisEvidence) {
     const ofFacts = facts.flatMap((fact) =>
-      'pod' in fact && (!isFailedRequestOrWaitingFact(fact) || !isFromFile(fact)) ? (fact.pod ?? []) : [],
+      'pod' in fact && (!isCandidateFact(fact) || !isFromFile(fact)) ? (fact.pod ?? []) : [],
     );
     const ofTerms = [...losses, ...acquisitions].flatMap((each) =>
       isGuess(each) || isFromFile(each) ? [] : (each.pod ?? []),
@@ -51,13 +51,11 @@ export class GuessedPodNameVerifier {
   ofHolder({ lock, holder = null, heldMs, atMs }: Omit<Mention, 'pod'>): string | null {
     if (holder === null) return null;
     const found = isLockNameIncomplete(lock) ? undefined : this.#find?.(lock, holder, heldMs ?? atMs);
-    const guess = guessPodFromHolderIdentity(lock, holder);
+    const guess = guessHolderPod(lock, holder);
     if (found?.told !== 'judged' && guess !== null && this.#has(guess)) return guess;
     const key = found && `${found.namespace}/${found.name}`;
     if (found?.told === 'judged' || found?.state === 'runs') return key ?? null;
-    const [elsewhere] = possiblePodNamesInIdentity(holder).flatMap(
-      (name) => this.#elsewhere(lock, name) ?? [],
-    );
+    const [elsewhere] = guessPodNames(holder).flatMap((name) => this.#elsewhere(lock, name) ?? []);
     if (elsewhere !== undefined || key !== undefined) return elsewhere ?? key ?? null;
     return guess !== null && !guess.startsWith(`${addOnNamespace}/`) && looksLikePodName(nameOf(guess), lock)
       ? guess
@@ -91,30 +89,23 @@ export class GuessedPodNameVerifier {
 /** A name such as `worker-1` may be a node's, so it counts only if the lock is named after `worker`. */
 export function looksLikePodName(name: string, lock: string): boolean {
   const workload = workloadOf(name);
-  return (
-    workload !== null && (workload.kind === 'Deployment' || identityContainsPodName(lock, workload.name))
-  );
+  return workload !== null && (workload.kind === 'Deployment' || containsPodName(lock, workload.name));
 }
 
 /** Failed requests are corrected too, because they are matched to losses by pod. */
-export function evidenceWithPodNamesCorrected(evidence: DiagnosisEvidence): DiagnosisEvidence {
-  const pods = new GuessedPodNameVerifier(evidence);
+export function withPodsCorrected(evidence: DiagnosisEvidence): DiagnosisEvidence {
+  const pods = new KnownPods(evidence);
   return {
     ...evidence,
     losses: evidence.losses.map((loss) => pods.corrected(loss)),
     acquisitions: evidence.acquisitions.map((each) => pods.corrected(each)),
-    facts: evidence.facts.map((fact) => (isFailedRequestOrWaitingFact(fact) ? pods.corrected(fact) : fact)),
+    facts: evidence.facts.map((fact) => (isCandidateFact(fact) ? pods.corrected(fact) : fact)),
   };
 }
 
 /** Older replicas do not mark their guesses, so this makes the same guess and compares. */
 function isGuess({ lock, holder = null, pod, process = null, isPodKnown }: Mention): boolean {
-  return (
-    isPodKnown !== true &&
-    process === null &&
-    holder !== null &&
-    pod === guessPodFromHolderIdentity(lock, holder)
-  );
+  return isPodKnown !== true && process === null && holder !== null && pod === guessHolderPod(lock, holder);
 }
 
 /** For a log that was read from the cluster, `process` equals `pod`. */

@@ -2,7 +2,7 @@
  * A candidate's log may name its lock only in part, or not at all. Such a name has `?` for a missing kind, namespace or name, until other
  * evidence supplies it. Pure.
  */
-import { isFailedRequestOrWaitingFact, type DiagnosisEvidence } from './evidence.ts';
+import { isCandidateFact, type DiagnosisEvidence } from './evidence.ts';
 
 export type PartialLockName = Readonly<Record<'kind' | 'namespace' | 'name', string>>;
 
@@ -37,13 +37,9 @@ interface Mention {
 }
 
 /** Fills in the missing parts if exactly one fully named lock has the same name, or was used by the same pod. */
-export function evidenceWithLockNamesCompleted(evidence: DiagnosisEvidence): DiagnosisEvidence {
+export function withLocksCompleted(evidence: DiagnosisEvidence): DiagnosisEvidence {
   const { losses, facts, acquisitions } = evidence;
-  const mentions: readonly Mention[] = [
-    ...losses,
-    ...acquisitions,
-    ...facts.filter(isFailedRequestOrWaitingFact),
-  ];
+  const mentions: readonly Mention[] = [...losses, ...acquisitions, ...facts.filter(isCandidateFact)];
   const whole = [
     ...new Map(
       mentions.filter(({ lock }) => !isLockNameIncomplete(lock)).map((each) => [keyOf(each), each]),
@@ -75,7 +71,7 @@ export function evidenceWithLockNamesCompleted(evidence: DiagnosisEvidence): Dia
   return {
     ...evidence,
     losses: losses.map(renamed),
-    facts: facts.map((fact) => (isFailedRequestOrWaitingFact(fact) ? renamed(fact) : fact)),
+    facts: facts.map((fact) => (isCandidateFact(fact) ? renamed(fact) : fact)),
     acquisitions: acquisitions.map(renamed),
   };
 }

@@ -2,28 +2,20 @@
  * Turns lockouts into incidents. In a lockout, lockwarden rejects a lock's candidates while nobody leads. The evidence comes from replicas
  * and from the candidates' logs. Pure.
  */
-import {
-  lockoutReportExpiryMs,
-  describeLockoutOrigin,
-  lockoutRemedy,
-  type Lockout,
-} from '../lockouts/lockout.ts';
+import { lockoutExpiryMs, describeLockoutOrigin, lockoutRemedy, type Lockout } from '../lockouts/lockout.ts';
 import { printable } from '../../text/print/text.ts';
-import { evidenceTextMaxLength, type DiagnosisEvidence, type ObservedCandidateLockout } from './evidence.ts';
+import { evidenceLengthMax, type DiagnosisEvidence, type ObservedLockout } from './evidence.ts';
 import type { LockLossIncident, OtherFailures } from './incident.ts';
 import { mayBeSameLock } from './lock-names.ts';
 
-export function toObservedCandidateLockout(
-  lockout: Lockout,
-  endedAtMs: number | null,
-): ObservedCandidateLockout {
+export function toObservedLockout(lockout: Lockout, endedAtMs: number | null): ObservedLockout {
   const { lock, reason, requester, refusedAtMs, sinceMs = refusedAtMs, isReleasable = false } = lockout;
   const times = { renewedAtMs: lockout.renewedAtMs, sinceMs, refusedAtMs, endedAtMs };
   return { lock, reason, isReleasable, candidate: requester, ...times };
 }
 
 /** Leaves out the lockouts that `known` already reports. `renewedMsOf` looks up a lock's last renewal in the cluster. */
-export function incidentsForLockedOutCandidates(
+export function lockoutIncidents(
   { lockouts = [], acquisitions }: DiagnosisEvidence,
   known: readonly LockLossIncident[],
   renewedMsOf: (lock: string) => number | null,
@@ -38,11 +30,11 @@ export function incidentsForLockedOutCandidates(
 }
 
 /** Merges the reports of one lockout. The latest rejection's reason is kept, because it decides the advice. */
-function merged(accounts: readonly ObservedCandidateLockout[]): readonly ObservedCandidateLockout[] {
-  const all: ObservedCandidateLockout[] = [];
+function merged(accounts: readonly ObservedLockout[]): readonly ObservedLockout[] {
+  const all: ObservedLockout[] = [];
   for (const each of accounts.toSorted((a, b) => a.sinceMs - b.sinceMs)) {
     const last = all.at(-1);
-    if (last === undefined || each.sinceMs > (last.endedAtMs ?? last.refusedAtMs + lockoutReportExpiryMs)) {
+    if (last === undefined || each.sinceMs > (last.endedAtMs ?? last.refusedAtMs + lockoutExpiryMs)) {
       all.push(each);
       continue;
     }
@@ -62,10 +54,10 @@ function merged(accounts: readonly ObservedCandidateLockout[]): readonly Observe
 
 /** Infers the end from the next acquisition or renewal, because a candidate that does not win logs nothing when the rejections stop. */
 function withEnd(
-  lockout: ObservedCandidateLockout,
+  lockout: ObservedLockout,
   takenMs: readonly number[],
   renewedMs: number | null,
-): ObservedCandidateLockout {
+): ObservedLockout {
   const { refusedAtMs, endedAtMs } = lockout;
   const nextMs = takenMs.reduce((min, ms) => (ms >= refusedAtMs ? Math.min(min, ms) : min), Infinity);
   const endMs = Math.min(nextMs, endedAtMs ?? Infinity);
@@ -74,21 +66,17 @@ function withEnd(
   return (renewedMs ?? 0) + 1_000 > refusedAtMs ? { ...lockout, endedAtMs: refusedAtMs } : lockout;
 }
 
-function tellsOf(
-  incident: LockLossIncident,
-  { lock, sinceMs, refusedAtMs }: ObservedCandidateLockout,
-): boolean {
+function tellsOf(incident: LockLossIncident, { lock, sinceMs, refusedAtMs }: ObservedLockout): boolean {
   const { cause, group, time, ledAgain, failedUntil } = incident;
   const untilMs = Date.parse(ledAgain ?? failedUntil ?? '') || Infinity;
   const isAtOnce = Date.parse(time) <= refusedAtMs && untilMs >= sinceMs;
   return cause === 'BlockedByAdmission' && incident.lock === lock && group.includes('lockwarden') && isAtOnce;
 }
 
-function incidentOf(lockout: ObservedCandidateLockout): LockLossIncident {
+function incidentOf(lockout: ObservedLockout): LockLossIncident {
   const { lock, reason, candidate, refusedAtMs, endedAtMs } = lockout;
   const sinceMs = Math.min(lockout.sinceMs, lockout.renewedAtMs ?? Infinity);
-  const who =
-    candidate === null ? 'a candidate' : `the candidate ${printable(candidate, evidenceTextMaxLength)}`;
+  const who = candidate === null ? 'a candidate' : `the candidate ${printable(candidate, evidenceLengthMax)}`;
   const remedy = lockoutRemedy(lockout);
   return {
     lock,
@@ -103,7 +91,7 @@ function incidentOf(lockout: ObservedCandidateLockout): LockLossIncident {
     ongoing: endedAtMs === null,
     group: lock,
     evidence: [
-      `lockwarden rejected ${who} (${printable(reason, evidenceTextMaxLength)}), while no holder renewed the lock${describeLockoutOrigin(reason)}.`,
+      `lockwarden rejected ${who} (${printable(reason, evidenceLengthMax)}), while no holder renewed the lock${describeLockoutOrigin(reason)}.`,
     ],
     advice:
       endedAtMs === null
@@ -113,7 +101,7 @@ function incidentOf(lockout: ObservedCandidateLockout): LockLossIncident {
   };
 }
 
-export function didRequestsFailInCandidateLockout(
+export function belongsToLockout(
   { lock, message }: OtherFailures,
   lockouts: readonly LockLossIncident[],
 ): boolean {

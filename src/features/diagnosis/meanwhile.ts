@@ -10,7 +10,7 @@ import type { DiagnosisFactOfKind } from './evidence.ts';
 
 type Meanwhile = DiagnosisFactOfKind<'meanwhile'>;
 
-export interface ControlPlaneLatencySample {
+export interface LatencySample {
   readonly atMs: number;
   /** How long a read from etcd took. */
   readonly answerMs: number;
@@ -21,18 +21,18 @@ export interface ControlPlaneLatencySample {
 }
 
 /** LIMIT: a healthy etcd answers in milliseconds, and the Kubernetes SLO is one second for 99 of 100 requests. */
-export const slowEtcdReadThresholdMs = 1_000;
+export const slowReadMs = 1_000;
 
 /** The medians of the period's samples; null if it has none. The caller must fill in `areLateOnNode`. */
-export function controlPlaneHealthDuringPeriod(
-  all: readonly ControlPlaneLatencySample[],
+export function meanwhileFact(
+  all: readonly LatencySample[],
   lock: string,
   period: TimePeriod,
 ): Meanwhile | null {
   const samples = all.filter(({ atMs }) => atMs > period.fromMs && atMs <= period.toMs);
   const [first, last] = [samples[0], samples.at(-1)];
   if (first === undefined || last === undefined) return null;
-  const median = (valueOf: (sample: ControlPlaneLatencySample) => number): number =>
+  const median = (valueOf: (sample: LatencySample) => number): number =>
     Math.round(samples.map(valueOf).sort((a, b) => a - b)[Math.floor(samples.length / 2)] ?? 0);
   return {
     kind: 'meanwhile',
@@ -51,9 +51,6 @@ export function controlPlaneHealthDuringPeriod(
 }
 
 /** `queuedIn` is a level of API Priority and Fairness, and `writeMs` how long the API server had worked on a write to the lock. */
-export function wasRequestDelayedInApiServer({
-  queuedIn,
-  writeMs,
-}: NonNullable<Meanwhile['server']>): boolean {
+export function wasDelayedInServer({ queuedIn, writeMs }: NonNullable<Meanwhile['server']>): boolean {
   return queuedIn !== null || writeMs > 0;
 }

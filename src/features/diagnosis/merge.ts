@@ -1,13 +1,8 @@
 /** Merges what several sources say about the same loss, and infers the losses that show only in a new holder's acquisition. Pure. */
-import { smallestPeriodContainingAll } from '../summary/coverage.ts';
-import { arePodsOfDifferentDeployments } from './abandoned.ts';
-import {
-  lockLossWithDefaults,
-  type LockAcquisition,
-  type DiagnosisEvidence,
-  type LockLoss,
-} from './evidence.ts';
-import { GuessedPodNameVerifier } from './known-pods.ts';
+import { spanningPeriodOf } from '../summary/coverage.ts';
+import { differInDeployment } from './abandoned.ts';
+import { newLoss, type LockAcquisition, type DiagnosisEvidence, type LockLoss } from './evidence.ts';
+import { KnownPods } from './known-pods.ts';
 import { isLockNameIncomplete } from './lock-names.ts';
 import { TimeSortedList, usualLeaseMs } from './timing.ts';
 
@@ -42,10 +37,10 @@ const lastingEndings: readonly LockLoss['ending'][] = ['blocked', 'waiting', 'sh
 /** LIMIT: at most this many other losses of a lock lie between two reports of the same one. */
 const neighbours = 8;
 
-/** `evidence` must have passed `evidenceWithPodNamesCorrected`, or a loss whose pod is named in two ways may count twice. */
-export function mergeDuplicateLockLosses(evidence: DiagnosisEvidence): readonly LockLoss[] {
+/** `evidence` must have passed `withPodsCorrected`, or a loss whose pod is named in two ways may count twice. */
+export function mergeLosses(evidence: DiagnosisEvidence): readonly LockLoss[] {
   const { losses, acquisitions } = evidence;
-  const pods = new GuessedPodNameVerifier(evidence);
+  const pods = new KnownPods(evidence);
   // Two incomplete names may mean different locks, so they are merged only within one process.
   const keyOf = ({ lock, process }: LockLoss | LockAcquisition): string =>
     isLockNameIncomplete(lock) ? `${lock} ${process ?? ''}` : lock;
@@ -153,9 +148,7 @@ function replacements(
     } as const;
     // If the last known term had ended already, no former holder is named, because somebody else may have led in between.
     const hasEnded = (losses.firstAfter(before.atMs - sameMs - 1)?.atMs ?? Infinity) < atMs;
-    return lockLossWithDefaults(
-      hasEnded ? known : { ...known, holder, pod, process, isLogged, heldMs: before.atMs },
-    );
+    return newLoss(hasEnded ? known : { ...known, holder, pod, process, isLogged, heldMs: before.atMs });
   });
 }
 
@@ -226,7 +219,7 @@ function join(a: LockLoss, b: LockLoss): LockLoss {
     process: best.process ?? other.process,
     failing:
       best.failing && other.failing
-        ? smallestPeriodContainingAll([best.failing, other.failing])
+        ? spanningPeriodOf([best.failing, other.failing])
         : (best.failing ?? other.failing),
     releaserPod: best.releaserPod ?? other.releaserPod,
     // lockwarden wins, because its releases are also logged as those of a stranger.
@@ -287,11 +280,7 @@ function isOfRival(
   const holders = [taken.lastUntil(atMs), taken.firstAfter(atMs), losses.lastUntil(atMs)].flatMap(
     (each) => each?.pod ?? [],
   );
-  return (
-    ending === 'blocked' &&
-    holders.length > 0 &&
-    holders.every((each) => arePodsOfDifferentDeployments(each, pod))
-  );
+  return ending === 'blocked' && holders.length > 0 && holders.every((each) => differInDeployment(each, pod));
 }
 
 /** A failing candidate needs no incident of its own if another one leads, or the leader's loss is reported already. */

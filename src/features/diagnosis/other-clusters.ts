@@ -1,13 +1,13 @@
 /** A pod may run the control plane of another cluster, and log the name of a lock that this cluster has too. */
 import { hostInIdentity } from '../../core/pod-names.ts';
-import { workloadKeyFromPodName } from './abandoned.ts';
-import { isFailedRequestOrWaitingFact, type DiagnosisEvidence, type LockAcquisition } from './evidence.ts';
+import { guessWorkloadKey } from './abandoned.ts';
+import { isCandidateFact, type DiagnosisEvidence, type LockAcquisition } from './evidence.ts';
 import { usualLeaseMs } from './timing.ts';
 
 /** Forgets what a workload has logged about a lock if one of its pods claims to have won it while another process held it. */
-export function dropElectionsOfOtherClusters({ acquisitions, losses, facts }: DiagnosisEvidence): void {
+export function dropOtherClusters({ acquisitions, losses, facts }: DiagnosisEvidence): void {
   const keyOf = ({ lock, pod }: Pick<LockAcquisition, 'lock' | 'pod'>) =>
-    `${lock} ${workloadKeyFromPodName(pod) ?? pod}`;
+    `${lock} ${guessWorkloadKey(pod) ?? pod}`;
   const stored = new Map(
     acquisitions.filter(({ untilMs }) => untilMs !== undefined).map((each) => [each.lock, each]),
   );
@@ -15,7 +15,7 @@ export function dropElectionsOfOtherClusters({ acquisitions, losses, facts }: Di
   if (foreign.size === 0) return;
   keepOnly(acquisitions, (each) => !foreign.has(keyOf(each)));
   keepOnly(losses, (each) => !foreign.has(keyOf(each)));
-  keepOnly(facts, (each) => !isFailedRequestOrWaitingFact(each) || !foreign.has(keyOf(each)));
+  keepOnly(facts, (each) => !isCandidateFact(each) || !foreign.has(keyOf(each)));
 }
 
 /** Only an identity of the form `HOST_UUID` rules out that the pod shares it, or has inherited it. */

@@ -1,24 +1,20 @@
 import type { LockRef } from '../../core/lock.ts';
 import type { Replica } from '../../webhook/feature.ts';
 import { createEventRecorder } from '../../webhook/replica/events.ts';
-import type { WebhookBypassMonitor } from '../bypasses/bypass-check.ts';
-import type { ActivitySummaryConfigMapWriter } from '../summary/writer.ts';
+import type { BypassMonitor } from '../bypasses/bypass-check.ts';
+import type { SummaryWriter } from '../summary/writer.ts';
 import { LockLossInvestigator } from './incidents/recorder.ts';
 import { RenewalTracker } from './incidents/renewal-tracker.ts';
 import { LockLossReporter } from './incidents/reporter.ts';
 import { FlappingLockReporter } from './warnings/flapping-locks.ts';
 import { LockStatistics } from './warnings/lock-statistics.ts';
-import { NearlyExpiredLeaseReporter } from './warnings/near-misses.ts';
-import { SharedHolderIdentityReporter } from './warnings/shared-identities.ts';
+import { NearMissReporter } from './warnings/near-misses.ts';
+import { SharedIdentityReporter } from './warnings/shared-identities.ts';
 import { RivalWorkloadReporter } from './warnings/two-workloads.ts';
 import type { LockLoss } from './evidence.ts';
 import type { TrackedLock } from './incidents/tracked-lock.ts';
 
-export function addDiagnosis(
-  replica: Replica,
-  bypasses: WebhookBypassMonitor,
-  summary: ActivitySummaryConfigMapWriter,
-): void {
+export function addDiagnosis(replica: Replica, bypasses: BypassMonitor, summary: SummaryWriter): void {
   const { context, lockEvents, add } = replica;
   const isTested = (lock: LockRef): boolean => replica.tested.has(lock);
   const renewals = new RenewalTracker({ ...context, isTested });
@@ -29,7 +25,7 @@ export function addDiagnosis(
   });
   renewals.onChange(({ lock, before, after }) => statistics.record(lock, before, after));
 
-  const nearMisses = new NearlyExpiredLeaseReporter({ ...context, events: lockEvents });
+  const nearMisses = new NearMissReporter({ ...context, events: lockEvents });
   // The commands read these Events, so a flood of rejections must not displace them.
   const events = add('background', createEventRecorder(context));
   const flapping = new FlappingLockReporter({ ...context, events });
@@ -37,7 +33,7 @@ export function addDiagnosis(
   renewals.onChange((change) => {
     if (!isTested(change.lock)) for (const each of [nearMisses, flapping, rivals]) each.changed(change);
   });
-  const sharing = new SharedHolderIdentityReporter({ ...context, events });
+  const sharing = new SharedIdentityReporter({ ...context, events });
   renewals.onWrite((tracked, before, after) => sharing.stored(tracked, before, after));
 
   const reporter = new LockLossReporter({ ...context, events: lockEvents, summary });

@@ -2,13 +2,13 @@
 import type { ContainerState, ContainerStatus, Lease, Pod } from '../../kube-client/objects.ts';
 import { containersOf, statusesOf } from '../../kube-client/pod-reports.ts';
 import { resolveHolderPod } from '../../core/holder-pod.ts';
-import { serverTimeOfLastRenewal, lockRecordOf } from '../../core/stamps.ts';
+import { lastRenewalStamp, lockRecordOf } from '../../core/stamps.ts';
 import { readLock } from '../../core/locks/registry.ts';
 import { printable } from '../../text/print/text.ts';
-import { evidenceTextMaxLength, type DiagnosisFact, type DiagnosisFactOfKind } from './evidence.ts';
+import { evidenceLengthMax, type DiagnosisFact, type DiagnosisFactOfKind } from './evidence.ts';
 
 /** SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-termination */
-export const defaultTerminationGracePeriodMs = 30_000;
+export const defaultGraceMs = 30_000;
 
 export function namespacedPodName({ metadata }: Pod): string {
   return `${metadata?.namespace ?? ''}/${metadata?.name ?? ''}`;
@@ -38,7 +38,7 @@ export function factsFromNodeLease(
 ): readonly DiagnosisFact[] {
   const state = readLock('Lease', lease);
   const { leaseDurationMs: leaseMs = null, renewTime = null } = lockRecordOf(state) ?? {};
-  const stamp = serverTimeOfLastRenewal(state);
+  const stamp = lastRenewalStamp(state);
   const fromMs = renewTime?.at ?? stamp;
   if (leaseMs === null || fromMs === null) return [];
   const node = lease?.metadata?.name ?? '';
@@ -66,7 +66,7 @@ function endOf(
     isOnly: containers.length === 1,
     ...(pod.status?.phase === 'Succeeded' && { hasCompleted: true }),
     exitCode,
-    reason: printable(reason, evidenceTextMaxLength),
+    reason: printable(reason, evidenceLengthMax),
     restarts: status.restartCount ?? 0,
     memoryLimit: spec?.resources?.limits?.['memory'] ?? null,
   };
@@ -84,14 +84,13 @@ function deletionOf(
     ({ type, status }) => type === 'DisruptionTarget' && status === 'True',
   );
   const isEvicted = pod.status?.reason === 'Evicted';
-  const reason = printable(isEvicted ? 'Evicted' : (disruption?.reason ?? ''), evidenceTextMaxLength);
+  const reason = printable(isEvicted ? 'Evicted' : (disruption?.reason ?? ''), evidenceLengthMax);
   const deleted = { kind: 'deleted', pod: namespacedPodName(pod), reason } as const;
   if (isEvicted || reason === 'TerminationByKubelet') {
     // The kubelet writes the status after stopping the containers, so the eviction is dated no later than their end.
     const lastEndMs = ends.length === 0 ? Infinity : Math.max(...ends.map(({ atMs }) => atMs));
     const fromMs = Math.min(parseOptionalTimestampMs(disruption?.lastTransitionTime) ?? Infinity, lastEndMs);
-    if (Number.isFinite(fromMs))
-      return { ...deleted, fromMs, toMs: fromMs + defaultTerminationGracePeriodMs };
+    if (Number.isFinite(fromMs)) return { ...deleted, fromMs, toMs: fromMs + defaultGraceMs };
   }
   const deadlineMs = parseOptionalTimestampMs(pod.metadata?.deletionTimestamp);
   if (deadlineMs === null) return null;
@@ -108,13 +107,13 @@ export function parseOptionalTimestampMs(time: string | null | undefined): numbe
 }
 
 /** `NAMESPACE/NAME`. The pod need not exist, so known-pods.ts verifies the guess before it is shown. */
-export function guessPodFromHolderIdentity(lock: string, holder: string): string | null {
+export function guessHolderPod(lock: string, holder: string): string | null {
   const [, namespace = '', name = ''] = lock.split('/');
   const pod = resolveHolderPod({ namespace, name }, holder);
   return pod && `${pod.namespace}/${pod.name}`;
 }
 
 /** SOURCE: https://www.gnu.org/software/bash/manual/html_node/Exit-Status.html (128 plus the signal; runtimes report the same) */
-export function wasContainerKilledBySignal({ exitCode }: DiagnosisFactOfKind<'ended'>): boolean {
+export function wasKilledBySignal({ exitCode }: DiagnosisFactOfKind<'ended'>): boolean {
   return exitCode > 128 && exitCode < 160;
 }

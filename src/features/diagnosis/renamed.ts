@@ -1,8 +1,8 @@
 /** Tells why pods of one workload hold different locks: a rollout renamed the lock, which gives two leaders, or they are shards. Pure. */
-import { arePodsOfDifferentReplicaSets } from './abandoned.ts';
+import { differInReplicaSet } from './abandoned.ts';
 
 /** A holder, with the pods of its workload that held its locks before it. */
-export interface HolderPodWithEarlierHolders {
+export interface HolderSuccession {
   readonly pod: string;
   readonly earlierPods: readonly string[];
 }
@@ -11,13 +11,8 @@ export interface HolderPodWithEarlierHolders {
  * After a rename, the holders belong to different revisions of a Deployment, and neither revision has held the other's lock. Shards hand
  * their locks on from one revision to the next.
  */
-export function wasLockRenamedByRollout(
-  a: HolderPodWithEarlierHolders,
-  b: HolderPodWithEarlierHolders,
-): boolean {
-  const keepsOut = (
-    { earlierPods }: HolderPodWithEarlierHolders,
-    { pod }: HolderPodWithEarlierHolders,
-  ): boolean => earlierPods.every((each) => arePodsOfDifferentReplicaSets(each, pod));
-  return arePodsOfDifferentReplicaSets(a.pod, b.pod) && keepsOut(a, b) && keepsOut(b, a);
+export function wasLockRenamed(a: HolderSuccession, b: HolderSuccession): boolean {
+  const keepsOut = ({ earlierPods }: HolderSuccession, { pod }: HolderSuccession): boolean =>
+    earlierPods.every((each) => differInReplicaSet(each, pod));
+  return differInReplicaSet(a.pod, b.pod) && keepsOut(a, b) && keepsOut(b, a);
 }

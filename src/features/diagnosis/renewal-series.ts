@@ -9,7 +9,7 @@
  */
 
 /** `count` processes each renew once every `periodMs`. */
-interface InterleavedRenewingProcesses {
+interface RenewalSeries {
   readonly count: number;
   readonly periodMs: number;
 }
@@ -17,9 +17,9 @@ interface InterleavedRenewingProcesses {
 /**
  * LIMIT: the gaps that are examined for a pattern. They span eight renewals by each of two processes: 40 s for the sidecars of CSI drivers.
  */
-export const renewalIntervalsPerAnalysis = 16;
+export const gapsPerAnalysis = 16;
 /** LIMIT: the gaps that are stored. A faint pattern must last for all of them, because random latency produces one more easily. */
-const gapsMax = 2 * renewalIntervalsPerAnalysis;
+const gapsMax = 2 * gapsPerAnalysis;
 /** LIMIT: the stored gaps must cover four renewals by each process. */
 const processCounts = [2, 3, 4, 5, 6, 7, 8];
 /** LIMIT: periods that differ by less are equal. A renewal loop keeps its period that well, unless the API server is in trouble. */
@@ -31,14 +31,14 @@ const usualGapsMin = 4;
 /** LIMIT: a shorter gap is never the usual one, because processes that start together write in quick succession. */
 const usualMsMin = 100;
 
-export class InterleavedRenewalDetector {
+export class RenewalSeriesDetector {
   /** The shortest gap that the holder has kept for several renewals in a row. */
   #usualMs = Infinity;
   /** Oldest first. Null as long as none is shorter than usual. */
   #gapsMs: number[] | null = null;
   /** Whether the short gaps began while the holder renewed at its usual pace, as when a second process joins. */
   #mayHaveJoined = false;
-  #series: InterleavedRenewingProcesses | null = null;
+  #series: RenewalSeries | null = null;
   #misses = 0;
 
   get gapsMs(): readonly number[] {
@@ -51,7 +51,7 @@ export class InterleavedRenewalDetector {
    * @param gapMs the difference of the two renewTime values. It is negative if two clocks differ enough, and the period is exact even then
    * @param observedMs the time between their arrivals
    */
-  add(gapMs: number, observedMs: number): InterleavedRenewingProcesses | null {
+  add(gapMs: number, observedMs: number): RenewalSeries | null {
     if (this.#gapsMs === null && !isShorter(gapMs, this.#usualMs)) {
       // Gaps also halve when requests that took a whole period become fast again. The first fast renewal then arrives earlier than its
       // renewTime suggests.
@@ -69,19 +69,19 @@ export class InterleavedRenewalDetector {
       return this.#series;
     }
     this.#misses += 1;
-    if (this.#misses >= renewalIntervalsPerAnalysis) this.#series = null;
+    if (this.#misses >= gapsPerAnalysis) this.#series = null;
     this.#learnUsualGap(gapsMs);
     return null;
   }
 
-  #continues({ count, periodMs }: InterleavedRenewingProcesses): boolean {
+  #continues({ count, periodMs }: RenewalSeries): boolean {
     const last = this.gapsMs.slice(-count);
     return isNear(sum(last), periodMs) && isShorter(Math.min(...last), this.#usualMs);
   }
 
   #search(gapsMs: readonly number[]): void {
-    if (gapsMs.length < renewalIntervalsPerAnalysis) return;
-    const window = gapsMs.slice(-renewalIntervalsPerAnalysis);
+    if (gapsMs.length < gapsPerAnalysis) return;
+    const window = gapsMs.slice(-gapsPerAnalysis);
     this.#series =
       (this.#mayHaveJoined ? dividing(window, this.#usualMs) : null) ??
       interleaved(window, steadyShare) ??
@@ -107,7 +107,7 @@ export class InterleavedRenewalDetector {
  * Processes that renew in turn: the gaps are uneven, but every second (or third, and so on) renewal is punctual. With the mere jitter of
  * one process, those would be irregular too.
  */
-function interleaved(gapsMs: readonly number[], unevenShare: number): InterleavedRenewingProcesses | null {
+function interleaved(gapsMs: readonly number[], unevenShare: number): RenewalSeries | null {
   const unevenMs = spread(gapsMs);
   for (const count of processCounts) {
     // The gaps must cover four renewals by each process.
@@ -124,7 +124,7 @@ function interleaved(gapsMs: readonly number[], unevenShare: number): Interleave
  * Two processes that renew at nearly the same moment give a mix of very short gaps and whole periods. They do not alternate strictly,
  * because one often loses its renewal in a conflict.
  */
-function paired(gapsMs: readonly number[]): InterleavedRenewingProcesses | null {
+function paired(gapsMs: readonly number[]): RenewalSeries | null {
   const periodMs = Math.max(...gapsMs);
   const pairs = gapsMs.filter((gapMs) => isNear(periodMs + gapMs, periodMs)).length;
   const periods = gapsMs.filter((gapMs) => isNear(gapMs, periodMs)).length;
@@ -136,7 +136,7 @@ function paired(gapsMs: readonly number[]): InterleavedRenewingProcesses | null 
  * Evenly spaced processes, as when a second one renews halfway between the renewals of the first. The only sign is that the usual gap has
  * been divided by their number.
  */
-function dividing(gapsMs: readonly number[], periodMs: number): InterleavedRenewingProcesses | null {
+function dividing(gapsMs: readonly number[], periodMs: number): RenewalSeries | null {
   const count = processCounts.find((each) => periodsOf(gapsMs, each).every((ms) => isNear(ms, periodMs)));
   return count === undefined ? null : { count, periodMs };
 }

@@ -1,6 +1,6 @@
 /** Infers losses from the restarts of the holders' containers. */
 import type { Pod } from '../../kube-client/objects.ts';
-import { lockLossWithDefaults, type DiagnosisEvidence, type DiagnosisFactOfKind } from './evidence.ts';
+import { newLoss, type DiagnosisEvidence, type DiagnosisFactOfKind } from './evidence.ts';
 import type { LockLossIncident } from './incident.ts';
 import { parseOptionalTimestampMs, lifecycleFactsOfPod } from './pod-facts.ts';
 
@@ -14,7 +14,7 @@ const returnMaxMs = 420_000;
  * `holders` maps each lock to its current holder, and `pods` has all pods in their namespaces. `evidence` must already have the container
  * ends of these pods.
  */
-export function addLockLossesFromRestarts(
+export function addRestartLosses(
   evidence: DiagnosisEvidence,
   holders: ReadonlyMap<string, string | null>,
   pods: ReadonlyMap<string, Pod>,
@@ -37,7 +37,7 @@ export function addLockLossesFromRestarts(
     // An identity that is just the pod's name survives a restart, so only the restart, and not the lock, reveals the loss.
     if (acquiredMs < endedMs && startedMs !== null && key.endsWith(`/${holder ?? ''}`))
       evidence.losses.push(
-        lockLossWithDefaults({ ...known, holder, heldMs: acquiredMs, next: { holder, atMs: startedMs } }),
+        newLoss({ ...known, holder, heldMs: acquiredMs, next: { holder, atMs: startedMs } }),
       );
     // If a workload has only one replica, the previous holder must have been an earlier process in the same pod.
     const hasPredecessor = evidence.losses.some(
@@ -49,7 +49,7 @@ export function addLockLossesFromRestarts(
       acquiredMs - endedMs < returnMaxMs &&
       isOnlyReplica(pod, pods)
     )
-      evidence.losses.push(lockLossWithDefaults({ ...known, next: { holder, atMs: acquiredMs } }));
+      evidence.losses.push(newLoss({ ...known, next: { holder, atMs: acquiredMs } }));
   }
 }
 
@@ -66,7 +66,7 @@ function isOnlyReplica(pod: Pod, pods: ReadonlyMap<string, Pod>): boolean {
 const [restartsMin, restartEveryMs] = [3, 6 * 3_600_000];
 
 /** Null unless the holder's container keeps restarting. `incidents` are its lock's recent losses. */
-export function describeRepeatedHolderRestarts(
+export function describeHolderRestarts(
   pod: Pod | null,
   incidents: readonly LockLossIncident[],
   nowMs: number,

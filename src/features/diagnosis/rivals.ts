@@ -2,26 +2,23 @@
 import { parseLockRef } from '../../core/lock.ts';
 import { isIstioLock, isExcludedNamespace } from '../../policy/built-in.ts';
 import { printable } from '../../text/print/text.ts';
-import type { ElectionCandidatePod } from '../history/candidates.ts';
-import { isNodeOrApiServerLease } from './elections.ts';
-import { evidenceTextMaxLength } from './evidence.ts';
+import type { CandidatePod } from '../history/candidates.ts';
+import { isSystemLease } from './elections.ts';
+import { evidenceLengthMax } from './evidence.ts';
 import { isLockNameIncomplete } from './lock-names.ts';
 
-export const twoWorkloadsOneLockAdvice =
+export const twoWorkloadsAdvice =
   'If they manage different objects, give each a lock name or a lock namespace of its own; the setting is often called election id. If they manage the same objects, keep the one lock, because two would mean two leaders, and stop the one that you do not need.';
 
 export function isLockSharedByDesign(lock: string): boolean {
   const ref = parseLockRef(lock);
-  return isIstioLock(ref) || isNodeOrApiServerLease(ref);
+  return isIstioLock(ref) || isSystemLease(ref);
 }
 
 /**
  * The sentence for the finding `two-workloads`. It says "seem to" unless a running pod of the second workload is trying to get the lock.
  */
-export function describeCompetingWorkloads(
-  lock: string,
-  candidates: readonly ElectionCandidatePod[],
-): string | null {
+export function describeRivals(lock: string, candidates: readonly CandidatePod[]): string | null {
   const rivals = rivalsOf(lock, candidates);
   if (rivals === null) return null;
   const { leader, other } = rivals;
@@ -32,8 +29,8 @@ export function describeCompetingWorkloads(
 
 function rivalsOf(
   lock: string,
-  candidates: readonly ElectionCandidatePod[],
-): Readonly<Record<'leader' | 'other', ElectionCandidatePod>> | null {
+  candidates: readonly CandidatePod[],
+): Readonly<Record<'leader' | 'other', CandidatePod>> | null {
   if (
     isLockNameIncomplete(lock) ||
     isLockSharedByDesign(lock) ||
@@ -47,14 +44,14 @@ function rivalsOf(
   if (leader === undefined || !living.has(leader.workload)) return null;
   const others = signs.filter(({ workload }) => workload !== leader.workload && living.has(workload));
   // If the leader is known to run, a former holder whose namespace was not read is no rival: it may not exist any more.
-  const isTelling = ({ did, state }: ElectionCandidatePod): boolean =>
+  const isTelling = ({ did, state }: CandidatePod): boolean =>
     leader.state !== 'runs' || state !== 'unknown' || did !== 'held';
   const other = others.findLast(isTrying) ?? others.findLast(isTelling);
   return other === undefined ? null : { leader, other };
 }
 
 /** Jobs, static pods and bare pods are no rivals, because they share a lock as the replicas of one workload do. */
-function mayRival({ workload, state }: ElectionCandidatePod): boolean {
+function mayRival({ workload, state }: CandidatePod): boolean {
   const [kind, namespace = ''] = workload.split('/');
   if (state === 'gone') return false;
   if (kind === 'Deployment' || kind === 'Process') return true;
@@ -64,19 +61,19 @@ function mayRival({ workload, state }: ElectionCandidatePod): boolean {
   return kind === 'StatefulSet' && (state === 'runs' || !isExcludedNamespace(namespace));
 }
 
-function isTrying({ did, state }: ElectionCandidatePod): boolean {
+function isTrying({ did, state }: CandidatePod): boolean {
   return state === 'runs' && (did === 'waited' || did === 'failed');
 }
 
-function nameOf({ workload, pod }: ElectionCandidatePod): string {
+function nameOf({ workload, pod }: CandidatePod): string {
   const [kind = '', ...name] = workload.split('/');
-  if (kind === 'Process') return `${printable(pod, evidenceTextMaxLength)}, which is no known pod,`;
-  return `the ${kind === 'Generated' ? 'DaemonSet' : kind} ${printable(name.join('/'), evidenceTextMaxLength)}`;
+  if (kind === 'Process') return `${printable(pod, evidenceLengthMax)}, which is no known pod,`;
+  return `the ${kind === 'Generated' ? 'DaemonSet' : kind} ${printable(name.join('/'), evidenceLengthMax)}`;
 }
 
-function deedOf(other: ElectionCandidatePod): string {
+function deedOf(other: CandidatePod): string {
   const { did, state } = other;
-  const pod = printable(other.pod.slice(other.pod.indexOf('/') + 1), evidenceTextMaxLength);
+  const pod = printable(other.pod.slice(other.pod.indexOf('/') + 1), evidenceLengthMax);
   if (isTrying(other))
     return `${did === 'waited' ? 'waits for it' : 'has failed to get it'} with the pod ${pod}`;
   const past = did === 'held' ? 'held it before' : 'has tried to get it';

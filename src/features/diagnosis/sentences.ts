@@ -1,16 +1,16 @@
 /** Describes the evidence about a loss in sentences for the user. Pure. */
-import { formatDurationInSeconds } from '../../core/message.ts';
+import { formatSeconds } from '../../core/message.ts';
 import { formatTimeSpan } from '../../core/span.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
-import { describeWebhookBypass } from '../bypasses/bypass.ts';
+import { describeBypass } from '../bypasses/bypass.ts';
 import type { Circumstances } from './circumstances.ts';
 import type { LockLossCause, DiagnosisFactOfKind, LockLoss } from './evidence.ts';
 import { errorBehindTimeouts, clearestFailure, controlPlaneSign } from './failed-requests.ts';
-import { isPlaceholderLogTimestamp, roundingMs } from './timing.ts';
+import { isUndated, roundingMs } from './timing.ts';
 
 /** Shows tenths of a second only below 100 s. */
 export function formatDiagnosisDuration(ms: number): string {
-  return ms < 100_000 ? formatDurationInSeconds(Math.max(0, ms)) : formatTimeSpan(ms);
+  return ms < 100_000 ? formatSeconds(Math.max(0, ms)) : formatTimeSpan(ms);
 }
 
 function clockTime(ms: number): string {
@@ -19,7 +19,7 @@ function clockTime(ms: number): string {
 
 /** ` at HH:MM:SS`; empty for a log without timestamps. */
 function at(ms: number): string {
-  return isPlaceholderLogTimestamp(ms) ? '' : ` at ${clockTime(ms)}`;
+  return isUndated(ms) ? '' : ` at ${clockTime(ms)}`;
 }
 
 const needsSurroundings: readonly LockLossCause[] = [
@@ -30,14 +30,14 @@ const needsSurroundings: readonly LockLossCause[] = [
   'ControlPlaneUnavailable',
 ];
 
-export function describeLockLossEvidence(cause: LockLossCause, around: Circumstances): readonly string[] {
+export function describeLossEvidence(cause: LockLossCause, around: Circumstances): readonly string[] {
   const { loss, deletion, outage, served, nodeSilence: node, othersFailed, probeKill, meanwhile } = around;
   const isOutage = cause === 'ControlPlaneUnavailable';
   const isOpen = cause === 'HolderStalled' || cause === 'Unknown';
   const sentences = [
     loss.wasAskedToLeave === true && 'A coordinated election asked the holder to step down.',
     endingOf(cause, around),
-    around.bypass && `At ${clockTime(around.bypass.atMs)}, ${describeWebhookBypass(around.bypass)}.`,
+    around.bypass && `At ${clockTime(around.bypass.atMs)}, ${describeBypass(around.bypass)}.`,
     deletion &&
       `The pod was ${deletion.reason === '' ? 'deleted' : `removed (${deletion.reason})`}${at(deletion.fromMs)}.`,
     failuresOf(around),
@@ -143,7 +143,7 @@ const endings: Readonly<Record<LockLoss['ending'], (loss: LockLoss) => string>> 
   replaced: ({ holder, pod }) => `How the term of ${holder ?? pod ?? 'the last holder'} ended was not seen.`,
   failing: (loss) => `${lastRenewalOf(loss)}, and its renewals still fail where the log ends.`,
   blocked: (loss) =>
-    `${candidateOf(loss)} could not use the lock${loss.failing === null || isPlaceholderLogTimestamp(loss.atMs) || loss.failing.toMs === loss.atMs ? '' : ` for ${formatDiagnosisDuration(loss.failing.toMs - loss.atMs)}`}.`,
+    `${candidateOf(loss)} could not use the lock${loss.failing === null || isUndated(loss.atMs) || loss.failing.toMs === loss.atMs ? '' : ` for ${formatDiagnosisDuration(loss.failing.toMs - loss.atMs)}`}.`,
   waiting: (loss) =>
     loss.owner === undefined
       ? `${candidateOf(loss)} kept waiting for a holder whose renew time did not change.`

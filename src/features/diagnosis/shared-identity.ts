@@ -1,23 +1,23 @@
 /** Detects a shared identity: several processes renew one lock under the same identity, so all of them lead. Pure. */
 import { hasAllElectionFields, type LockRecord, type LockState } from '../../core/lock.ts';
-import { formatDurationInSeconds } from '../../core/message.ts';
+import { formatSeconds } from '../../core/message.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
-import { printableTruncatedName } from '../../webhook/judge/lock-view.ts';
+import { printableName } from '../../webhook/judge/lock-view.ts';
 import { hasSubsecondPrecision } from './near-miss.ts';
-import { InterleavedRenewalDetector } from './renewal-series.ts';
+import { RenewalSeriesDetector } from './renewal-series.ts';
 
 /** The reason of the Event, and the annotation that has its evidence without the advice. */
-export const sharedIdentityEventReason = 'SharedIdentity';
-export const sharedIdentityEvidenceAnnotation = 'lockwarden.dev/evidence';
+export const sharedIdentityReason = 'SharedIdentity';
+export const sharingAnnotation = 'lockwarden.dev/evidence';
 
 /** LIMIT: such processes produce new evidence within a minute, even after a brief disturbance, and the Event is updated every 30 s. */
-export const sharedIdentityEvidenceMaxAgeMs = 60_000;
+export const sharingAgeMaxMs = 60_000;
 
 export const sharedIdentityRemedy =
   'Give each process its own identity, such as the pod’s name and a UUID. With hostNetwork, the host name is the node’s.';
 
 /** Rule P5 allows one pod per identity. Its rejections are intended, and an exception would bring back two leaders. */
-export function isSecondPodWithIdentityViolation({
+export function isSecondPodViolation({
   rule,
   reason,
 }: {
@@ -33,19 +33,15 @@ export interface SharedIdentityEvidence {
   readonly isProven: boolean;
 }
 
-export function evidenceThatTwoPodsShareIdentity(
-  holder: string,
-  podA: string,
-  podB: string,
-): SharedIdentityEvidence {
-  const names = [printableTruncatedName(podA), printableTruncatedName(podB)].sort().join(' and ');
+export function provenSharing(holder: string, podA: string, podB: string): SharedIdentityEvidence {
+  const names = [printableName(podA), printableName(podB)].sort().join(' and ');
   const message = `the pods ${names} take turns in renewing it as ${identityOf(holder)}, so both lead`;
   return { message, isProven: true };
 }
 
 /** Goes by the timing of one lock's renewals, for when no token names the pods. Its memory does not grow. */
 export class SharedIdentityDetector {
-  #series: InterleavedRenewalDetector | null = null;
+  #series: RenewalSeriesDetector | null = null;
   #lastAtMs = 0;
 
   /** `atMs` is when the write's watch event arrived. Null unless the timing suggests several processes. */
@@ -57,15 +53,15 @@ export class SharedIdentityDetector {
       return null;
     }
     if (from === to) return null;
-    const series = (this.#series ??= new InterleavedRenewalDetector()).add(to - from, atMs - this.#lastAtMs);
+    const series = (this.#series ??= new RenewalSeriesDetector()).add(to - from, atMs - this.#lastAtMs);
     this.#lastAtMs = atMs;
     // A renewTime in whole seconds makes the steady renewals of a single process look uneven.
     if (series === null || !hasSubsecondPrecision(to)) return null;
     // Every leader renews within its lease, so a longer period shows a single process that keeps restarting.
     if (series.periodMs >= (record.leaseDurationMs ?? 0)) return null;
-    const last = this.#series.gapsMs.slice(-2 * series.count).map(formatDurationInSeconds);
+    const last = this.#series.gapsMs.slice(-2 * series.count).map(formatSeconds);
     const claim = `${series.count} processes seem to renew it as ${identityOf(record.holder ?? '')}, so ${series.count === 2 ? 'both' : 'all'} lead`;
-    const evidence = `each renews every ${formatDurationInSeconds(series.periodMs)}; last gaps: ${last.join(', ')}`;
+    const evidence = `each renews every ${formatSeconds(series.periodMs)}; last gaps: ${last.join(', ')}`;
     return { message: `${claim} (${evidence})`, isProven: false };
   }
 }
@@ -82,5 +78,5 @@ export function lockRecordIfRenewal(before: LockState, after: LockState): LockRe
 }
 
 function identityOf(holder: string): string {
-  return `\`${printableTruncatedName(holder)}\``;
+  return `\`${printableName(holder)}\``;
 }

@@ -5,15 +5,15 @@
 import { describeLock, hasRecordInAnnotation, type LockRef, type LockState } from '../../core/lock.ts';
 import type { JsonObject } from '../../core/locks/json.ts';
 import {
-  deadHolderPodReportsOf,
-  type DeadHolderPodReport,
+  deadHolderReportsOf,
+  type DeadHolderReport,
   type DurationlessLock,
 } from '../../core/locks/durationless-holders.ts';
 import { storedRecordOf } from '../../core/locks/lock-object.ts';
 import { printable } from '../../text/print/text.ts';
 import { capitalised } from '../../text/print/words.ts';
-import { unparsableLeaderAnnotationAdvice } from './advice.ts';
-import { evidenceTextMaxLength, type LockLossCause, type DiagnosisFact } from './evidence.ts';
+import { brokenRecordAdvice } from './advice.ts';
+import { evidenceLengthMax, type LockLossCause, type DiagnosisFact } from './evidence.ts';
 import type { LockLossIncident } from './incident.ts';
 
 /** LIMIT: a lock with an ambiguous annotation is stuck after this long without a write. Slow leaders renew once a minute. */
@@ -27,7 +27,7 @@ const handoverMs = 10_000;
  * lockwarden also calls an annotation unreadable if two clients would read it differently. That is no incident as long as the lock is being
  * renewed.
  */
-export function incidentForUnparsableLockRecord(
+export function brokenRecordIncident(
   lock: LockRef,
   { state, object }: { readonly state: LockState; readonly object: JsonObject },
   nowMs: number,
@@ -35,13 +35,13 @@ export function incidentForUnparsableLockRecord(
   if (state.reading.kind !== 'unreadable' || !hasRecordInAnnotation(lock.kind)) return null;
   const writtenMs = lastWriteOf(state);
   if (storedRecordOf(lock.kind, object) !== null && nowMs - (writtenMs ?? nowMs) < quietMs) return null;
-  const evidence = `Its record cannot be read: ${printable(state.reading.why, evidenceTextMaxLength)}.`;
-  const advice = unparsableLeaderAnnotationAdvice(describeLock(lock));
+  const evidence = `Its record cannot be read: ${printable(state.reading.why, evidenceLengthMax)}.`;
+  const advice = brokenRecordAdvice(describeLock(lock));
   return ongoing(lock, { cause: 'BrokenRecord', evidence: [evidence], advice }, writtenMs, nowMs);
 }
 
 /** Empty if the lock has a living holder. `facts` may tell how and when the holder's pod ended. */
-export function incidentsForStuckDurationlessLock(
+export function durationlessIncidents(
   found: DurationlessLock,
   facts: readonly DiagnosisFact[],
   nowMs: number,
@@ -55,7 +55,7 @@ export function incidentsForStuckDurationlessLock(
     const evidence = [`This lock of ${program} names no leader.`];
     return [ongoing(lock, { cause: 'NoCandidate', evidence, advice }, freedMs, nowMs)];
   }
-  return deadHolderPodReportsOf(found).map((abandonment) => {
+  return deadHolderReportsOf(found).map((abandonment) => {
     const pod = `${abandonment.pod.namespace}/${abandonment.pod.name}`;
     const { cause, atMs } = endOf(
       abandonment,
@@ -67,7 +67,7 @@ export function incidentsForStuckDurationlessLock(
 }
 
 function endOf(
-  { end }: DeadHolderPodReport,
+  { end }: DeadHolderReport,
   facts: readonly DiagnosisFact[],
 ): { readonly cause: LockLossCause; readonly atMs: number | null } {
   const deletion = facts.find((fact) => fact.kind === 'deleted');

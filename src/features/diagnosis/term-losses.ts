@@ -1,26 +1,23 @@
 /** Turns the ends of terms into the losses that replicas store and the CLI diagnoses. Pure. */
 import { printable } from '../../text/print/text.ts';
-import { classifyReleaseAsByHolderOrOther, type LeadershipTermChange } from '../history/change.ts';
-import type { ClientInAuditLog } from '../history/event.ts';
+import { releaseEndingOf, type TermChange } from '../history/change.ts';
+import type { AuditedClient } from '../history/event.ts';
 import {
-  hasLeaseOfTermExpiredAt,
-  mayBeSharedLivenessLease,
+  hasTermExpired,
+  mayBeLivenessLease,
   steadyRenewalIntervalMs,
   type LeadershipTerm,
 } from '../history/term.ts';
-import { lockLossWithDefaults, evidenceTextMaxLength, type LockLoss } from './evidence.ts';
+import { newLoss, evidenceLengthMax, type LockLoss } from './evidence.ts';
 
 /** Null if no leader was lost. A shared identity is recorded only once, when it first shows. */
-export function lockLossFromTermChange(
-  lock: string,
-  { how, from, to, atMs }: LeadershipTermChange,
-): LockLoss | null {
+export function lossFromChange(lock: string, { how, from, to, atMs }: TermChange): LockLoss | null {
   if (how === 'passed') return null;
   if (how === 'shared')
-    return from.isShared || mayBeSharedLivenessLease(to) ? null : sharedLoss(lock, to, from, atMs);
+    return from.isShared || mayBeLivenessLease(to) ? null : sharedLoss(lock, to, from, atMs);
   const holder = to.record?.holder ?? null;
   // If two pods use one identity, only their tokens show that another has taken over.
-  const [before, after] = [podNameOfAuditedClient(from.client), podNameOfAuditedClient(to.client)];
+  const [before, after] = [clientPodName(from.client), clientPodName(to.client)];
   const isOtherPod =
     holder !== null &&
     holder === from.record?.holder &&
@@ -30,25 +27,21 @@ export function lockLossFromTermChange(
   const next = {
     holder,
     atMs,
-    ...((holder === null || isOtherPod) && { writer: displayNameOfAuditedClient(to.client) }),
+    ...((holder === null || isOtherPod) && { writer: describeClient(to.client) }),
   };
-  return lockLossWithDefaults({
-    ...lockLossFromEndedTerm(lock, isOtherPod ? { ...from, pod: before } : from, how),
+  return newLoss({
+    ...lossFromTerm(lock, isOtherPod ? { ...from, pod: before } : from, how),
     next,
   });
 }
 
 /** Null unless the lock was released or has expired, and nobody has taken it by `nowMs`. */
-export function lockLossIfStillLeaderless(
-  lock: string,
-  term: LeadershipTerm,
-  nowMs: number,
-): LockLoss | null {
+export function lossIfLeaderless(lock: string, term: LeadershipTerm, nowMs: number): LockLoss | null {
   const { release, record, leaseMs } = term;
-  if (leaseMs === Infinity || (release === null && !hasLeaseOfTermExpiredAt(term, nowMs))) return null;
+  if (leaseMs === Infinity || (release === null && !hasTermExpired(term, nowMs))) return null;
   const unrenewed = record === null ? 'silent' : 'expired';
-  const ending = release === null ? unrenewed : classifyReleaseAsByHolderOrOther(term);
-  return { ...lockLossFromEndedTerm(lock, term, ending), vacantMs: nowMs };
+  const ending = release === null ? unrenewed : releaseEndingOf(term);
+  return { ...lossFromTerm(lock, term, ending), vacantMs: nowMs };
 }
 
 const releasers = {
@@ -59,21 +52,17 @@ const releasers = {
   deleter: 'deleter',
 } as const;
 
-export function lockLossFromEndedTerm(
-  lock: string,
-  term: LeadershipTerm,
-  ending: LockLoss['ending'],
-): LockLoss {
+export function lossFromTerm(lock: string, term: LeadershipTerm, ending: LockLoss['ending']): LockLoss {
   const { record, pod, renewedMs, isClockOff, release } = term;
   const everyMs = steadyRenewalIntervalMs(term);
   const termMs = (record?.renewTime?.at ?? NaN) - (record?.acquireTime?.at ?? NaN);
-  return lockLossWithDefaults({
+  return newLoss({
     lock,
     ending,
     holder: record?.holder ?? null,
     pod,
     ...(pod !== null && { isPodKnown: true }),
-    ...(record === null && { writer: displayNameOfAuditedClient(term.client) }),
+    ...(record === null && { writer: describeClient(term.client) }),
     ...(term.wasAskedToLeave && !term.hasIgnoredRequest && { wasAskedToLeave: true }),
     ...(wasOnlyGranted(term) && { wasOnlyGranted: true }),
     leaseMs: record?.leaseDurationMs ?? null,
@@ -97,24 +86,22 @@ function wasOnlyGranted({ writes, fromMs, client }: LeadershipTerm): boolean {
 
 function sharedLoss(lock: string, term: LeadershipTerm, other: LeadershipTerm, atMs: number): LockLoss {
   const known =
-    term.record === null
-      ? { writer: displayNameOfAuditedClient(term.client) }
-      : { holder: term.record.holder };
+    term.record === null ? { writer: describeClient(term.client) } : { holder: term.record.holder };
   const pods = {
-    pod: podNameOfAuditedClient(term.client),
-    otherPod: displayNameOfAuditedClient(other.client),
+    pod: clientPodName(term.client),
+    otherPod: describeClient(other.client),
   };
-  return lockLossWithDefaults({ lock, ending: 'shared', atMs, isElection: true, ...pods, ...known });
+  return newLoss({ lock, ending: 'shared', atMs, isElection: true, ...pods, ...known });
 }
 
-export function podNameOfAuditedClient(client: ClientInAuditLog | null): string | null {
+export function clientPodName(client: AuditedClient | null): string | null {
   return client?.pod == null ? null : `${client.pod.namespace}/${client.pod.name}`;
 }
 
-export function displayNameOfAuditedClient(client: ClientInAuditLog | null): string {
+export function describeClient(client: AuditedClient | null): string {
   const { user = '', address = '' } = client ?? {};
   return printable(
-    podNameOfAuditedClient(client) ?? (address === '' ? user : `${user} at ${address}`),
-    evidenceTextMaxLength,
+    clientPodName(client) ?? (address === '' ? user : `${user} at ${address}`),
+    evidenceLengthMax,
   );
 }

@@ -8,7 +8,7 @@ export const roundingMs = 1_000;
 export const simultaneousMs = 5_000;
 
 /** The lines of a log without timestamps get times counted from the start of 1970, so that they coincide with no real event. */
-export function isPlaceholderLogTimestamp(ms: number): boolean {
+export function isUndated(ms: number): boolean {
   return ms < 1e10;
 }
 

@@ -1,8 +1,8 @@
 /** Lists the candidates whose logs end while they still wait for a lock. Pure. */
 import type { DiagnosisEvidence } from './evidence.ts';
-import { GuessedPodNameVerifier, evidenceWithPodNamesCorrected } from './known-pods.ts';
-import { evidenceWithLockNamesCompleted } from './lock-names.ts';
-import { isPlaceholderLogTimestamp } from './timing.ts';
+import { KnownPods, withPodsCorrected } from './known-pods.ts';
+import { withLocksCompleted } from './lock-names.ts';
+import { isUndated } from './timing.ts';
 
 /** `waitsFor` is the holder, and `last` the last time that the log shows the candidate waiting. */
 export interface WaitingCandidate {
@@ -13,19 +13,19 @@ export interface WaitingCandidate {
 }
 
 /** `holders` gives each lock's current holder, which most clients log only at a high verbosity. */
-export function findCandidatesWaitingForLocks(
+export function findWaitingCandidates(
   found: DiagnosisEvidence,
   sinceMs: number,
   holders: ReadonlyMap<string, string | null> = new Map(),
 ): readonly WaitingCandidate[] {
-  const evidence = evidenceWithPodNamesCorrected(evidenceWithLockNamesCompleted(found));
-  const pods = new GuessedPodNameVerifier(evidence);
+  const evidence = withPodsCorrected(withLocksCompleted(found));
+  const pods = new KnownPods(evidence);
   const latest = new Map<string, WaitingCandidate>();
   const standing = evidence.facts.filter((fact) => fact.kind === 'stands').sort((a, b) => a.atMs - b.atMs);
   for (const { lock, pod, waitsFor, atMs } of standing) {
     const holder = holders.get(lock);
     const hasWon = pod !== null && pod === pods.ofHolder({ lock, holder: holder ?? null, atMs });
-    if (hasWon || (atMs < sinceMs && !isPlaceholderLogTimestamp(atMs))) continue;
+    if (hasWon || (atMs < sinceMs && !isUndated(atMs))) continue;
     const last = new Date(atMs).toISOString();
     latest.set(`${lock} ${pod ?? ''}`, {
       lock,

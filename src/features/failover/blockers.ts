@@ -6,10 +6,10 @@ import { describeLock, type LockRef } from '../../core/lock.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { isAllowedByRbac } from '../../kube-client/login/identity.ts';
 import type { Logger, MonotonicClock } from '../../runtime/ports.ts';
-import { EarlyReleaseRateLimiter } from './release-limit.ts';
-import { readEarlyReleaseStopReason, stopEarlyReleasesInNamespace } from './stop.ts';
+import { ReleaseLimiter } from './release-limit.ts';
+import { readReleaseStop, stopEarlyReleases } from './stop.ts';
 
-export interface EarlyReleaseBlockersOptions {
+export interface ReleaseBlockersOptions {
   readonly client: KubeClient;
   readonly namespace: string;
   readonly clock: MonotonicClock;
@@ -19,16 +19,16 @@ export interface EarlyReleaseBlockersOptions {
 /** LIMIT: a granted permission or a lifted stop shows in a policy's status within this time. */
 const cacheMs = 60_000;
 
-export class EarlyReleaseBlockers {
-  readonly #options: EarlyReleaseBlockersOptions;
-  readonly #limit = new EarlyReleaseRateLimiter();
+export class ReleaseBlockers {
+  readonly #options: ReleaseBlockersOptions;
+  readonly #limit = new ReleaseLimiter();
   /** The reasons of stops that are not yet stored in the ConfigMap, by namespace. */
   readonly #unwrittenStops = new Map<string, string>();
   /** The last check of each namespace for a stop or a missing permission. */
   readonly #cache = new Map<string, { readonly at: number; readonly obstacle: string | null }>();
   readonly #withoutPermission = new Set<string>();
 
-  constructor(options: EarlyReleaseBlockersOptions) {
+  constructor(options: ReleaseBlockersOptions) {
     this.#options = options;
   }
 
@@ -78,10 +78,10 @@ export class EarlyReleaseBlockers {
     const { client, namespace: ownNamespace } = this.#options;
     const unwritten = this.#unwrittenStops.get(namespace);
     if (unwritten !== undefined) {
-      await stopEarlyReleasesInNamespace(client, ownNamespace, namespace, unwritten);
+      await stopEarlyReleases(client, ownNamespace, namespace, unwritten);
       this.#unwrittenStops.delete(namespace);
     }
-    return readEarlyReleaseStopReason(client, ownNamespace, namespace);
+    return readReleaseStop(client, ownNamespace, namespace);
   }
 
   #limitReason(lock: LockRef): string | null {
@@ -96,10 +96,10 @@ export class EarlyReleaseBlockers {
     const hasPermission = await isAllowedByRbac(this.#options.client, access);
     if (hasPermission) this.#withoutPermission.delete(namespace);
     else this.#withoutPermission.add(namespace);
-    return hasPermission ? null : missingPatchPermissionMessage(namespace);
+    return hasPermission ? null : mayNotPatchMessage(namespace);
   }
 }
 
-export function missingPatchPermissionMessage(namespace: string): string {
+export function mayNotPatchMessage(namespace: string): string {
   return `lockwarden may not patch Leases in ${namespace} (docs/failover.md has the command)`;
 }

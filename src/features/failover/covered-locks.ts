@@ -1,7 +1,7 @@
 /** Follows the renewals of the Leases that a policy lets lockwarden release early. */
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { isSameRenewal, type ObservedStoredLock } from '../../core/stored.ts';
-import { updatedHolderRenewalTiming, type CoveredLock } from './holding.ts';
+import { nextPace, type CoveredLock } from './holding.ts';
 
 export class CoveredLocks {
   /** When the watch last showed a write to any Lease, on the monotonic clock. That proves that etcd accepts writes. */
@@ -39,7 +39,7 @@ export class CoveredLocks {
         covered = { lock, latest: after, pace: null, holding: null, declaration: null };
         this.#locks.set(describeLock(lock), covered);
       }
-      covered.pace = updatedHolderRenewalTiming(covered.pace, before, after);
+      covered.pace = nextPace(covered.pace, before, after);
     } else if (covered) {
       covered.pace = null;
       // A released lock stays, because a later write of the holder that was declared dead must be noticed.

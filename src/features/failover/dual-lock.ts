@@ -8,16 +8,13 @@ import { annotationLockKinds, type LockKind, type LockRef, type LockState } from
 import { lockRecordOf } from '../../core/stamps.ts';
 
 /** The kind of the other lock, if any. `stateOf` returns null for a lock that is not known. */
-export function legacyLockKindAlsoHeld(
-  lock: LockRef,
-  stateOf: (lock: LockRef) => LockState | null,
-): LockKind | null {
+export function dualLockKindOf(lock: LockRef, stateOf: (lock: LockRef) => LockState | null): LockKind | null {
   const holderOf = (kind: LockKind): string | null =>
     lockRecordOf(stateOf({ ...lock, kind }))?.holder ?? null;
   const holder = lock.kind === 'Lease' ? holderOf('Lease') : null;
   return holder === null ? null : (annotationLockKinds.find((kind) => holderOf(kind) === holder) ?? null);
 }
 
-export function whyDualLockIsNotReleased(olderKind: LockKind): string {
+export function dualLockMessage(olderKind: LockKind): string {
   return `its holder also holds the ${olderKind} lock of the same name, and only Leases are released early`;
 }

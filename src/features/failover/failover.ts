@@ -6,28 +6,28 @@
  */
 import { Loop } from '../../runtime/loop.ts';
 import type { LockRef } from '../../core/lock.ts';
-import { holderAcquireAndRenewTimesOf } from '../../core/process.ts';
+import { tenancyOf } from '../../core/process.ts';
 import { isSameRenewal, type ObservedStoredLock } from '../../core/stored.ts';
-import { isKubeErrorOfKind } from '../../kube-client/errors.ts';
+import { isKubeError } from '../../kube-client/errors.ts';
 import type { LeaderTask } from '../../election/leader-task.ts';
 import type { Term } from '../../election/term.ts';
 import { HolderFenceChecker } from './fences.ts';
 import { CoveredLocks } from './covered-locks.ts';
-import { LateHolderInvestigation, type CoveredLock } from './holding.ts';
-import { DeadHolderEvidenceCollector } from './inquiries.ts';
-import { EarlyReleaseBlockers } from './blockers.ts';
-import { forecastFailoverIfHolderDies, type FailoverForecast } from './outlook.ts';
+import { Investigation, type CoveredLock } from './holding.ts';
+import { EvidenceCollector } from './inquiries.ts';
+import { ReleaseBlockers } from './blockers.ts';
+import { forecastFailover, type FailoverForecast } from './outlook.ts';
 import {
-  lateLocksToSuspectOutageMin,
-  stoppedRenewingTogether,
+  outageLocksMin,
+  stoppedTogether,
   planRelease,
   type DeadHolderEvidence,
-  type RenewalsStoppedWindow,
-  type NextEarlyReleaseStep,
+  type StopWindow,
+  type ReleaseStep,
 } from './plan.ts';
-import { DeadHolderLockReleaser, type DeadHolderLockReleaserOptions } from './releaser.ts';
-import { missedRenewalDeadlinesOf } from './rhythm.ts';
-import { HolderPodAndFenceCache } from './holder-cache.ts';
+import { DeadHolderReleaser, type ReleaserOptions } from './releaser.ts';
+import { renewalDeadlinesOf } from './rhythm.ts';
+import { HolderCache } from './holder-cache.ts';
 
 /** LIMIT: the shortest pause between scans for late renewals. Scanning 10,000 locks takes a fraction of a millisecond. */
 const sweepMs = 100;
@@ -37,38 +37,38 @@ const idleMs = 1_000;
 /**
  * Only the leading replica releases, but every replica tracks renewals, so that a new leader already knows how often each holder renews.
  */
-export class EarlyReleaseController implements LeaderTask {
-  readonly #options: DeadHolderLockReleaserOptions;
+export class FailoverController implements LeaderTask {
+  readonly #options: ReleaserOptions;
   readonly #covered = new CoveredLocks((lock) => this.#options.deadHolderFor(lock).action !== 'Wait');
   /** The late holders that a fence would stop, so that a release needs no proof of their death. */
-  readonly #fencedAndLate = new Map<LateHolderInvestigation, RenewalsStoppedWindow>();
-  readonly #obstacles: EarlyReleaseBlockers;
-  readonly #inquiries: DeadHolderEvidenceCollector;
-  readonly #releaser: DeadHolderLockReleaser;
-  readonly #surveys: HolderPodAndFenceCache;
+  readonly #fencedAndLate = new Map<Investigation, StopWindow>();
+  readonly #obstacles: ReleaseBlockers;
+  readonly #inquiries: EvidenceCollector;
+  readonly #releaser: DeadHolderReleaser;
+  readonly #surveys: HolderCache;
   readonly #loop: Loop;
   #isLeading = false;
 
-  constructor(options: DeadHolderLockReleaserOptions) {
+  constructor(options: ReleaserOptions) {
     const { logger, sleep } = options;
     const fences = new HolderFenceChecker(options);
-    const obstacles = new EarlyReleaseBlockers(options);
+    const obstacles = new ReleaseBlockers(options);
     const logDefect = (err: unknown): void => logger.error({ err }, 'search for dead holders failed');
     this.#options = options;
     this.#obstacles = obstacles;
-    this.#surveys = new HolderPodAndFenceCache({ ...options, fences });
-    this.#releaser = new DeadHolderLockReleaser(options, {
+    this.#surveys = new HolderCache({ ...options, fences });
+    this.#releaser = new DeadHolderReleaser(options, {
       obstacles,
       fences,
       plan: (holding) => this.#plan(holding),
     });
-    this.#inquiries = new DeadHolderEvidenceCollector({
+    this.#inquiries = new EvidenceCollector({
       ...options,
       fences,
       lastWriteAt: () => this.#covered.lastWriteAt,
       onEvidence: (holding, evidence) => this.#takeEvidence(holding, evidence),
       onError: (holding, error) => {
-        if (isKubeErrorOfKind(error, 'forbidden')) holding.rejection = error.message;
+        if (isKubeError(error, 'forbidden')) holding.rejection = error.message;
         else logDefect(error);
       },
     });
@@ -95,7 +95,7 @@ export class EarlyReleaseController implements LeaderTask {
     const survey =
       pod === null ? null : this.#surveys.cached({ lock, holder: renewed.holder, pod }, deadHolder);
     const hindrances = { obstacle: this.#obstacles.cached(lock), olderKind: this.#options.olderKindOf(lock) };
-    return forecastFailoverIfHolderDies({
+    return forecastFailover({
       kind: lock.kind,
       state: renewed.state,
       pod,
@@ -139,13 +139,13 @@ export class EarlyReleaseController implements LeaderTask {
     return Math.max(sweepMs, next - now);
   }
 
-  #plan({ lock, tenancy, leaseMs, rhythm, evidence }: LateHolderInvestigation): NextEarlyReleaseStep {
+  #plan({ lock, tenancy, leaseMs, rhythm, evidence }: Investigation): ReleaseStep {
     const { deadHolderFor, holderPodOf, clock } = this.#options;
     const known = { deadHolder: deadHolderFor(lock), pod: holderPodOf(lock), tenancy, leaseMs, rhythm };
     return planRelease({ ...known, ...evidence }, clock.monotonicMs());
   }
 
-  #check(holding: LateHolderInvestigation): void {
+  #check(holding: Investigation): void {
     if (!this.#isLeading || holding.isSettled) return;
     const step = this.#plan(holding);
     if (step.kind === 'expired') {
@@ -167,7 +167,7 @@ export class EarlyReleaseController implements LeaderTask {
     }
   }
 
-  #takeEvidence(holding: LateHolderInvestigation, evidence: Partial<DeadHolderEvidence>): void {
+  #takeEvidence(holding: Investigation, evidence: Partial<DeadHolderEvidence>): void {
     if (holding.isSettled) return;
     holding.evidence = { ...holding.evidence, ...evidence };
     if (evidence.fencing?.rejects === true) this.#findCrowd(holding);
@@ -178,19 +178,19 @@ export class EarlyReleaseController implements LeaderTask {
    * Marks fenced locks whose renewals stopped at about the same time. That suggests an outage, so a marked lock is not released for missed
    * renewals alone. The mark stays until the lock is renewed; otherwise the slowest holder to recover would lose its lock.
    */
-  #findCrowd(holding: LateHolderInvestigation): void {
+  #findCrowd(holding: Investigation): void {
     const { rhythm, leaseMs } = holding;
     const silence = {
       renewedAt: rhythm.last.shownAt,
-      lateAt: missedRenewalDeadlinesOf(rhythm, leaseMs)?.lateAt ?? Infinity,
+      lateAt: renewalDeadlinesOf(rhythm, leaseMs)?.lateAt ?? Infinity,
     };
     this.#fencedAndLate.set(holding, silence);
-    const crowd = [...this.#fencedAndLate].filter(([, other]) => stoppedRenewingTogether(silence, other));
-    if (crowd.length < lateLocksToSuspectOutageMin) return;
+    const crowd = [...this.#fencedAndLate].filter(([, other]) => stoppedTogether(silence, other));
+    if (crowd.length < outageLocksMin) return;
     for (const [each] of crowd) each.evidence = { ...each.evidence, isInCrowd: true };
   }
 
-  #end(holding: LateHolderInvestigation): void {
+  #end(holding: Investigation): void {
     holding.settle();
     this.#fencedAndLate.delete(holding);
   }
@@ -200,8 +200,8 @@ function dueAtOf({ holding, pace }: CoveredLock): number {
   return (holding ?? pace)?.dueAt ?? Infinity;
 }
 
-function holdingOf(covered: CoveredLock): LateHolderInvestigation | null {
+function holdingOf(covered: CoveredLock): Investigation | null {
   const { pace } = covered;
-  const tenancy = pace && holderAcquireAndRenewTimesOf(pace.renewed.state);
-  return pace && tenancy && new LateHolderInvestigation(covered, pace, tenancy);
+  const tenancy = pace && tenancyOf(pace.renewed.state);
+  return pace && tenancy && new Investigation(covered, pace, tenancy);
 }

@@ -6,13 +6,13 @@ import type { KubeClient } from '../../kube-client/client.ts';
 import { list } from '../../kube-client/list.ts';
 import type { AdmissionPolicyBinding } from '../../kube-client/objects.ts';
 import type { Resource } from '../../kube-client/paths.ts';
-import { readPodWithSameUid } from '../../kube-client/pod-reports.ts';
+import { readSamePod } from '../../kube-client/pod-reports.ts';
 import type { MonotonicClock } from '../../runtime/ports.ts';
 import { admissionPolicies, admissionPolicyBindings, namespaces } from '../../kube-client/resources.ts';
 import type { PodRef } from '../../core/facts.ts';
 import type { LockRef } from '../../core/lock.ts';
 import {
-  fenceObjectsLabelSelector,
+  fenceLabelSelector,
   installedFences,
   fenceWouldRejectPod,
   type InstalledFence,
@@ -59,7 +59,7 @@ export class HolderFenceChecker {
       return unfenced('no fence denies its late writes');
     const names = new Set(bindings.map((binding) => binding.spec?.policyName ?? ''));
     const [object, ...policies] = await Promise.all([
-      readPodWithSameUid(this.#client, pod, signal),
+      readSamePod(this.#client, pod, signal),
       ...[...names].map((name) => this.#named(admissionPolicies, name, signal)),
     ]);
     if (object === null) return unfenced('its pod is gone');
@@ -107,7 +107,7 @@ export class HolderFenceChecker {
     // No signal: the checks of several locks wait for the list, so none of them may abort it.
     const all = await list(this.#client, {
       ...admissionPolicyBindings,
-      labelSelector: fenceObjectsLabelSelector,
+      labelSelector: fenceLabelSelector,
     });
     return Map.groupBy(
       all.filter(({ spec }) => spec?.validationActions?.includes('Deny')),

@@ -3,8 +3,8 @@
  * their holder died.
  */
 import type { KubeClient } from '../../kube-client/client.ts';
-import { isKubeErrorOfKind, KubeError } from '../../kube-client/errors.ts';
-import { summarizePodProcesses, readPodWithSameUid } from '../../kube-client/pod-reports.ts';
+import { isKubeError, KubeError } from '../../kube-client/errors.ts';
+import { podProcessesOf, readSamePod } from '../../kube-client/pod-reports.ts';
 import type { Logger, MonotonicClock } from '../../runtime/ports.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import type { PodProcessStatus } from '../../core/process.ts';
@@ -13,19 +13,19 @@ import type { HolderFenceQuery, HolderFenceChecker } from './fences.ts';
 import type { FenceCheckResult } from './plan.ts';
 
 /** Each is null while unknown. */
-interface HolderPodAndFenceState {
+interface HolderSurvey {
   readonly report: PodProcessStatus | null;
   readonly fencing: FenceCheckResult | null;
 }
 
 interface CachedSurvey {
   readonly question: HolderFenceQuery;
-  survey: HolderPodAndFenceState;
+  survey: HolderSurvey;
   /** On the monotonic clock. */
   dueAt: number;
 }
 
-interface HolderPodAndFenceCacheOptions {
+interface HolderCacheOptions {
   readonly client: KubeClient;
   readonly clock: MonotonicClock;
   readonly logger: Logger;
@@ -40,18 +40,18 @@ const refreshMs = 60_000;
  */
 const unfencedMs = 10_000;
 
-export class HolderPodAndFenceCache {
-  readonly #options: HolderPodAndFenceCacheOptions;
+export class HolderCache {
+  readonly #options: HolderCacheOptions;
   readonly #entries = new Map<string, CachedSurvey>();
   /** One lock at a time, so that a new leader does not ask for thousands of pods at once. */
   #queue: Promise<void> = Promise.resolve();
 
-  constructor(options: HolderPodAndFenceCacheOptions) {
+  constructor(options: HolderCacheOptions) {
     this.#options = options;
   }
 
   /** Missing or outdated results are read in the background. */
-  cached(question: HolderFenceQuery, { action }: DeadHolderSettings): HolderPodAndFenceState {
+  cached(question: HolderFenceQuery, { action }: DeadHolderSettings): HolderSurvey {
     const key = describeLock(question.lock);
     const known = this.#entries.get(key);
     const isSame = known?.question.pod.uid === question.pod.uid && known.question.holder === question.holder;
@@ -83,12 +83,12 @@ export class HolderPodAndFenceCache {
       if (!hasContainers(entry.survey))
         entry.survey = {
           ...entry.survey,
-          report: summarizePodProcesses(await readPodWithSameUid(client, question.pod), false),
+          report: podProcessesOf(await readSamePod(client, question.pod), false),
         };
       if (needsFence)
         entry.survey = { ...entry.survey, fencing: await fences.of(question, new AbortController().signal) };
     } catch (error) {
-      if (isKubeErrorOfKind(error, 'forbidden'))
+      if (isKubeError(error, 'forbidden'))
         entry.survey = { ...entry.survey, fencing: { rejects: false, why: error.message } };
       else if (!(error instanceof KubeError)) logger.error({ err: error }, 'search for dead holders failed');
     }
@@ -96,6 +96,6 @@ export class HolderPodAndFenceCache {
   }
 }
 
-function hasContainers({ report }: HolderPodAndFenceState): boolean {
+function hasContainers({ report }: HolderSurvey): boolean {
   return report !== null && report.containers.length > 0;
 }

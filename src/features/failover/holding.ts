@@ -1,16 +1,11 @@
 /** The state of each *covered* lock: one that a policy lets lockwarden release early if its holder dies. */
 import type { LockRef, LockState } from '../../core/lock.ts';
-import type { HolderAcquireAndRenewTimes } from '../../core/process.ts';
+import type { Tenancy } from '../../core/process.ts';
 import type { ResourceVersion } from '../../core/resource-version.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 import type { ObservedStoredLock } from '../../core/stored.ts';
-import { emptyDeadHolderEvidence, type DeadHolderEvidence, type DeadHolderEvidenceKind } from './plan.ts';
-import {
-  intervalsAfterRenewal,
-  holderPodWatchStartsAt,
-  watchedRenewalOf,
-  type RecentRenewalIntervals,
-} from './rhythm.ts';
+import { noHolderEvidence, type DeadHolderEvidence, type Inquiry } from './plan.ts';
+import { nextRhythm, podWatchStartsAt, watchedRenewalOf, type RenewalRhythm } from './rhythm.ts';
 import type { HolderDeclaredDead } from './self-check.ts';
 
 export interface CoveredLock {
@@ -18,29 +13,29 @@ export interface CoveredLock {
   /** Null once the lock is deleted. */
   latest: ObservedStoredLock | null;
   /** Null unless the lock is held and covered. */
-  pace: HolderRenewalTiming | null;
+  pace: RenewalPace | null;
   /** From when the next renewal is due until it comes. */
-  holding: LateHolderInvestigation | null;
+  holding: Investigation | null;
   declaration: HolderDeclaredDead | null;
 }
 
-interface HolderRenewalTiming {
+interface RenewalPace {
   readonly renewed: ObservedStoredLock;
-  readonly rhythm: RecentRenewalIntervals;
+  readonly rhythm: RenewalRhythm;
   /** When to begin an investigation, unless the holder renews first. On the monotonic clock. */
   readonly dueAt: number;
 }
 
-export function updatedHolderRenewalTiming(
-  known: HolderRenewalTiming | null,
+export function nextPace(
+  known: RenewalPace | null,
   before: ObservedStoredLock | null,
   renewed: ObservedStoredLock,
-): HolderRenewalTiming {
+): RenewalPace {
   const leaseMs = leaseMsOf(renewed.state);
   // A new holder or lease duration may bring a new interval.
   const goesOn = before?.holder === renewed.holder && leaseMsOf(before.state) === leaseMs;
-  const rhythm = intervalsAfterRenewal(goesOn ? (known?.rhythm ?? null) : null, watchedRenewalOf(renewed));
-  return { renewed, rhythm, dueAt: holderPodWatchStartsAt(rhythm, leaseMs) };
+  const rhythm = nextRhythm(goesOn ? (known?.rhythm ?? null) : null, watchedRenewalOf(renewed));
+  return { renewed, rhythm, dueAt: podWatchStartsAt(rhythm, leaseMs) };
 }
 
 function leaseMsOf(state: LockState): number {
@@ -51,16 +46,16 @@ function leaseMsOf(state: LockState): number {
  * The investigation of whether a holder has died since one particular renewal. INVARIANT: the next renewal ends the investigation, so
  * evidence that arrives late cannot count against a later renewal.
  */
-export class LateHolderInvestigation {
+export class Investigation {
   readonly covered: CoveredLock;
   readonly lock: LockRef;
-  readonly tenancy: HolderAcquireAndRenewTimes;
+  readonly tenancy: Tenancy;
   /** As stored by the last renewal. */
   readonly renewed: ObservedStoredLock;
-  readonly rhythm: RecentRenewalIntervals;
+  readonly rhythm: RenewalRhythm;
   /** The current state. It may have changed since the renewal, for example by a new label. */
   state: LockState;
-  evidence: DeadHolderEvidence = emptyDeadHolderEvidence;
+  evidence: DeadHolderEvidence = noHolderEvidence;
   /** When to decide again, on the monotonic clock. */
   dueAt: number;
   /** Why the lock has not been released, for the log. Null if there is nothing to log. */
@@ -74,13 +69,9 @@ export class LateHolderInvestigation {
   isSettled = false;
   /** The version at which a release got a conflict. The next attempt waits for a later one. */
   outdated: ResourceVersion | null = null;
-  readonly #tasks = new Map<DeadHolderEvidenceKind | 'release', AbortController>();
+  readonly #tasks = new Map<Inquiry | 'release', AbortController>();
 
-  constructor(
-    covered: CoveredLock,
-    { renewed, rhythm, dueAt }: HolderRenewalTiming,
-    tenancy: HolderAcquireAndRenewTimes,
-  ) {
+  constructor(covered: CoveredLock, { renewed, rhythm, dueAt }: RenewalPace, tenancy: Tenancy) {
     this.covered = covered;
     this.lock = covered.lock;
     this.tenancy = tenancy;
@@ -94,15 +85,12 @@ export class LateHolderInvestigation {
     return leaseMsOf(this.state);
   }
 
-  isRunning(task: DeadHolderEvidenceKind | 'release'): boolean {
+  isRunning(task: Inquiry | 'release'): boolean {
     return this.#tasks.has(task);
   }
 
   /** Does nothing if the same task is already running. The signal aborts when the investigation ends. */
-  async run(
-    task: DeadHolderEvidenceKind | 'release',
-    work: (signal: AbortSignal) => Promise<void>,
-  ): Promise<void> {
+  async run(task: Inquiry | 'release', work: (signal: AbortSignal) => Promise<void>): Promise<void> {
     const tasks = this.#tasks;
     if (tasks.has(task)) return;
     const controller = new AbortController();
@@ -114,7 +102,7 @@ export class LateHolderInvestigation {
     }
   }
 
-  stop(task: DeadHolderEvidenceKind): void {
+  stop(task: Inquiry): void {
     this.#tasks.get(task)?.abort();
   }
 

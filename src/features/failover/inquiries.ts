@@ -3,10 +3,10 @@
  * has really not been renewed.
  */
 import type { KubeClient } from '../../kube-client/client.ts';
-import { isKubeErrorOfKind, KubeError } from '../../kube-client/errors.ts';
-import { lockApiLocation } from '../../kube-client/lock-resources.ts';
+import { isKubeError, KubeError } from '../../kube-client/errors.ts';
+import { lockLocation } from '../../kube-client/lock-resources.ts';
 import { retryAfterOf } from '../../runtime/loop.ts';
-import { watchHolderPodStates } from '../../kube-client/pod-reports.ts';
+import { watchHolderPod } from '../../kube-client/pod-reports.ts';
 import { getOrThrow } from '../../kube-client/requests.ts';
 import type { Logger, MonotonicClock, Sleep } from '../../runtime/ports.ts';
 import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
@@ -14,15 +14,15 @@ import type { PodRef } from '../../core/facts.ts';
 import { describeLock } from '../../core/lock.ts';
 import { isHolderPod } from '../../core/process.ts';
 import type { ResourceVersion } from '../../core/resource-version.ts';
-import { holderAndRenewTimeOf, isSameRenewal } from '../../core/stored.ts';
+import { renewalPairOf, isSameRenewal } from '../../core/stored.ts';
 import { readLock } from '../../core/locks/registry.ts';
 import type { HolderFenceChecker } from './fences.ts';
-import { addReadWithoutRenewal, lateLockReadIntervalMs } from './read-chain.ts';
-import type { LateHolderInvestigation } from './holding.ts';
-import type { DeadHolderEvidence, DeadHolderEvidenceKind } from './plan.ts';
+import { extendReadChain, chainIntervalMs } from './read-chain.ts';
+import type { Investigation } from './holding.ts';
+import type { DeadHolderEvidence, Inquiry } from './plan.ts';
 import { renewsRarely } from './rhythm.ts';
 
-interface DeadHolderEvidenceCollectorOptions {
+interface EvidenceCollectorOptions {
   readonly client: KubeClient;
   readonly clock: MonotonicClock;
   readonly sleep: Sleep;
@@ -30,9 +30,9 @@ interface DeadHolderEvidenceCollectorOptions {
   readonly fences: HolderFenceChecker;
   /** When the watch last showed a write to any Lease, on the monotonic clock. */
   readonly lastWriteAt: () => number;
-  readonly onEvidence: (holding: LateHolderInvestigation, evidence: Partial<DeadHolderEvidence>) => void;
+  readonly onEvidence: (holding: Investigation, evidence: Partial<DeadHolderEvidence>) => void;
   /** Called only after Forbidden, or a bug in lockwarden. */
-  readonly onError: (holding: LateHolderInvestigation, error: unknown) => void;
+  readonly onError: (holding: Investigation, error: unknown) => void;
 }
 
 /**
@@ -51,21 +51,17 @@ const turnMs = 250;
 /** LIMIT: several attempts fit into a usual lease. */
 const retryMs = 2_000;
 
-export class DeadHolderEvidenceCollector {
-  readonly #options: DeadHolderEvidenceCollectorOptions;
-  readonly #running: Record<DeadHolderEvidenceKind, number> = { pod: 0, fence: 0, lock: 0 };
+export class EvidenceCollector {
+  readonly #options: EvidenceCollectorOptions;
+  readonly #running: Record<Inquiry, number> = { pod: 0, fence: 0, lock: 0 };
   readonly #podWatchStarts = new TokenBucket(podWatchStarts);
 
-  constructor(options: DeadHolderEvidenceCollectorOptions) {
+  constructor(options: EvidenceCollectorOptions) {
     this.#options = options;
   }
 
   /** Starts the `wanted` inquiries, within the concurrency limits, and stops the others. */
-  keep(
-    holding: LateHolderInvestigation,
-    pod: PodRef | null,
-    wanted: readonly DeadHolderEvidenceKind[],
-  ): void {
+  keep(holding: Investigation, pod: PodRef | null, wanted: readonly Inquiry[]): void {
     const limits = {
       pod: podWatchesMax / (renewsRarely(holding.rhythm, holding.leaseMs) ? 2 : 1),
       fence: fenceChecksMax,
@@ -79,12 +75,7 @@ export class DeadHolderEvidenceCollector {
   }
 
   /** Never throws. */
-  async #run(
-    inquiry: DeadHolderEvidenceKind,
-    holding: LateHolderInvestigation,
-    pod: PodRef,
-    signal: AbortSignal,
-  ): Promise<void> {
+  async #run(inquiry: Inquiry, holding: Investigation, pod: PodRef, signal: AbortSignal): Promise<void> {
     const { sleep, logger, onError } = this.#options;
     this.#running[inquiry] += 1;
     let waitMs = retryMs;
@@ -99,7 +90,7 @@ export class DeadHolderEvidenceCollector {
         logger.warn({ err: error, lock: describeLock(holding.lock) }, 'fences of a silent holder not known');
       }
       // In an outage, other API errors occur for every lock, and other components report them.
-      if (isKubeErrorOfKind(error, 'forbidden') || !(error instanceof KubeError)) onError(holding, error);
+      if (isKubeError(error, 'forbidden') || !(error instanceof KubeError)) onError(holding, error);
     }
     // During this pause, the task still counts against the limit. Afterwards it is started again if it is still wanted.
     await sleep(waitMs, signal);
@@ -107,42 +98,42 @@ export class DeadHolderEvidenceCollector {
   }
 
   /** Starts at the version of the last renewal, so that it also sees the end of a pod deleted since. */
-  async #watchPod(holding: LateHolderInvestigation, pod: PodRef, signal: AbortSignal): Promise<void> {
+  async #watchPod(holding: Investigation, pod: PodRef, signal: AbortSignal): Promise<void> {
     const { client, clock, sleep, onEvidence } = this.#options;
     const { tenancy } = holding;
     const { report: known } = holding.evidence;
     if (known?.isDeleted === true && isHolderPod(known, pod, tenancy)) return;
     while (!signal.aborted && !this.#podWatchStarts.take(clock.monotonicMs())) await sleep(turnMs, signal);
     const watchFrom = async (version: ResourceVersion | null): Promise<void> => {
-      for await (const report of watchHolderPodStates(client, { pod, tenancy, version }, signal))
+      for await (const report of watchHolderPod(client, { pod, tenancy, version }, signal))
         onEvidence(holding, { report });
     };
     await watchFrom(holding.renewed.state.version).catch((error: unknown) => {
       // The API server keeps watch history for a minute or more. If the version is older, the pod's current state may still prove the
       // holder's death.
-      if (!isKubeErrorOfKind(error, 'gone')) throw error;
+      if (!isKubeError(error, 'gone')) throw error;
       return watchFrom(null);
     });
   }
 
-  async #findFence(holding: LateHolderInvestigation, pod: PodRef, signal: AbortSignal): Promise<void> {
+  async #findFence(holding: Investigation, pod: PodRef, signal: AbortSignal): Promise<void> {
     const { fences, onEvidence } = this.#options;
     const fencing = await fences.of({ lock: holding.lock, holder: holding.tenancy.holder, pod }, signal);
     onEvidence(holding, { fencing });
   }
 
-  async #listen(holding: LateHolderInvestigation, signal: AbortSignal): Promise<void> {
+  async #listen(holding: Investigation, signal: AbortSignal): Promise<void> {
     const { client, clock, sleep, lastWriteAt, onEvidence } = this.#options;
     try {
       while (!signal.aborted) {
         const sentAt = clock.monotonicMs();
         // The GET names no resource version, so the answer comes from etcd and not from the API server's cache.
-        const lease = await getOrThrow(client, lockApiLocation(holding.lock), { signal });
-        const isRenewed = !isSameRenewal(holderAndRenewTimeOf(readLock('Lease', lease)), holding.renewed);
+        const lease = await getOrThrow(client, lockLocation(holding.lock), { signal });
+        const isRenewed = !isSameRenewal(renewalPairOf(readLock('Lease', lease)), holding.renewed);
         if (isRenewed) return;
         const read = { sentAt, answeredAt: clock.monotonicMs(), otherWriteAt: lastWriteAt() };
-        onEvidence(holding, { reads: addReadWithoutRenewal(holding.evidence.reads, read) });
-        await sleep(lateLockReadIntervalMs, signal);
+        onEvidence(holding, { reads: extendReadChain(holding.evidence.reads, read) });
+        await sleep(chainIntervalMs, signal);
       }
     } finally {
       onEvidence(holding, { reads: null });

@@ -4,12 +4,12 @@ import type { LockKind, LockState } from '../../core/lock.ts';
 import {
   holderClockBehindMs,
   isIdentityOfOneProcess,
-  holderAcquireAndRenewTimesOf,
-  whyHolderCrashIsUnprovable,
+  tenancyOf,
+  whyCrashUnprovable,
   type PodProcessStatus,
 } from '../../core/process.ts';
 import type { DeadHolderSettings } from '../../policy/policy.ts';
-import { whyDualLockIsNotReleased } from './dual-lock.ts';
+import { dualLockMessage } from './dual-lock.ts';
 import type { FenceCheckResult } from './plan.ts';
 
 export interface FailoverForecastInput {
@@ -39,19 +39,19 @@ export interface FailoverForecast {
 const clockOffMs = 5_000;
 
 /** Null if nobody holds the lock. */
-export function forecastFailoverIfHolderDies(held: FailoverForecastInput): FailoverForecast | null {
+export function forecastFailover(held: FailoverForecastInput): FailoverForecast | null {
   const { kind, state, deadHolder, obstacle, olderKind = null, fencing = null } = held;
   const { action, container } = deadHolder;
-  const tenancy = holderAcquireAndRenewTimesOf(state);
+  const tenancy = tenancyOf(state);
   if (tenancy === null) return null;
   if (action === 'Wait') return waits('no policy releases it early');
   if (kind !== 'Lease') return waits('only Leases are released early');
-  if (olderKind !== null) return waits(whyDualLockIsNotReleased(olderKind));
+  if (olderKind !== null) return waits(dualLockMessage(olderKind));
   if (action !== 'Record' && obstacle !== null) return waits(obstacle);
   if (held.pod === null) return waits('lockwarden has not seen a pod take it');
 
   const pod = held.report ?? held.pod;
-  const noProof = whyHolderCrashIsUnprovable(pod, { ...tenancy, container });
+  const noProof = whyCrashUnprovable(pod, { ...tenancy, container });
   const ended = container === null ? 'every container of its pod has' : `container ${container} has`;
   // An identity without a generated UUID is usually the pod's name, which a restarted container uses again. Such a holder counts as dead
   // only if the container will not restart.
@@ -67,15 +67,12 @@ export function forecastFailoverIfHolderDies(held: FailoverForecastInput): Failo
   return { action, why: `after two missed renewals if a fence rejects its late writes, ${otherwise}` };
 }
 
-export type TerminationNeededForRelease = 'container' | 'pod';
+export type NeededTermination = 'container' | 'pod';
 
 /** Null if the holder's clock is wrong, which may prevent a proof of its death. */
-export function terminationNeededForRelease(
-  pod: PodProcessStatus,
-  state: LockState,
-): TerminationNeededForRelease | null {
+export function neededTermination(pod: PodProcessStatus, state: LockState): NeededTermination | null {
   if (clockRemark(state) !== '') return null;
-  return isIdentityOfOneProcess(pod, holderAcquireAndRenewTimesOf(state)?.holder ?? '') ? 'container' : 'pod';
+  return isIdentityOfOneProcess(pod, tenancyOf(state)?.holder ?? '') ? 'container' : 'pod';
 }
 
 /**

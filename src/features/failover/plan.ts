@@ -2,23 +2,18 @@
  * Decides whether a late holder's lock is released now, or which evidence must be collected first. Times are on the monotonic clock. Pure.
  */
 import type { PodRef } from '../../core/facts.ts';
-import { identityContainsPodName, workloadOf } from '../../core/pod-names.ts';
+import { containsPodName, workloadOf } from '../../core/pod-names.ts';
 import {
-  podCompletedLeavingLockHeld,
+  isHeldOnPurpose,
   isHolderPod,
-  proveHolderProcessEnded,
+  proveProcessEnded,
   type ProcessEndProof,
   type PodProcessStatus,
-  type HolderAcquireAndRenewTimes,
+  type Tenancy,
 } from '../../core/process.ts';
 import type { DeadHolderSettings } from '../../policy/policy.ts';
-import { provenTimeWithoutRenewalMs, type ConsecutiveReadsWithoutRenewal } from './read-chain.ts';
-import {
-  missedRenewalDeadlinesOf,
-  holderPodWatchStartsAt,
-  type MissedRenewalDeadlines,
-  type RecentRenewalIntervals,
-} from './rhythm.ts';
+import { provenSilenceMs, type ReadChain } from './read-chain.ts';
+import { renewalDeadlinesOf, podWatchStartsAt, type RenewalDeadlines, type RenewalRhythm } from './rhythm.ts';
 
 /** Whether a fence would reject the writes of the holder's pod after it has lost the lock; if not, why. */
 export type FenceCheckResult = { readonly rejects: true } | { readonly rejects: false; readonly why: string };
@@ -27,25 +22,25 @@ export type FenceCheckResult = { readonly rejects: true } | { readonly rejects: 
 export interface DeadHolderEvidence {
   readonly report: PodProcessStatus | null;
   readonly fencing: FenceCheckResult | null;
-  readonly reads: ConsecutiveReadsWithoutRenewal | null;
+  readonly reads: ReadChain | null;
   /** Whether several fenced locks stopped being renewed together, which suggests an outage, not a dead holder. */
   readonly isInCrowd: boolean;
 }
 
-export const emptyDeadHolderEvidence: DeadHolderEvidence = {
+export const noHolderEvidence: DeadHolderEvidence = {
   report: null,
   fencing: null,
   reads: null,
   isInCrowd: false,
 };
 
-interface EarlyReleasePlanInput extends DeadHolderEvidence {
+interface ReleasePlanInput extends DeadHolderEvidence {
   readonly deadHolder: DeadHolderSettings;
   /** The pod that lockwarden saw take the lock, or has found from the holder's identity; null if unknown. */
   readonly pod: PodRef | null;
-  readonly tenancy: HolderAcquireAndRenewTimes;
+  readonly tenancy: Tenancy;
   readonly leaseMs: number;
-  readonly rhythm: RecentRenewalIntervals;
+  readonly rhythm: RenewalRhythm;
 }
 
 export type EarlyReleaseReason = ProcessEndProof | 'Silent';
@@ -53,9 +48,9 @@ export type EarlyReleaseReason = ProcessEndProof | 'Silent';
  * `pod`: watch the holder's pod. `fence`: look for a fence that would reject its writes. `lock`: read the lock repeatedly, to prove that it
  * is not renewed.
  */
-export type DeadHolderEvidenceKind = 'pod' | 'fence' | 'lock';
+export type Inquiry = 'pod' | 'fence' | 'lock';
 
-export type NextEarlyReleaseStep =
+export type ReleaseStep =
   | { readonly kind: 'release'; readonly ground: EarlyReleaseReason }
   | Wait
   /** An early release would gain nothing any more. */
@@ -65,7 +60,7 @@ interface Wait {
   readonly kind: 'wait';
   /** When to decide again, even without new evidence. */
   readonly until: number;
-  readonly inquiries: readonly DeadHolderEvidenceKind[];
+  readonly inquiries: readonly Inquiry[];
   /** For the log. Null if there is nothing to report, as when no renewal is missing. */
   readonly why: string | null;
 }
@@ -74,34 +69,34 @@ interface Wait {
  * LIMIT: if the renewals of this many fenced locks stop together, none is released for missed renewals alone. Three leaders rarely die at
  * once: the fault is more likely between them and etcd, and their successors would fare no better.
  */
-export const lateLocksToSuspectOutageMin = 3;
+export const outageLocksMin = 3;
 /** LIMIT: clients that lose the API server notice it, and return, within a few seconds of each other. */
 const crowdSlackMs = 5_000;
 /** LIMIT: how often a release is reconsidered, to notice a changed policy, or a holder's pod that another replica reports. */
 const recheckMs = (leaseMs: number): number => Math.min(Math.max(1_000, leaseMs / 15), 10_000);
 
 /** A holder stopped renewing after its last renewal, and before the next one counted as late. */
-export interface RenewalsStoppedWindow {
+export interface StopWindow {
   readonly renewedAt: number;
   readonly lateAt: number;
 }
 
 /** Whether one event may have stopped two locks' renewals: neither had been late for long when the other was last renewed. */
-export function stoppedRenewingTogether(a: RenewalsStoppedWindow, b: RenewalsStoppedWindow): boolean {
+export function stoppedTogether(a: StopWindow, b: StopWindow): boolean {
   return Math.max(a.renewedAt, b.renewedAt) <= Math.min(a.lateAt, b.lateAt) + crowdSlackMs;
 }
 
-export function planRelease(situation: EarlyReleasePlanInput, now: number): NextEarlyReleaseStep {
+export function planRelease(situation: ReleasePlanInput, now: number): ReleaseStep {
   const { deadHolder, pod, rhythm, leaseMs } = situation;
   const endsAt = rhythm.last.shownAt + leaseMs;
   if (now >= endsAt) return { kind: 'expired' };
-  const from = holderPodWatchStartsAt(rhythm, leaseMs);
+  const from = podWatchStartsAt(rhythm, leaseMs);
   if (now < from) return wait(Math.min(from, endsAt));
   const soon = Math.min(now + recheckMs(leaseMs), endsAt);
   if (deadHolder.action === 'Wait') return wait(soon);
   if (pod === null) return wait(soon, [], 'lockwarden has not seen a pod take it');
 
-  const deadlines = missedRenewalDeadlinesOf(rhythm, leaseMs);
+  const deadlines = renewalDeadlinesOf(rhythm, leaseMs);
   const dead = byProof(situation, deadlines, now);
   if (dead.kind === 'release') return dead;
   const silent = deadHolder.action === 'ReleaseSilent' ? bySilence(situation, deadlines, now) : wait(soon);
@@ -110,26 +105,21 @@ export function planRelease(situation: EarlyReleasePlanInput, now: number): Next
   return wait(Math.min(soon, dead.until, silent.until), [...dead.inquiries, ...silent.inquiries], why);
 }
 
-type Verdict = Exclude<NextEarlyReleaseStep, { kind: 'expired' }>;
+type Verdict = Exclude<ReleaseStep, { kind: 'expired' }>;
 
 const unknownRhythm = 'it has not renewed often enough to tell when it is late';
 
-function byProof(
-  situation: EarlyReleasePlanInput,
-  deadlines: MissedRenewalDeadlines | null,
-  now: number,
-): Verdict {
+function byProof(situation: ReleasePlanInput, deadlines: RenewalDeadlines | null, now: number): Verdict {
   const { report, pod, tenancy, deadHolder } = situation;
   if (report === null || pod === null || !isHolderPod(report, pod, tenancy))
     return wait(Infinity, ['pod'], 'nobody has reported that its process has ended');
-  const end = proveHolderProcessEnded(report, { ...tenancy, container: deadHolder.container });
+  const end = proveProcessEnded(report, { ...tenancy, container: deadHolder.container });
   if (end.proof === null) return wait(Infinity, ['pod'], end.why);
-  if (podCompletedLeavingLockHeld(report, tenancy))
+  if (isHeldOnPurpose(report, tenancy))
     return wait(Infinity, [], 'its pod has completed without renewing, and may have locked for later steps');
   // A terminated container may not be the holder: a policy may name the wrong container, a UUID may be shared, and another pod may have the
   // same name. Unless all of that is ruled out, the lock is released only once a renewal is missing too.
-  const isBeyondDoubt =
-    isOnlyPodOf(tenancy.holder, pod) && proveHolderProcessEnded(report, tenancy).proof !== null;
+  const isBeyondDoubt = isOnlyPodOf(tenancy.holder, pod) && proveProcessEnded(report, tenancy).proof !== null;
   if (isBeyondDoubt || (deadlines !== null && now >= deadlines.lateAt))
     return { kind: 'release', ground: end.proof };
   return wait(deadlines?.lateAt ?? Infinity, ['pod'], deadlines === null ? unknownRhythm : null);
@@ -138,12 +128,12 @@ function byProof(
 /** A pod that was merely found by a name such as `db-0` may share it with the real holder in another namespace or cluster. */
 function isOnlyPodOf(holder: string, { name, isFound }: PodRef): boolean {
   const isUnique = isFound !== true || (workloadOf(name)?.kind ?? 'StatefulSet') !== 'StatefulSet';
-  return isUnique && identityContainsPodName(holder, name);
+  return isUnique && containsPodName(holder, name);
 }
 
 function bySilence(
-  { fencing, reads, isInCrowd }: EarlyReleasePlanInput,
-  deadlines: MissedRenewalDeadlines | null,
+  { fencing, reads, isInCrowd }: ReleasePlanInput,
+  deadlines: RenewalDeadlines | null,
   now: number,
 ): Verdict {
   if (deadlines === null) return wait(Infinity, [], unknownRhythm);
@@ -155,15 +145,11 @@ function bySilence(
   // The reads must prove one whole period without a renewal. To leave a margin, they start two periods before the earliest release.
   const readFrom = silentAt - 2 * periodMs;
   if (now < readFrom) return wait(readFrom);
-  if (provenTimeWithoutRenewalMs(reads, now) < periodMs)
+  if (provenSilenceMs(reads, now) < periodMs)
     return wait(Infinity, ['lock'], 'lockwarden may not have heard a renewal');
   return now < silentAt ? wait(silentAt, ['lock']) : { kind: 'release', ground: 'Silent' };
 }
 
-function wait(
-  until: number,
-  inquiries: readonly DeadHolderEvidenceKind[] = [],
-  why: string | null = null,
-): Wait {
+function wait(until: number, inquiries: readonly Inquiry[] = [], why: string | null = null): Wait {
   return { kind: 'wait', until, inquiries, why: why === '' ? null : why };
 }

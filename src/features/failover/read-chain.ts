@@ -6,7 +6,7 @@
  * that show no renewal. Reads can succeed while writes hang, so time counts only from when another Lease was written.
  */
 
-export interface ConsecutiveReadsWithoutRenewal {
+export interface ReadChain {
   /** When the first read was answered. */
   readonly from: number;
   /** When the watch showed a write to another Lease after the first read; null until then. */
@@ -15,7 +15,7 @@ export interface ConsecutiveReadsWithoutRenewal {
   readonly until: number;
 }
 
-interface LockReadWithoutRenewal {
+interface ChainRead {
   readonly sentAt: number;
   readonly answeredAt: number;
   /** When the watch last showed a write to any Lease. */
@@ -24,16 +24,16 @@ interface LockReadWithoutRenewal {
 
 /**
  * LIMIT: costs the API server a few requests a second. Only a few locks are read at a time, because more late ones count as an outage
- * (`lateLocksToSuspectOutageMin`).
+ * (`outageLocksMin`).
  */
-export const lateLockReadIntervalMs = 400;
+export const chainIntervalMs = 400;
 /** LIMIT: reads that are further apart break the chain. A shorter pause or stall cannot hide a whole missed renewal. */
 const breakMs = 1_500;
 
-export function addReadWithoutRenewal(
-  before: ConsecutiveReadsWithoutRenewal | null,
-  { sentAt, answeredAt, otherWriteAt }: LockReadWithoutRenewal,
-): ConsecutiveReadsWithoutRenewal {
+export function extendReadChain(
+  before: ReadChain | null,
+  { sentAt, answeredAt, otherWriteAt }: ChainRead,
+): ReadChain {
   if (before === null || isBroken(before, answeredAt))
     return { from: answeredAt, countsFrom: null, until: sentAt };
   const countsFrom = before.countsFrom ?? (otherWriteAt >= before.from ? otherWriteAt : null);
@@ -41,14 +41,11 @@ export function addReadWithoutRenewal(
 }
 
 /** 0 if the chain is broken. */
-export function provenTimeWithoutRenewalMs(
-  reads: ConsecutiveReadsWithoutRenewal | null,
-  now: number,
-): number {
+export function provenSilenceMs(reads: ReadChain | null, now: number): number {
   if (reads?.countsFrom == null || isBroken(reads, now)) return 0;
   return Math.max(0, reads.until - reads.countsFrom);
 }
 
-function isBroken({ until }: ConsecutiveReadsWithoutRenewal, now: number): boolean {
+function isBroken({ until }: ReadChain, now: number): boolean {
   return now - until > breakMs;
 }

@@ -8,7 +8,7 @@ import type { MonotonicMs } from '../../core/time.ts';
 const releasesMax = 3;
 const windowMs = 600_000;
 
-export class EarlyReleaseRateLimiter {
+export class ReleaseLimiter {
   readonly #releasedAt = new Map<string, readonly MonotonicMs[]>();
 
   allows(lock: string, now: MonotonicMs): boolean {

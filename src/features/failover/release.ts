@@ -1,7 +1,7 @@
 /** The write that releases a Lease for a holder that has died. */
 import type { LockRef } from '../../core/lock.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
-import { lockApiLocation } from '../../kube-client/lock-resources.ts';
+import { lockLocation } from '../../kube-client/lock-resources.ts';
 import type { Lease } from '../../kube-client/objects.ts';
 import { patch } from '../../kube-client/requests.ts';
 import type { ResourceVersion } from '../../core/resource-version.ts';
@@ -14,7 +14,7 @@ export async function releaseLease(
   version: ResourceVersion,
   atMs: number,
 ): Promise<void> {
-  await patch(client, lockApiLocation(lock), leaseReleasePatch(version, atMs), {
+  await patch(client, lockLocation(lock), leaseReleasePatch(version, atMs), {
     query: { fieldManager: 'lockwarden' },
     // After a 429, the holder's renewals may be throttled too, so the release must be decided anew.
     isRepeated: false,

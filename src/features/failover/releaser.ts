@@ -1,21 +1,21 @@
 /** Releases the lock of a dead holder, reports the release, and checks afterwards that the holder does not write again. */
-import { isKubeErrorOfKind, isTransientError, isOutcomeUnknownError } from '../../kube-client/errors.ts';
+import { isKubeError, isTransientError, isOutcomeUnknown } from '../../kube-client/errors.ts';
 import type { EventContent } from '../../kube-client/event.ts';
 import type { Sleep } from '../../runtime/ports.ts';
 import type { PodRef } from '../../core/facts.ts';
 import { describeLock, type LockRef, type LockKind, type LockState } from '../../core/lock.ts';
-import { quoteUntrustedText, formatDurationInSeconds, truncateText } from '../../core/message.ts';
-import { holderClockBehindMs, holderAcquireAndRenewTimesOf } from '../../core/process.ts';
+import { quoteUntrustedText, formatSeconds, truncateText } from '../../core/message.ts';
+import { holderClockBehindMs, tenancyOf } from '../../core/process.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { DeadHolderSettings } from '../../policy/policy.ts';
-import { whyDualLockIsNotReleased } from './dual-lock.ts';
+import { dualLockMessage } from './dual-lock.ts';
 import type { HolderFenceChecker } from './fences.ts';
-import type { CoveredLock, LateHolderInvestigation } from './holding.ts';
-import type { EarlyReleaseBlockers, EarlyReleaseBlockersOptions } from './blockers.ts';
-import type { EarlyReleaseReason, NextEarlyReleaseStep } from './plan.ts';
+import type { CoveredLock, Investigation } from './holding.ts';
+import type { ReleaseBlockers, ReleaseBlockersOptions } from './blockers.ts';
+import type { EarlyReleaseReason, ReleaseStep } from './plan.ts';
 import { releaseLease } from './release.ts';
-import { wasHolderWronglyDeclaredDead } from './self-check.ts';
-import { earlyReleaseStopConfigMapName } from './stop.ts';
+import { wasWronglyDeclaredDead } from './self-check.ts';
+import { releaseStopName } from './stop.ts';
 
 /**
  * `recorded`: the policy only asks for a log line. `unproven`: the lease expired first. `wrong`: a holder that was declared dead wrote
@@ -23,7 +23,7 @@ import { earlyReleaseStopConfigMapName } from './stop.ts';
  */
 type EarlyReleaseOutcome = 'released' | 'recorded' | 'unproven' | 'conflict' | 'prevented' | 'wrong';
 
-export interface DeadHolderLockReleaserOptions extends EarlyReleaseBlockersOptions {
+export interface ReleaserOptions extends ReleaseBlockersOptions {
   readonly sleep: Sleep;
   readonly deadHolderFor: (lock: LockRef) => DeadHolderSettings;
   /** Null if it is not known. */
@@ -37,10 +37,10 @@ export interface DeadHolderLockReleaserOptions extends EarlyReleaseBlockersOptio
 }
 
 interface Parts {
-  readonly obstacles: EarlyReleaseBlockers;
+  readonly obstacles: ReleaseBlockers;
   readonly fences: HolderFenceChecker;
   /** Decides again, from the current evidence. */
-  readonly plan: (holding: LateHolderInvestigation) => NextEarlyReleaseStep;
+  readonly plan: (holding: Investigation) => ReleaseStep;
 }
 
 /** LIMIT: after transient errors, a release is tried at most this often in one lease, and at most once a second. */
@@ -49,30 +49,26 @@ const retryMs = 1_000;
 /** LIMIT: a tenant's own webhook or admission policy may reject a release with a message of any length, so the log cuts it. */
 const whyLengthMax = 1_024;
 
-export class DeadHolderLockReleaser {
-  readonly #options: DeadHolderLockReleaserOptions;
+export class DeadHolderReleaser {
+  readonly #options: ReleaserOptions;
   readonly #parts: Parts;
 
-  constructor(options: DeadHolderLockReleaserOptions, parts: Parts) {
+  constructor(options: ReleaserOptions, parts: Parts) {
     this.#options = options;
     this.#parts = parts;
   }
 
   /** Only logs if the policy says `Record`. After a conflict or a transient error, a later attempt stays possible. Never throws. */
-  async release(
-    holding: LateHolderInvestigation,
-    ground: EarlyReleaseReason,
-    signal: AbortSignal,
-  ): Promise<void> {
+  async release(holding: Investigation, ground: EarlyReleaseReason, signal: AbortSignal): Promise<void> {
     const { deadHolderFor, olderKindOf, sleep, count } = this.#options;
     const { version } = holding.state;
     const olderKind = olderKindOf(holding.lock);
     try {
-      if (olderKind !== null) this.notReleased(holding, 'prevented', whyDualLockIsNotReleased(olderKind));
+      if (olderKind !== null) this.notReleased(holding, 'prevented', dualLockMessage(olderKind));
       else if (deadHolderFor(holding.lock).action === 'Record') this.#conclude(holding, ground, 'recorded');
       else await this.#write(holding, ground, signal);
     } catch (error) {
-      if (isKubeErrorOfKind(error, 'conflict')) {
+      if (isKubeError(error, 'conflict')) {
         holding.outdated = version;
         count('conflict');
       } else if (isTransientError(error)) {
@@ -85,11 +81,7 @@ export class DeadHolderLockReleaser {
   }
 
   /** @throws KubeError */
-  async #write(
-    holding: LateHolderInvestigation,
-    ground: EarlyReleaseReason,
-    signal: AbortSignal,
-  ): Promise<void> {
+  async #write(holding: Investigation, ground: EarlyReleaseReason, signal: AbortSignal): Promise<void> {
     const { client, deadHolderFor, holderPodOf, nowMs, logger } = this.#options;
     const { obstacles, fences, plan } = this.#parts;
     const { lock, tenancy } = holding;
@@ -114,7 +106,7 @@ export class DeadHolderLockReleaser {
     // The watch may show the release before the answer arrives. `signal` is then aborted, and the replica forgets the holder's pod. So the
     // request does not use `signal`, and the pod was noted beforehand.
     await releaseLease(client, lock, version, nowMs()).catch((error: unknown) => {
-      if (isOutcomeUnknownError(error))
+      if (isOutcomeUnknown(error))
         logger.warn(
           {
             ...this.#logFields(holding, pod),
@@ -130,7 +122,7 @@ export class DeadHolderLockReleaser {
   }
 
   #conclude(
-    holding: LateHolderInvestigation,
+    holding: Investigation,
     proof: EarlyReleaseReason,
     outcome: 'released' | 'recorded',
     pod = this.#options.holderPodOf(holding.lock),
@@ -159,11 +151,11 @@ export class DeadHolderLockReleaser {
       type: 'Normal',
       reason: 'DeadHolderReleased',
       action: 'Release',
-      note: `its holder ${quoteUntrustedText(fields.holder)} ${what}; released ${formatDurationInSeconds(savedMs)} before its lease would have expired`,
+      note: `its holder ${quoteUntrustedText(fields.holder)} ${what}; released ${formatSeconds(savedMs)} before its lease would have expired`,
     });
   }
 
-  notReleased(holding: LateHolderInvestigation, outcome: 'unproven' | 'prevented', why: string | null): void {
+  notReleased(holding: Investigation, outcome: 'unproven' | 'prevented', why: string | null): void {
     const { count, logger, holderPodOf } = this.#options;
     holding.settle();
     count(outcome);
@@ -174,7 +166,7 @@ export class DeadHolderLockReleaser {
       );
   }
 
-  #logFields({ lock, tenancy, rhythm }: LateHolderInvestigation, pod: PodRef | null) {
+  #logFields({ lock, tenancy, rhythm }: Investigation, pod: PodRef | null) {
     return {
       lock: describeLock(lock),
       pod: pod === null ? null : `${pod.namespace}/${pod.name}`,
@@ -187,12 +179,12 @@ export class DeadHolderLockReleaser {
   checkWrite(covered: CoveredLock, state: LockState): void {
     const { holderPodOf, count, logger } = this.#options;
     const { lock, declaration } = covered;
-    const tenancy = declaration && holderAcquireAndRenewTimesOf(state);
+    const tenancy = declaration && tenancyOf(state);
     if (declaration === null || tenancy === null) return;
     const key = describeLock(lock);
     const podUid = holderPodOf(lock)?.uid ?? null;
     if (
-      !wasHolderWronglyDeclaredDead(declaration, {
+      !wasWronglyDeclaredDead(declaration, {
         tenancy,
         version: state.version,
         behindMs: holderClockBehindMs(state),
@@ -205,7 +197,7 @@ export class DeadHolderLockReleaser {
     const { namespace } = lock;
     const holder = truncateText(tenancy.holder);
     logger.error(
-      { lock: key, holder, namespace, configMap: earlyReleaseStopConfigMapName(namespace) },
+      { lock: key, holder, namespace, configMap: releaseStopName(namespace) },
       'dead holder writes again: no lock is released early any more',
     );
     this.#parts.obstacles.stop(namespace, `${holder} had been declared dead, and has written ${key} again`);

@@ -1,7 +1,7 @@
 /** Measures a holder's *rhythm*, the gaps between its recent renewals, and derives when its next renewal is late. Pure. */
-import { serverTimeOfLastRenewal, lockRecordOf } from '../../core/stamps.ts';
+import { lastRenewalStamp, lockRecordOf } from '../../core/stamps.ts';
 import type { ObservedStoredLock } from '../../core/stored.ts';
-import { serverTimestampResolutionMs } from '../../core/time.ts';
+import { stampResolutionMs } from '../../core/time.ts';
 
 /** One renewal by three clocks: the replica's, the API server's and the holder's. */
 export interface WatchedRenewal {
@@ -13,7 +13,7 @@ export interface WatchedRenewal {
   readonly writtenAt: number | null;
 }
 
-export interface RecentRenewalIntervals {
+export interface RenewalRhythm {
   readonly last: WatchedRenewal;
   /** Oldest first. */
   readonly gapsMs: readonly number[];
@@ -48,16 +48,13 @@ const rareMs = 10_000;
 export function watchedRenewalOf({ state, since }: ObservedStoredLock): WatchedRenewal {
   return {
     shownAt: since.max,
-    stampedAt: serverTimeOfLastRenewal(state),
+    stampedAt: lastRenewalStamp(state),
     writtenAt: lockRecordOf(state)?.renewTime?.at ?? null,
   };
 }
 
 /** `before` is null for a new holder. */
-export function intervalsAfterRenewal(
-  before: RecentRenewalIntervals | null,
-  last: WatchedRenewal,
-): RecentRenewalIntervals {
+export function nextRhythm(before: RenewalRhythm | null, last: WatchedRenewal): RenewalRhythm {
   if (before === null) return { last, gapsMs: [] };
   const gapMs = gapBetween(before.last, last);
   return { last, gapsMs: gapMs === null ? [] : [...before.gapsMs.slice(1 - gapsMax), gapMs] };
@@ -73,26 +70,26 @@ function gapBetween(first: WatchedRenewal, second: WatchedRenewal): number | nul
   );
   if (stampedMs == null || stampedMs < 0) return null;
   const isConfirmed =
-    writtenMs != null && writtenMs >= 0 && Math.abs(writtenMs - stampedMs) <= serverTimestampResolutionMs;
-  return isConfirmed ? writtenMs : stampedMs + serverTimestampResolutionMs;
+    writtenMs != null && writtenMs >= 0 && Math.abs(writtenMs - stampedMs) <= stampResolutionMs;
+  return isConfirmed ? writtenMs : stampedMs + stampResolutionMs;
 }
 
 /** The longest of the last three gaps. Null if the holder has renewed only right after acquiring the lock. */
-function recentMs({ gapsMs }: RecentRenewalIntervals): number | null {
+function recentMs({ gapsMs }: RenewalRhythm): number | null {
   const longestMs = Math.max(0, ...gapsMs.slice(-3));
   return longestMs > atOnceMs ? longestMs : null;
 }
 
-export function renewsRarely(rhythm: RecentRenewalIntervals, leaseMs: number): boolean {
+export function renewsRarely(rhythm: RenewalRhythm, leaseMs: number): boolean {
   return expectedGapMs(rhythm, leaseMs) > rareMs;
 }
 
-function expectedGapMs(rhythm: RecentRenewalIntervals, leaseMs: number): number {
+function expectedGapMs(rhythm: RenewalRhythm, leaseMs: number): number {
   return recentMs(rhythm) ?? leaseMs / renewalsInLease;
 }
 
 /** On the monotonic clock. An estimate is enough, as watching early does no harm. */
-export function holderPodWatchStartsAt(rhythm: RecentRenewalIntervals, leaseMs: number): number {
+export function podWatchStartsAt(rhythm: RenewalRhythm, leaseMs: number): number {
   const { shownAt } = rhythm.last;
   return renewsRarely(rhythm, leaseMs) ? shownAt : shownAt + overdueMs(expectedGapMs(rhythm, leaseMs));
 }
@@ -102,7 +99,7 @@ function overdueMs(gapMs: number): number {
 }
 
 /** Times are on the monotonic clock. */
-export interface MissedRenewalDeadlines {
+export interface RenewalDeadlines {
   /** The longest gap of a holder that is on time, including a margin. */
   readonly periodMs: number;
   /** From when it has missed one renewal. */
@@ -112,10 +109,10 @@ export interface MissedRenewalDeadlines {
 }
 
 /** Null until enough gaps are measured. */
-export function missedRenewalDeadlinesOf(
-  { last, gapsMs }: RecentRenewalIntervals,
+export function renewalDeadlinesOf(
+  { last, gapsMs }: RenewalRhythm,
   leaseMs: number,
-): MissedRenewalDeadlines | null {
+): RenewalDeadlines | null {
   const longestMs = Math.max(0, ...gapsMs);
   // A gap far shorter than the longest comes from an extra write, such as the renewal right after acquiring the lock.
   const regular = gapsMs.filter((each) => each >= longestMs / 4);

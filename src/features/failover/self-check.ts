@@ -1,16 +1,12 @@
 /** Detects a write by a holder that was declared dead, which shows that the evidence for early releases is unreliable. Pure. */
 import { uuidsIn } from '../../core/pod-names.ts';
-import {
-  proveHolderProcessEnded,
-  type PodProcessStatus,
-  type HolderAcquireAndRenewTimes,
-} from '../../core/process.ts';
+import { proveProcessEnded, type PodProcessStatus, type Tenancy } from '../../core/process.ts';
 import type { ResourceVersion } from '../../core/resource-version.ts';
-import { serverTimestampResolutionMs } from '../../core/time.ts';
+import { stampResolutionMs } from '../../core/time.ts';
 
 /** A held lock as one write stored it. */
 interface Held {
-  readonly tenancy: HolderAcquireAndRenewTimes;
+  readonly tenancy: Tenancy;
   readonly version: ResourceVersion | null;
   /**
    * How far the renew time is behind the managedFields timestamp; this differs with each renewal. The times in `tenancy` are already moved
@@ -24,7 +20,7 @@ export interface HolderDeclaredDead extends Held {
   readonly report: PodProcessStatus;
 }
 
-export interface WriteAfterDeclaredDeath extends Held {
+export interface LaterWrite extends Held {
   /** The pod that wrote under the holder's identity; null if unknown. */
   readonly podUid: string | null;
 }
@@ -33,10 +29,7 @@ export interface WriteAfterDeclaredDeath extends Held {
  * A StatefulSet's replacement pod has the same name, and continues with renewals that skip the webhook, so their pod is unknown. An
  * identity without a unique UUID therefore counts only if the very same pod acquired the lock again.
  */
-export function wasHolderWronglyDeclaredDead(
-  declaration: HolderDeclaredDead,
-  later: WriteAfterDeclaredDeath,
-): boolean {
+export function wasWronglyDeclaredDead(declaration: HolderDeclaredDead, later: LaterWrite): boolean {
   const { tenancy, version, report } = declaration;
   const { holder, container = null } = tenancy;
   if (later.tenancy.holder !== holder || (later.version ?? 0) <= (version ?? 0)) return false;
@@ -47,9 +40,9 @@ export function wasHolderWronglyDeclaredDead(
   if (!isUniqueIdentity && !isReacquired) return false;
   // A renewal from before the process ended may be seen late. So compare it with the time at which the end was reported; the node's clock
   // may date the end itself too early.
-  if ((later.tenancy.renewedAt ?? Infinity) < (report.reportedAt ?? -Infinity) + serverTimestampResolutionMs)
+  if ((later.tenancy.renewedAt ?? Infinity) < (report.reportedAt ?? -Infinity) + stampResolutionMs)
     return false;
-  return proveHolderProcessEnded(report, { ...later.tenancy, container }).proof === null;
+  return proveProcessEnded(report, { ...later.tenancy, container }).proof === null;
 }
 
 /** As the client wrote it, without the correction by `behindMs`. */

@@ -11,12 +11,12 @@ import { configMaps } from '../../kube-client/resources.ts';
 /** Stops releases in the whole cluster. Only earlier versions of lockwarden write it. */
 const clusterStopName = 'lockwarden-early-release-stopped';
 
-export function earlyReleaseStopConfigMapName(namespace: string): string {
+export function releaseStopName(namespace: string): string {
   return `${clusterStopName}.${namespace}`;
 }
 
 /** Null if releases are not stopped. @throws KubeError */
-export async function readEarlyReleaseStopReason(
+export async function readReleaseStop(
   client: KubeClient,
   ownNamespace: string,
   namespace: string,
@@ -29,13 +29,13 @@ export async function readEarlyReleaseStopReason(
   };
   const [inCluster, inNamespace] = await Promise.all([
     read(clusterStopName),
-    read(earlyReleaseStopConfigMapName(namespace)),
+    read(releaseStopName(namespace)),
   ]);
   return inCluster ?? inNamespace;
 }
 
 /** @throws KubeError */
-export async function stopEarlyReleasesInNamespace(
+export async function stopEarlyReleases(
   client: KubeClient,
   ownNamespace: string,
   namespace: string,
@@ -44,7 +44,7 @@ export async function stopEarlyReleasesInNamespace(
   const body = {
     apiVersion: 'v1',
     kind: 'ConfigMap',
-    metadata: { name: earlyReleaseStopConfigMapName(namespace) },
+    metadata: { name: releaseStopName(namespace) },
     data: { reason },
   };
   await create(client, { ...configMaps, namespace: ownNamespace }, body).catch(

@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { enforcementActions } from '../../core/reasons.ts';
 import {
   apiVersion,
-  lockPolicyKindDefinition,
+  lockPolicyDefinition,
   type CustomKindDefinition,
   type CustomResourceObject,
   type CustomResourceEndpoint,
@@ -16,7 +16,7 @@ import { labelKeyRegex, labelValueRegex } from '../../policy/selector.ts';
 /** LIMIT: the API server's maximum length for the name of a ServiceAccount or a Lease. */
 const nameMaxLength = 253;
 /** LIMIT: with selectors, each entry of `writes` needs its own binding. */
-export const fenceSpecListMaxItems = 32;
+export const fenceItemsMax = 32;
 
 const name = (description: string): z.ZodString =>
   z
@@ -26,7 +26,7 @@ const name = (description: string): z.ZodString =>
     .describe(description);
 
 const listOf = (text: RegExp): z.ZodArray<z.ZodString> =>
-  z.array(z.string().max(nameMaxLength).regex(text)).min(1).max(fenceSpecListMaxItems);
+  z.array(z.string().max(nameMaxLength).regex(text)).min(1).max(fenceItemsMax);
 
 const entry = z.object({
   apiGroups: listOf(/^([a-z0-9]([-.a-z0-9]*[a-z0-9])?)?$/)
@@ -58,7 +58,7 @@ const spec = z
     writes: z
       .array(entry)
       .min(1)
-      .max(fenceSpecListMaxItems)
+      .max(fenceItemsMax)
       .describe('The resources that a candidate may not write while another one leads.'),
     enforcement: z
       .enum(enforcementActions)
@@ -69,9 +69,9 @@ const spec = z
   })
   .describe('The lock, its candidates, and the protected resources.');
 
-export type FencedResourceRule = z.infer<typeof entry>;
+export type FenceEntry = z.infer<typeof entry>;
 
-export const lockFenceKindDefinition = {
+export const lockFenceKind = {
   kind: 'LockFence',
   plural: 'lockfences',
   shortName: 'fence',
@@ -79,15 +79,15 @@ export const lockFenceKindDefinition = {
   description:
     'LockFence lists the resources that only the holder of a lock may write, so that the API server rejects late writes of an old leader.',
   spec,
-  status: lockPolicyKindDefinition.status.pick({ observedGeneration: true, conditions: true }),
+  status: lockPolicyDefinition.status.pick({ observedGeneration: true, conditions: true }),
 } as const satisfies CustomKindDefinition;
 
-export type FenceStatus = z.infer<typeof lockFenceKindDefinition.status>;
+export type FenceStatus = z.infer<typeof lockFenceKind.status>;
 export type LockFenceObject = CustomResourceObject<FenceStatus>;
 
 export const lockFenceResource: CustomResourceEndpoint<FenceStatus> = {
   apiVersion,
-  plural: lockFenceKindDefinition.plural,
+  plural: lockFenceKind.plural,
 };
 
 /** A parsed, valid fence. */

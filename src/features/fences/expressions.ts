@@ -15,11 +15,11 @@ import { all, any, celString, not, celVariablesOf, type Variable } from '../../w
 import {
   newLeaseCel,
   oldLeaseCel,
-  hasManagedFieldsTimeCel,
+  hasEntryTimeCel,
   paramLeaseCel,
   printableNameCel,
 } from '../../webhook/registration/lease-cel.ts';
-import { workloadHolderIdentityPattern, podNameLengthMax, workloadPodNamePattern } from './pods.ts';
+import { holderIdentityPattern, podNameLengthMax, podNamePattern } from './pods.ts';
 
 /** A list with the pod that the writer's token is bound to; empty if there is none. */
 const writerPods = "request.userInfo.?extra[?'authentication.kubernetes.io/pod-name'].orValue([])";
@@ -31,12 +31,12 @@ const isOfPod = "h.startsWith(p) && !h.substring(size(p)).matches('^[a-z0-9]')";
  * The API server evaluates this for every write that the fence covers, so the usual cases come first: the writer is no candidate, or it is
  * the leader.
  */
-export function isWriteByStandbyCel(namespace: string, serviceAccount: string, workload: string): string {
+export function isStandbyWriteCel(namespace: string, serviceAccount: string, workload: string): string {
   const isRejected = all(
     not(isOfPod),
     `size(p) <= ${podNameLengthMax}`,
-    `p.matches(${celString(workloadPodNamePattern(workload))})`,
-    `h.matches(${celString(workloadHolderIdentityPattern(workload))})`,
+    `p.matches(${celString(podNamePattern(workload))})`,
+    `h.matches(${celString(holderIdentityPattern(workload))})`,
   );
   return all(
     `request.userInfo.username == ${celString(`system:serviceaccount:${namespace}:${serviceAccount}`)}`,
@@ -49,14 +49,14 @@ export function isWriteByStandbyCel(namespace: string, serviceAccount: string, w
 export const fenceRejectionSuffix = '[lockwarden F1 NotTheHolder]';
 
 const stampsOf = (entries: string): string =>
-  `${entries}.filter(m, ${hasManagedFieldsTimeCel('m')}).map(m, timestamp(m.time))`;
+  `${entries}.filter(m, ${hasEntryTimeCel('m')}).map(m, timestamp(m.time))`;
 
 /**
  * LIMIT: a fence treats a lease as expired this many seconds early. So an API server with a stale cache does not reject a new leader, even
  * if the old holder's clock was this far ahead. Short leases get one second.
  */
-export const holderClockAheadMarginSeconds = 2;
-const margin = `(${paramLeaseCel.duration} > 5 ? ${holderClockAheadMarginSeconds} : 1)`;
+export const fenceMarginSeconds = 2;
+const margin = `(${paramLeaseCel.duration} > 5 ? ${fenceMarginSeconds} : 1)`;
 
 const lockNamespace = "params.?metadata.?namespace.orValue('')";
 const lockName = "params.?metadata.?name.orValue('')";
@@ -70,7 +70,7 @@ const refusal = [
 ].join(' +\n');
 
 /** Shows how fresh that API server's copy of the lock is. Null for fences that earlier versions wrote. */
-export function renewTimeInRejectionMessage(message: string): string | null {
+export function quotedRenewTime(message: string): string | null {
   return /; last renewed at (\S+); if [^;]+; \[/.exec(message)?.[1] ?? null;
 }
 
@@ -80,7 +80,7 @@ export function renewTimeInRejectionMessage(message: string): string | null {
  * @param expiredRenewal a renew time whose lease is known to have expired. INVARIANT: the fence lets writes pass only while the lock has
  * exactly that renew time, so the next renewal or takeover puts it in force again, whether lockwarden runs or not.
  */
-export function fenceCelVariablesFor(expiredRenewal?: string): readonly Variable[] {
+export function fenceVariables(expiredRenewal?: string): readonly Variable[] {
   return celVariablesOf({
     isTimed: all(paramLeaseCel.hasRenewTime, paramLeaseCel.hasDuration),
     // Each stamp of the old and new object is a lower bound on the time of this write. A deletion adds none.
@@ -103,7 +103,7 @@ export function fenceCelVariablesFor(expiredRenewal?: string): readonly Variable
   });
 }
 
-export function expiredRenewTimeInFencePolicy(policy: AdmissionPolicy): string | undefined {
+export function expiredRenewalOf(policy: AdmissionPolicy): string | undefined {
   const variable = policy.spec?.variables?.find(({ name }) => name === 'wasSeenToRunOut');
   return / == '([-+.:\dTZ]+)'$/.exec(variable?.expression ?? '')?.[1];
 }

@@ -4,36 +4,36 @@ import { readPodByName } from '../../kube-client/pod-reports.ts';
 import type { LockRef } from '../../core/lock.ts';
 import type { LockFence } from './api.ts';
 import {
-  podServiceAccountInfoOf,
-  leasesSearchedForSecondLockMax,
+  podAccountOf,
+  searchedLeasesMax,
   fenceLockHolderOf,
-  holderPodNamedInIdentity,
+  namedHolderPod,
   leaseIfUnexpired,
-  type FenceNamespaceLeases,
-  type PodServiceAccountInfo,
+  type FenceLeases,
+  type PodAccount,
 } from './lease-facts.ts';
 import type { PickDependencies } from '../../webhook/replica/context.ts';
 
 type Sources = PickDependencies<'client' | 'clock' | 'memories'>;
 
-export class FenceLeaseStateReader {
+export class FenceLeaseReader {
   readonly #sources: Sources;
   readonly #locksIn: (namespace: string) => readonly LockRef[];
   /** By leadership term, so that the holder's pod is read only once. */
-  readonly #accounts = new WeakMap<object, PodServiceAccountInfo>();
+  readonly #accounts = new WeakMap<object, PodAccount>();
 
   constructor(sources: Sources, locksIn: (namespace: string) => readonly LockRef[]) {
     this.#sources = sources;
     this.#locksIn = locksIn;
   }
 
-  async of({ namespace, lock: name }: LockFence, signal: AbortSignal): Promise<FenceNamespaceLeases> {
+  async of({ namespace, lock: name }: LockFence, signal: AbortSignal): Promise<FenceLeases> {
     const { memories, clock } = this.#sources;
     const lock = { kind: 'Lease', namespace, name } as const;
     const at = clock.monotonicMs();
     const now = memories.serverTimeAt(at);
     const liveLeases = this.#locksIn(namespace)
-      .slice(0, leasesSearchedForSecondLockMax)
+      .slice(0, searchedLeasesMax)
       .flatMap((each) => {
         const shown = each.kind === 'Lease' ? memories.shown(each, at) : null;
         return shown === null ? [] : leaseIfUnexpired(each.name, shown.state, { ...shown, now });
@@ -44,21 +44,21 @@ export class FenceLeaseStateReader {
     return { holder: fenceLockHolderOf(memory, account, { observation, now }), liveLeases };
   }
 
-  async #accountOf(lock: LockRef, signal: AbortSignal): Promise<PodServiceAccountInfo> {
+  async #accountOf(lock: LockRef, signal: AbortSignal): Promise<PodAccount> {
     const { client, memories } = this.#sources;
     const memory = memories.memoryOf(lock);
-    const [term, pod] = [memory.stored?.term, holderPodNamedInIdentity(lock, memory)];
-    if (term === undefined || pod === null) return podServiceAccountInfoOf(null);
+    const [term, pod] = [memory.stored?.term, namedHolderPod(lock, memory)];
+    if (term === undefined || pod === null) return podAccountOf(null);
     try {
       const account =
         this.#accounts.get(term) ??
-        podServiceAccountInfoOf(await readPodByName(client, pod, signal).catch(nullOnErrorKind('forbidden')));
+        podAccountOf(await readPodByName(client, pod, signal).catch(nullOnErrorKind('forbidden')));
       this.#accounts.set(term, account);
       return account;
     } catch (error) {
       // The next reconciliation tries again. The error must not keep the fence from being written, or from allowing writes again after the
       // lease has expired.
-      if (error instanceof KubeError && !signal.aborted) return podServiceAccountInfoOf(null);
+      if (error instanceof KubeError && !signal.aborted) return podAccountOf(null);
       throw error;
     }
   }

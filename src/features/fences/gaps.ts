@@ -3,16 +3,16 @@
  * `explain` and `prove` all use this file. Pure.
  */
 import { quoteUntrustedText, releaseCommandLine } from '../../core/message.ts';
-import type { YamlFieldPath } from '../../text/input/yaml.ts';
+import type { FieldPath } from '../../text/input/yaml.ts';
 import { didYouMean } from '../lint/finding.ts';
-import { fenceWorkloadOf, type FencedResourceRule, type LockFence } from './api.ts';
-import type { FenceLockHolder, FenceNamespaceLeases } from './lease-facts.ts';
-import { fencesConflictOverSameWrites } from './overlaps.ts';
-import { workloadHolderIdentityPattern, workloadNameLengthMax } from './pods.ts';
-import { kubectlResourceNameOf, canFenceProtectResource, resourcesProtectedBy } from './resources.ts';
+import { fenceWorkloadOf, type FenceEntry, type LockFence } from './api.ts';
+import type { FenceLockHolder, FenceLeases } from './lease-facts.ts';
+import { fencesConflict } from './overlaps.ts';
+import { holderIdentityPattern, workloadNameLengthMax } from './pods.ts';
+import { kubectlResourceName, isFenceable, resourcesProtectedBy } from './resources.ts';
 import type { ServedResources } from './served.ts';
 
-export interface FenceProtectionGap {
+export interface FenceGap {
   /** Also the `reason` of the `Ready` condition. */
   readonly kind:
     | 'HolderNotRecognised'
@@ -26,12 +26,12 @@ export interface FenceProtectionGap {
     | 'UnlabelledWrites';
   /** Whether somebody must correct it. The other gaps affect few writes, may never matter, or end with the next election. */
   readonly isFault: boolean;
-  readonly path: YamlFieldPath;
+  readonly path: FieldPath;
   readonly why: string;
   readonly suggestion: string;
 }
 
-export interface ClusterStateForFence extends FenceNamespaceLeases {
+export interface FenceFacts extends FenceLeases {
   readonly served: ServedResources;
   readonly lacksNamespace?: ((name: string) => boolean) | undefined;
   /** All fences in the same namespace. */
@@ -41,7 +41,7 @@ export interface ClusterStateForFence extends FenceNamespaceLeases {
 }
 
 /** Only a stored admission policy has these two values. If they are absent, those that `lockwarden fence` would print apply. */
-export type FenceWithStoredPolicyValues = LockFence & {
+export type StoredFence = LockFence & {
   /** The regular expression by which the policy recognises the holder identities of the workload's pods. */
   readonly identities?: string | undefined;
   /** The renew time that the policy treats as expired. While the lock has it, the fence rejects nothing. */
@@ -49,45 +49,39 @@ export type FenceWithStoredPolicyValues = LockFence & {
 };
 
 /** The gaps that affect the most writes come first, and faults before the others. */
-export function findFenceProtectionGaps(
-  fence: FenceWithStoredPolicyValues,
-  facts: ClusterStateForFence,
-): readonly FenceProtectionGap[] {
+export function findFenceGaps(fence: StoredFence, facts: FenceFacts): readonly FenceGap[] {
   const { served, holder } = facts;
-  const pathOf = (index: number): YamlFieldPath => ['spec', 'writes', index];
+  const pathOf = (index: number): FieldPath => ['spec', 'writes', index];
   return [
     ...(holder === null ? nameGaps(fence) : holderGaps(fence, holder)),
     ...otherLockGaps(fence, facts),
     ...fence.writes.flatMap((entry, index) => resourceGaps(entry, served, pathOf(index))),
     ...fence.writes.flatMap((entry, index) => namespaceGaps(entry, facts, pathOf(index))),
     ...expiryGaps(fence, holder),
-    ...(facts.mayImpersonate === true ? [impersonationProtectionGapOf(fence)] : []),
+    ...(facts.mayImpersonate === true ? [impersonationGapOf(fence)] : []),
     ...fence.writes.flatMap((entry, index) => labelGaps(entry, served, pathOf(index))),
   ];
 }
 
-export function describeFenceProtectionGap({ why, suggestion }: FenceProtectionGap): string {
+export function describeFenceGap({ why, suggestion }: FenceGap): string {
   return `${why} (${suggestion})`;
 }
 
-function nameGaps(fence: LockFence): readonly FenceProtectionGap[] {
+function nameGaps(fence: LockFence): readonly FenceGap[] {
   if (fenceWorkloadOf(fence).length <= workloadNameLengthMax) return [];
   const why = `it rejects nobody if its workload is a Deployment: after a name of more than ${workloadNameLengthMax} characters, Kubernetes shortens the names of pods until they cannot be told from those of other workloads`;
   const suggestion = 'give the Deployment a shorter name';
   return [{ kind: 'LongWorkloadName', isFault: true, path: ['spec', 'candidates'], why, suggestion }];
 }
 
-function holderGaps(
-  fence: FenceWithStoredPolicyValues,
-  holder: FenceLockHolder,
-): readonly FenceProtectionGap[] {
+function holderGaps(fence: StoredFence, holder: FenceLockHolder): readonly FenceGap[] {
   const { identity, username, lacksPodToken = false } = holder;
-  const { namespace, candidates, identities = workloadHolderIdentityPattern(fenceWorkloadOf(fence)) } = fence;
+  const { namespace, candidates, identities = holderIdentityPattern(fenceWorkloadOf(fence)) } = fence;
   const gap = { kind: 'HolderNotRecognised', isFault: true, path: ['spec', 'candidates'] } as const;
   if (!new RegExp(identities).test(identity)) {
     const tooLong = nameGaps(fence);
     if (tooLong.length > 0) return tooLong;
-    if (new RegExp(workloadHolderIdentityPattern(fenceWorkloadOf(fence))).test(identity)) {
+    if (new RegExp(holderIdentityPattern(fenceWorkloadOf(fence))).test(identity)) {
       const why = 'it rejects nobody: an earlier lockwarden wrote it, and did not know shortened pod names';
       return [{ ...gap, why, suggestion: 'print it with `lockwarden fence` and apply it again' }];
     }
@@ -109,19 +103,16 @@ function holderGaps(
   return [{ ...gap, why, suggestion: 'correct `candidates.serviceAccount`' }];
 }
 
-function otherLockGaps(
-  fence: LockFence,
-  { holder, liveLeases = [], fences = [] }: ClusterStateForFence,
-): FenceProtectionGap[] {
+function otherLockGaps(fence: LockFence, { holder, liveLeases = [], fences = [] }: FenceFacts): FenceGap[] {
   const workload = fenceWorkloadOf(fence);
-  const candidate = new RegExp(workloadHolderIdentityPattern(workload));
+  const candidate = new RegExp(holderIdentityPattern(workload));
   const other = liveLeases.find(({ name, identity }) => {
     const pod = candidate.exec(identity)?.[0].replace(/[^a-z0-9]$/, '');
     // A Lease that is named after its holder's pod only shows that this pod is alive, and is no lock.
     if (name === fence.lock || pod === undefined || name.includes(pod)) return false;
     // If the second Lease has its own fence for other resources, the author has said which lock protects what.
     const own = fences.filter(({ lock }) => lock === name);
-    return own.length === 0 || own.some((each) => fencesConflictOverSameWrites(fence, each));
+    return own.length === 0 || own.some((each) => fencesConflict(fence, each));
   });
   if (other === undefined) return [];
   const gap = { kind: 'OtherLock', isFault: true, path: ['spec', 'lock'] } as const;
@@ -136,10 +127,7 @@ function otherLockGaps(
   return [{ ...gap, why, suggestion }];
 }
 
-function expiryGaps(
-  fence: FenceWithStoredPolicyValues,
-  holder: FenceLockHolder | null,
-): readonly FenceProtectionGap[] {
+function expiryGaps(fence: StoredFence, holder: FenceLockHolder | null): readonly FenceGap[] {
   if (holder?.expiredRenewal === undefined) return [];
   const { namespace, lock, expiredRenewal } = fence;
   const gap = { kind: 'LockRunOut', isFault: false, path: ['spec', 'lock'] } as const;
@@ -156,9 +144,7 @@ function expiryGaps(
  * No fault, because the program may need the permission, as Flux does, or never use it. The fence still covers the writes without
  * impersonation.
  */
-export function impersonationProtectionGapOf({
-  candidates,
-}: Pick<LockFence, 'candidates'>): FenceProtectionGap {
+export function impersonationGapOf({ candidates }: Pick<LockFence, 'candidates'>): FenceGap {
   const why = `it does not reject writes that a candidate makes as another user: the ServiceAccount \`${candidates.serviceAccount}\` may impersonate, and admission sees only the impersonated user`;
   const suggestion =
     'if the program never impersonates, take that permission away; if it does, an old leader can still make those writes';
@@ -166,10 +152,10 @@ export function impersonationProtectionGapOf({
 }
 
 function resourceGaps(
-  { apiGroups = [''], resources }: FencedResourceRule,
+  { apiGroups = [''], resources }: FenceEntry,
   served: ServedResources,
-  entry: YamlFieldPath,
-): FenceProtectionGap[] {
+  entry: FieldPath,
+): FenceGap[] {
   const gap = { kind: 'UnknownResource', isFault: true } as const;
   const missingGroups = apiGroups.flatMap((group, index) => {
     if (served.get(group)?.size !== 0) return [];
@@ -181,7 +167,7 @@ function resourceGaps(
   const missingResources = resources.flatMap((name, index) => {
     const path = [...entry, 'resources', index];
     const candidates = groups.filter((group) => name === '*' || (served.get(group)?.has(name) ?? true));
-    if (groups.length === 0 || candidates.some((group) => canFenceProtectResource(group, name))) return [];
+    if (groups.length === 0 || candidates.some((group) => isFenceable(group, name))) return [];
     if (candidates.length > 0)
       return {
         ...gap,
@@ -189,7 +175,7 @@ function resourceGaps(
         why: `it has no effect on \`${name}\`, which no fence protects`,
         suggestion: 'remove it',
       };
-    const names = groups.map((group) => `\`${kubectlResourceNameOf(group, name)}\``).join(' or ');
+    const names = groups.map((group) => `\`${kubectlResourceName(group, name)}\``).join(' or ');
     const known = groups.flatMap((group) => [...(served.get(group)?.keys() ?? [])]);
     const suggestion =
       didYouMean(name, known) ??
@@ -199,11 +185,7 @@ function resourceGaps(
   return [...missingGroups, ...missingResources];
 }
 
-function namespaceGaps(
-  { namespaces = [] }: FencedResourceRule,
-  facts: ClusterStateForFence,
-  entry: YamlFieldPath,
-): FenceProtectionGap[] {
+function namespaceGaps({ namespaces = [] }: FenceEntry, facts: FenceFacts, entry: FieldPath): FenceGap[] {
   return namespaces.flatMap((name, index) => {
     if (facts.lacksNamespace?.(name) !== true) return [];
     const why = `it protects nothing in the namespace \`${name}\`, which does not exist at present`;
@@ -221,11 +203,7 @@ function namespaceGaps(
 /** For these subresources, admission sees a Scale, an Eviction or a Binding, which lacks the labels of the parent object. */
 const unlabelled = ['scale', 'eviction', 'binding'];
 
-function labelGaps(
-  entry: FencedResourceRule,
-  served: ServedResources,
-  path: YamlFieldPath,
-): readonly FenceProtectionGap[] {
+function labelGaps(entry: FenceEntry, served: ServedResources, path: FieldPath): readonly FenceGap[] {
   if (Object.keys(entry.objects ?? {}).length === 0) return [];
   const missed = resourcesProtectedBy(entry, served).flatMap(({ name, subresources }) =>
     subresources.filter((each) => unlabelled.includes(each)).map((each) => `${name}/${each}`),

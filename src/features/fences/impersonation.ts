@@ -7,10 +7,10 @@ import { KubeError } from '../../kube-client/errors.ts';
 import { create, type RequestOptions } from '../../kube-client/requests.ts';
 import { subjectAccessReviews } from '../../kube-client/resources.ts';
 import type { MonotonicClock } from '../../runtime/ports.ts';
-import type { FencedResourceRule, LockFence } from './api.ts';
+import type { FenceEntry, LockFence } from './api.ts';
 
 export interface FencedServiceAccount extends Pick<LockFence, 'namespace' | 'candidates'> {
-  readonly writes: readonly FencedResourceRule[];
+  readonly writes: readonly FenceEntry[];
 }
 
 /**
@@ -39,7 +39,7 @@ export function allowsImpersonation(rule: Rule, scope: 'cluster' | 'namespace'):
   );
 }
 
-export function fencedServiceAccountUserOf({ namespace, candidates }: FencedServiceAccount): {
+export function fencedUserOf({ namespace, candidates }: FencedServiceAccount): {
   readonly user: string;
   readonly groups: readonly string[];
 } {
@@ -57,13 +57,13 @@ export function namespacesOfFence({ namespace, writes }: FencedServiceAccount): 
  * LIMIT: a SubjectAccessReview is about one name or all names, so this misses a permission to impersonate only certain names, and one in a
  * namespace that the fence does not name. @throws KubeError
  */
-export async function checkImpersonationPermission(
+export async function checkImpersonation(
   client: KubeClient,
   fence: FencedServiceAccount,
   options?: RequestOptions,
 ): Promise<boolean> {
   const isAllowed = async (resourceAttributes: object): Promise<boolean> => {
-    const spec = { ...fencedServiceAccountUserOf(fence), resourceAttributes };
+    const spec = { ...fencedUserOf(fence), resourceAttributes };
     return (await create(client, subjectAccessReviews, { spec }, options)).status?.allowed === true;
   };
   const rounds = [
@@ -85,7 +85,7 @@ const answersMs = 300_000;
 const [timeoutMs, pauseMs] = [2_000, 60_000];
 
 /** A failed check never keeps a fence from being enforced. */
-export class ImpersonationPermissionCache {
+export class ImpersonationCache {
   readonly #client: KubeClient;
   readonly #clock: MonotonicClock;
   #answers = new Map<string, boolean>();
@@ -107,13 +107,10 @@ export class ImpersonationPermissionCache {
         new Map<string, boolean>(),
         now + answersMs,
       ];
-    const key = [fencedServiceAccountUserOf(fence).user, ...namespacesOfFence(fence)].join();
+    const key = [fencedUserOf(fence).user, ...namespacesOfFence(fence)].join();
     if (!this.#answers.has(key) && now >= this.#pausedUntil)
       try {
-        this.#answers.set(
-          key,
-          await checkImpersonationPermission(this.#client, fence, { timeoutMs, signal }),
-        );
+        this.#answers.set(key, await checkImpersonation(this.#client, fence, { timeoutMs, signal }));
       } catch (error) {
         if (!(error instanceof KubeError) || signal.aborted) throw error;
         this.#pausedUntil = this.#clock.monotonicMs() + pauseMs;

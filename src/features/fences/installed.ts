@@ -1,10 +1,10 @@
 /** Reads fences back from the admission policies and bindings that a cluster has, whoever applied them. Pure. */
 import type { AdmissionPolicy, AdmissionPolicyBinding } from '../../kube-client/objects.ts';
 import { enforcementActions } from '../../core/reasons.ts';
-import type { FencedResourceRule, LockFence } from './api.ts';
-import { expiredRenewTimeInFencePolicy } from './expressions.ts';
-import { findFenceProtectionGaps } from './gaps.ts';
-import { identityStartsWithPodName, podNameLengthMax, workloadPodNamePattern } from './pods.ts';
+import type { FenceEntry, LockFence } from './api.ts';
+import { expiredRenewalOf } from './expressions.ts';
+import { findFenceGaps } from './gaps.ts';
+import { startsWithPodName, podNameLengthMax, podNamePattern } from './pods.ts';
 import type { ServedResources } from './served.ts';
 
 export interface InstalledFence extends LockFence {
@@ -14,7 +14,7 @@ export interface InstalledFence extends LockFence {
   readonly expiredRenewal: string | undefined;
 }
 
-export const fenceObjectsLabelSelector = 'app.kubernetes.io/component=fence';
+export const fenceLabelSelector = 'app.kubernetes.io/component=fence';
 
 /** A policy without a binding, or a binding without a policy, rejects nothing and gives no fence. */
 export function installedFences(
@@ -43,10 +43,10 @@ export function fenceWouldRejectPod(
   return (
     fence.enforcement === 'Deny' &&
     name.length <= podNameLengthMax &&
-    identityStartsWithPodName(name, identity) &&
-    new RegExp(workloadPodNamePattern(fence.candidates.workload ?? '')).test(name) &&
+    startsWithPodName(name, identity) &&
+    new RegExp(podNamePattern(fence.candidates.workload ?? '')).test(name) &&
     fence.writes.every(({ apiGroups = [''] }) => apiGroups.every((group) => served.has(group))) &&
-    findFenceProtectionGaps(fence, { served, holder }).every(({ isFault }) => !isFault)
+    findFenceGaps(fence, { served, holder }).every(({ isFault }) => !isFault)
   );
 }
 
@@ -77,11 +77,11 @@ function fenceOf(
     writes: bindings.flatMap((binding) => entriesOf(policy, binding)),
     enforcement,
     identities,
-    expiredRenewal: expiredRenewTimeInFencePolicy(policy),
+    expiredRenewal: expiredRenewalOf(policy),
   };
 }
 
-function entriesOf(policy: AdmissionPolicy, binding: AdmissionPolicyBinding): readonly FencedResourceRule[] {
+function entriesOf(policy: AdmissionPolicy, binding: AdmissionPolicyBinding): readonly FenceEntry[] {
   const match = binding.spec?.matchResources;
   const own = match?.resourceRules ?? [];
   const requirement = match?.namespaceSelector?.matchExpressions?.[0];

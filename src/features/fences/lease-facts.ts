@@ -1,6 +1,6 @@
 /** Derives what `gaps.ts` needs to know about the Leases of a fence's namespace. Replicas and commands both use this file. Pure. */
 import type { Pod } from '../../kube-client/objects.ts';
-import { expiryOf, isLeaseWithDurationAndTime } from '../../core/expiry.ts';
+import { expiryOf, isTimed } from '../../core/expiry.ts';
 import type { RenewalObservation, PodRef } from '../../core/facts.ts';
 import { resolveHolderPod } from '../../core/holder-pod.ts';
 import type { LockMemory } from '../../core/lock-memory.ts';
@@ -8,9 +8,9 @@ import type { LockRef, LockState } from '../../core/lock.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 import { holderPodsOf, holderPodOf } from '../../core/stored.ts';
 import type { Interval } from '../../core/time.ts';
-import { identityStartsWithPodName } from './pods.ts';
+import { startsWithPodName } from './pods.ts';
 
-export interface FenceNamespaceLeases {
+export interface FenceLeases {
   /** Null if nobody holds the fence's lock, or that is not known. */
   readonly holder: FenceLockHolder | null;
   readonly liveLeases?: readonly UnexpiredLease[];
@@ -38,7 +38,7 @@ interface LeaseAgeEvidence {
 }
 
 /** LIMIT: the most Leases of a namespace that are searched for a workload's second lock. Most namespaces have a handful. */
-export const leasesSearchedForSecondLockMax = 500;
+export const searchedLeasesMax = 500;
 
 export function leaseIfUnexpired(
   name: string,
@@ -46,23 +46,21 @@ export function leaseIfUnexpired(
   { observation, now }: LeaseAgeEvidence,
 ): UnexpiredLease[] {
   const expiry = expiryOf(state, observation, now, 0);
-  return isLeaseWithDurationAndTime(expiry) && expiry.verdict !== 'expired'
-    ? [{ name, identity: expiry.holder }]
-    : [];
+  return isTimed(expiry) && expiry.verdict !== 'expired' ? [{ name, identity: expiry.holder }] : [];
 }
 
 /** The pod to read for the holder's ServiceAccount. Null if the identity does not begin with its name. */
-export function holderPodNamedInIdentity(lock: LockRef, { stored, known }: LockMemory): PodRef | null {
+export function namedHolderPod(lock: LockRef, { stored, known }: LockMemory): PodRef | null {
   if (stored?.holder == null) return null;
   const pod = resolveHolderPod(lock, stored.holder, holderPodOf(stored, known.asserted));
   // A pod that only wrote another pod's identity into the lock is not the holder.
-  return pod !== null && identityStartsWithPodName(pod.name, stored.holder) ? pod : null;
+  return pod !== null && startsWithPodName(pod.name, stored.holder) ? pod : null;
 }
 
-export type PodServiceAccountInfo = Required<Pick<FenceLockHolder, 'username' | 'lacksPodToken'>>;
+export type PodAccount = Required<Pick<FenceLockHolder, 'username' | 'lacksPodToken'>>;
 
 /** `pod` is null if it could not be read. */
-export function podServiceAccountInfoOf(pod: Pod | null): PodServiceAccountInfo {
+export function podAccountOf(pod: Pod | null): PodAccount {
   const [namespace, account] = [pod?.metadata?.namespace ?? '', pod?.spec?.serviceAccountName ?? ''];
   const volumes = pod?.spec?.volumes ?? [];
   const hasToken = volumes
@@ -81,7 +79,7 @@ export function podServiceAccountInfoOf(pod: Pod | null): PodServiceAccountInfo 
 /** Null if nobody holds the lock. */
 export function fenceLockHolderOf(
   memory: LockMemory,
-  account: PodServiceAccountInfo,
+  account: PodAccount,
   age: LeaseAgeEvidence,
 ): FenceLockHolder | null {
   const { stored, known } = memory;

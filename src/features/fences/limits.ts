@@ -3,30 +3,30 @@
  * write with every admission policy binding, and prepares an evaluation for each binding that matches, whoever writes. Pure.
  */
 import { listAt, objectAt } from '../../core/locks/json.ts';
-import type { FencedResourceRule, LockFence } from './api.ts';
-import { hasNamespaceOrLabelSelectors } from './objects.ts';
-import { kubectlResourceNameOf, resourcesProtectedBy } from './resources.ts';
+import type { FenceEntry, LockFence } from './api.ts';
+import { hasSelectors } from './objects.ts';
+import { kubectlResourceName, resourcesProtectedBy } from './resources.ts';
 import type { ServedResources } from './served.ts';
 
 /** LIMIT: fits two fences with the longest `writes` list. */
-export const policyBindingsPerNamespaceMax = 64;
+export const fenceBindingsMax = 64;
 /**
  * LIMIT: for all API groups, resources, namespaces and labels together, because the API server parses the selectors again for each write.
  */
-export const fenceSpecNamesPerNamespaceMax = 512;
+export const fenceNamesMax = 512;
 /**
  * LIMIT: how many of a namespace's bindings may cover the same write outside it. Each adds about 0.2 ms to the write (`bench/fences.ts`),
  * so together they add a millisecond.
  */
-export const policyBindingsPerWriteMax = 5;
+export const bindingsPerWriteMax = 5;
 
 /** This label goes on lockwarden's own namespace, because tenants can often label theirs. */
-export function fenceQuotaExemptionLabel(namespace: string): string {
+export function quotaExemptionLabel(namespace: string): string {
   return `fences.lockwarden.dev/${namespace}`;
 }
 
 /** `spec` need not be valid. */
-export function countNamesInFenceSpec(spec: unknown): number {
+export function countFenceNames(spec: unknown): number {
   const counts = listAt(spec, 'writes').map(
     (entry) =>
       ['apiGroups', 'resources', 'namespaces'].reduce((sum, key) => sum + listAt(entry, key).length, 0) +
@@ -35,8 +35,8 @@ export function countNamesInFenceSpec(spec: unknown): number {
   return counts.reduce((sum, count) => sum + count, 0);
 }
 
-export const tooManyPolicyBindingsMessage = `the fences of a namespace may have ${policyBindingsPerNamespaceMax} bindings together`;
-export const tooManyFenceSpecNamesMessage = `the fences of a namespace may name ${fenceSpecNamesPerNamespaceMax} API groups, resources, namespaces and labels together`;
+export const tooManyBindingsMessage = `the fences of a namespace may have ${fenceBindingsMax} bindings together`;
+export const tooManyNamesMessage = `the fences of a namespace may name ${fenceNamesMax} API groups, resources, namespaces and labels together`;
 
 /**
  * What one binding covers outside the fence's own namespace: a set of namespaces for each resource. The empty string means all namespaces,
@@ -56,27 +56,24 @@ export class FenceQuota {
 
   /** Null if the fence fits. Otherwise it is not counted, and the result names the limit. */
   add(fence: LockFence): string | null {
-    const names = this.#names + countNamesInFenceSpec(fence);
-    if (names > fenceSpecNamesPerNamespaceMax) return tooManyFenceSpecNamesMessage;
-    const bindings = hasNamespaceOrLabelSelectors(fence)
-      ? fence.writes.map((entry) => [entry])
-      : [fence.writes];
-    if (this.#reaches.length + bindings.length > policyBindingsPerNamespaceMax)
-      return tooManyPolicyBindingsMessage;
+    const names = this.#names + countFenceNames(fence);
+    if (names > fenceNamesMax) return tooManyNamesMessage;
+    const bindings = hasSelectors(fence) ? fence.writes.map((entry) => [entry]) : [fence.writes];
+    if (this.#reaches.length + bindings.length > fenceBindingsMax) return tooManyBindingsMessage;
     const added = bindings.map((entries) => reachOf(entries, fence.namespace, this.#served));
     const reaches = [...this.#reaches, ...added];
     const crowded = [...new Set(added.flatMap((reach) => [...reach.keys()]))].find(
-      (resource) => mostCovering(reaches, resource) > policyBindingsPerWriteMax,
+      (resource) => mostCovering(reaches, resource) > bindingsPerWriteMax,
     );
     if (crowded !== undefined)
-      return `at most ${policyBindingsPerWriteMax} fences or entries of a namespace may cover the same \`${crowded}\` outside it, because each slows down every write there`;
+      return `at most ${bindingsPerWriteMax} fences or entries of a namespace may cover the same \`${crowded}\` outside it, because each slows down every write there`;
     this.#reaches = reaches;
     this.#names = names;
     return null;
   }
 }
 
-function reachOf(entries: readonly FencedResourceRule[], own: string, served: ServedResources): Reach {
+function reachOf(entries: readonly FenceEntry[], own: string, served: ServedResources): Reach {
   const reach = new Map<string, ReadonlySet<string>>();
   for (const entry of entries) {
     const { apiGroups = [''], resources, namespaces = [''] } = entry;
@@ -87,7 +84,7 @@ function reachOf(entries: readonly FencedResourceRule[], own: string, served: Se
     for (const { apiGroup, name, isNamespaced } of [...resourcesProtectedBy(entry, served), ...unknown]) {
       // No namespace selector restricts a cluster-scoped resource, except Namespaces.
       const covered = isNamespaced || (apiGroup === '' && name === 'namespaces') ? others : new Set(['']);
-      if (covered.size > 0) reach.set(kubectlResourceNameOf(apiGroup, name), covered);
+      if (covered.size > 0) reach.set(kubectlResourceName(apiGroup, name), covered);
     }
   }
   return reach;

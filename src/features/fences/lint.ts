@@ -1,12 +1,12 @@
 /** Lints the fences in manifest files for mistakes, conflicts with each other, and slowing down the same writes. Pure. */
 import { readManifests, type SourceFile } from '../../text/input/manifests.ts';
-import type { ErrorAtFieldPath } from '../../text/input/yaml.ts';
-import { locateLintRemarksInFile, type LintFinding, type LintRemark } from '../lint/finding.ts';
+import type { FieldFault } from '../../text/input/yaml.ts';
+import { locateRemarks, type LintFinding, type LintRemark } from '../lint/finding.ts';
 import { jsonValueAt, textAt } from '../../core/locks/json.ts';
 import { describeFence, fenceWorkloadOf, type LockFence } from './api.ts';
-import { findFenceProtectionGaps } from './gaps.ts';
-import { policyBindingsPerWriteMax, FenceQuota, fenceQuotaExemptionLabel } from './limits.ts';
-import { fencesConflictOverSameWrites, fencesOverlap } from './overlaps.ts';
+import { findFenceGaps } from './gaps.ts';
+import { bindingsPerWriteMax, FenceQuota, quotaExemptionLabel } from './limits.ts';
+import { fencesConflict, fencesOverlap } from './overlaps.ts';
 import { readFences } from './parse.ts';
 import { builtInResources } from './resources.ts';
 
@@ -22,8 +22,7 @@ export function lintFences(files: readonly SourceFile[]): {
   const allowances = new Map(valid.map(({ namespace }) => [namespace, new FenceQuota(builtInResources)]));
   const onNodes = valid.length === 0 ? [] : files.flatMap(hostNetworkWorkloads);
   for (const { manifest, parsed } of read) {
-    if ('faults' in parsed)
-      faults.push(...locateLintRemarksInFile(manifest, parsed.faults.map(invalidFenceLintRemark)));
+    if ('faults' in parsed) faults.push(...locateRemarks(manifest, parsed.faults.map(invalidFenceRemark)));
     else {
       const { fence } = parsed;
       const overlapping = [...overlapRemarks(fence, valid)];
@@ -31,21 +30,16 @@ export function lintFences(files: readonly SourceFile[]): {
       // `CostlyFences` and an exceeded quota share cause and remedy, so only one is reported.
       const isSaid = overlapping.some(({ rule }) => rule === 'CostlyFences');
       const limits = limit === null || isSaid ? [] : [limitRemark(fence, limit)];
-      faults.push(
-        ...locateLintRemarksInFile(manifest, [
-          ...fenceProtectionGapLintRemarks(fence),
-          ...nodeRemarks(fence, onNodes),
-        ]),
-      );
-      conflicts.push(...locateLintRemarksInFile(manifest, [...overlapping, ...limits]));
+      faults.push(...locateRemarks(manifest, [...fenceGapRemarks(fence), ...nodeRemarks(fence, onNodes)]));
+      conflicts.push(...locateRemarks(manifest, [...overlapping, ...limits]));
     }
   }
   return { fences: read.length, findings: [...faults, ...conflicts] };
 }
 
 /** Only the gaps that can be found without a cluster. */
-export function* fenceProtectionGapLintRemarks(fence: LockFence): Generator<LintRemark> {
-  for (const { kind, path, why, suggestion } of findFenceProtectionGaps(fence, {
+export function* fenceGapRemarks(fence: LockFence): Generator<LintRemark> {
+  for (const { kind, path, why, suggestion } of findFenceGaps(fence, {
     served: builtInResources,
     holder: null,
   }))
@@ -86,17 +80,17 @@ function limitRemark({ namespace }: LockFence, limit: string): LintRemark {
     rule: 'OverLimit',
     path: ['spec', 'writes'],
     message: `as a LockFence in a cluster it would have no effect: ${limit}`,
-    suggestion: `narrow or merge them, or put the label \`${fenceQuotaExemptionLabel(namespace)}=unlimited\` on lockwarden’s namespace`,
+    suggestion: `narrow or merge them, or put the label \`${quotaExemptionLabel(namespace)}=unlimited\` on lockwarden’s namespace`,
   };
 }
 
-export function invalidFenceLintRemark(fault: ErrorAtFieldPath): LintRemark {
+export function invalidFenceRemark(fault: FieldFault): LintRemark {
   return { ...fault, rule: 'InvalidFence', suggestion: 'correct it; until then the fence is not enforced' };
 }
 
 function* overlapRemarks(fence: LockFence, all: readonly LockFence[]): Generator<LintRemark> {
   const others = all.filter((other) => other !== fence);
-  const rival = others.find((other) => fencesConflictOverSameWrites(fence, other));
+  const rival = others.find((other) => fencesConflict(fence, other));
   if (rival !== undefined)
     yield {
       rule: 'RivalFences',
@@ -111,7 +105,7 @@ function* overlapRemarks(fence: LockFence, all: readonly LockFence[]): Generator
   const slowing = others.filter((other) =>
     fencesOverlap(fence, other, (a, b) => (a.objects ?? b.objects) === undefined),
   );
-  if (slowing.length >= policyBindingsPerWriteMax)
+  if (slowing.length >= bindingsPerWriteMax)
     yield {
       rule: 'CostlyFences',
       path: ['spec', 'writes'],

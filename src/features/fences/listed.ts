@@ -7,21 +7,21 @@ import { listPages } from '../../kube-client/list.ts';
 import type { WatchedObject } from '../../kube-client/resource.ts';
 import { apiVersion } from '../../policy/api.ts';
 import {
-  lockFenceKindDefinition,
+  lockFenceKind,
   lockFenceResource,
   type FenceStatus,
   type LockFence,
   type LockFenceObject,
 } from './api.ts';
 import {
-  policyBindingsPerNamespaceMax,
-  countNamesInFenceSpec,
-  fenceSpecNamesPerNamespaceMax,
-  tooManyPolicyBindingsMessage,
-  tooManyFenceSpecNamesMessage,
+  fenceBindingsMax,
+  countFenceNames,
+  fenceNamesMax,
+  tooManyBindingsMessage,
+  tooManyNamesMessage,
 } from './limits.ts';
 import { parseFence } from './parse.ts';
-import { notReadyCondition, fenceOverQuotaCondition, type ReadyCondition } from './status.ts';
+import { notReadyCondition, overQuotaCondition, type ReadyCondition } from './status.ts';
 
 export interface ListedFence {
   readonly namespace: string;
@@ -47,13 +47,12 @@ export async function listFences(
     const createdAt = object.metadata?.creationTimestamp ?? '';
     const position = fences.findLastIndex((other) => other.createdAt <= createdAt) + 1;
     const isLimited = !isUnlimited(namespace);
-    const tooMany = fenceOverQuotaCondition(namespace, tooManyPolicyBindingsMessage);
-    const content =
-      isLimited && position >= policyBindingsPerNamespaceMax ? tooMany : contentOf(watched, isLimited);
+    const tooMany = overQuotaCondition(namespace, tooManyBindingsMessage);
+    const content = isLimited && position >= fenceBindingsMax ? tooMany : contentOf(watched, isLimited);
     const generation = object.metadata?.generation;
     fences.splice(position, 0, { namespace, name, generation, createdAt, status: object.status, content });
     // Each fence needs at least one binding, so one that is pushed this far back is over the quota whatever its spec is.
-    const displaced = fences[policyBindingsPerNamespaceMax];
+    const displaced = fences[fenceBindingsMax];
     if (isLimited && displaced !== undefined) displaced.content = tooMany;
   };
   await listPages(client, lockFenceResource, (page) => page.forEach(add), signal);
@@ -61,18 +60,18 @@ export async function listFences(
 }
 
 /** LIMIT: a fence with more names is not validated. It is far over the quota, and that would take too long. */
-const checkedNamesMax = 4 * fenceSpecNamesPerNamespaceMax;
+const checkedNamesMax = 4 * fenceNamesMax;
 
 function contentOf(
   { namespace, name, object }: WatchedObject<LockFenceObject>,
   isLimited: boolean,
 ): ListedFence['content'] {
   const { spec } = object;
-  if (isLimited && countNamesInFenceSpec(spec) > checkedNamesMax)
-    return fenceOverQuotaCondition(namespace, tooManyFenceSpecNamesMessage);
+  if (isLimited && countFenceNames(spec) > checkedNamesMax)
+    return overQuotaCondition(namespace, tooManyNamesMessage);
   const parsed = parseFence({
     apiVersion,
-    kind: lockFenceKindDefinition.kind,
+    kind: lockFenceKind.kind,
     metadata: { namespace, name },
     spec,
   });
@@ -81,7 +80,7 @@ function contentOf(
       'Invalid',
       parsed.faults.map(({ path, message }) => `${path.join('.')}: ${message}`).join('; '),
     );
-  return isLimited && countNamesInFenceSpec(spec) > fenceSpecNamesPerNamespaceMax
-    ? fenceOverQuotaCondition(namespace, tooManyFenceSpecNamesMessage)
+  return isLimited && countFenceNames(spec) > fenceNamesMax
+    ? overQuotaCondition(namespace, tooManyNamesMessage)
     : parsed.fence;
 }

@@ -16,8 +16,8 @@ import {
   selectNamespaces,
 } from '../../webhook/registration/admission-objects.ts';
 import type { Enforcement } from '../../core/reasons.ts';
-import { describeFence, fenceWorkloadOf, type FencedResourceRule, type LockFence } from './api.ts';
-import { isWriteByStandbyCel, fenceCelVariablesFor } from './expressions.ts';
+import { describeFence, fenceWorkloadOf, type FenceEntry, type LockFence } from './api.ts';
+import { isStandbyWriteCel, fenceVariables } from './expressions.ts';
 
 const actions: Readonly<Record<Enforcement, readonly string[]>> = {
   Deny: ['Deny', 'Audit'],
@@ -28,10 +28,7 @@ const actions: Readonly<Record<Enforcement, readonly string[]>> = {
 export const fencePolicyNamePrefix = 'lockwarden-fence-';
 
 /** Fence names have no dots, so the `.N` suffix of further bindings cannot collide with another fence's name. */
-export function fenceAdmissionPolicyNameOf({
-  namespace,
-  name,
-}: Pick<LockFence, 'namespace' | 'name'>): string {
+export function fencePolicyName({ namespace, name }: Pick<LockFence, 'namespace' | 'name'>): string {
   return `${fencePolicyNamePrefix}${namespace}.${name}`;
 }
 
@@ -44,12 +41,12 @@ export function isFencePolicy(policy: AdmissionPolicy): boolean {
 }
 
 /** The policy comes first. Equal fences give equal objects. */
-export function fencePolicyAndBindings(fence: LockFence): readonly AdmissionObject[] {
-  return fenceObjectsWithExpiredRenewTime(fence, undefined);
+export function fenceObjects(fence: LockFence): readonly AdmissionObject[] {
+  return fenceObjectsWithExpiry(fence, undefined);
 }
 
 /** They reject nobody while the lock has the renew time `expiredRenewal`, whose lease is known to have expired. */
-export function fenceObjectsWithExpiredRenewTime(
+export function fenceObjectsWithExpiry(
   fence: LockFence,
   expiredRenewal: string | undefined,
 ): readonly AdmissionObject[] {
@@ -65,9 +62,9 @@ const validation: AdmissionPolicyValidation = {
 
 function policyOf(fence: LockFence, expiredRenewal: string | undefined): AdmissionPolicy {
   const annotations = { 'lockwarden.dev/fence': describeFence(fence) };
-  const metadata = { ...admissionMetadataOf('fence', fenceAdmissionPolicyNameOf(fence)), annotations };
+  const metadata = { ...admissionMetadataOf('fence', fencePolicyName(fence)), annotations };
   const resourceRules = fence.writes.map(ruleOf);
-  const expression = isWriteByStandbyCel(
+  const expression = isStandbyWriteCel(
     fence.namespace,
     fence.candidates.serviceAccount,
     fenceWorkloadOf(fence),
@@ -76,12 +73,12 @@ function policyOf(fence: LockFence, expiredRenewal: string | undefined): Admissi
     paramKind: leaseParamKind,
     matchConstraints: { matchPolicy: 'Equivalent', resourceRules, excludeResourceRules: neverProtected },
     matchConditions: [{ name: conditionName, expression }],
-    variables: fenceCelVariablesFor(expiredRenewal),
+    variables: fenceVariables(expiredRenewal),
     validations: [validation],
   });
 }
 
-export function hasNamespaceOrLabelSelectors({ writes }: LockFence): boolean {
+export function hasSelectors({ writes }: LockFence): boolean {
   return writes.some(({ namespaces, objects }) => (namespaces ?? objects) !== undefined);
 }
 
@@ -91,14 +88,13 @@ export function hasNamespaceOrLabelSelectors({ writes }: LockFence): boolean {
  */
 function bindingsOf(fence: LockFence): readonly AdmissionPolicyBinding[] {
   const { namespace, lock, writes, enforcement = 'Deny' } = fence;
-  const policyName = fenceAdmissionPolicyNameOf(fence);
+  const policyName = fencePolicyName(fence);
   const spec = {
     policyName,
     validationActions: actions[enforcement],
     paramRef: leaseParamRef(namespace, lock),
   };
-  if (!hasNamespaceOrLabelSelectors(fence))
-    return [admissionBinding(admissionMetadataOf('fence', policyName), spec)];
+  if (!hasSelectors(fence)) return [admissionBinding(admissionMetadataOf('fence', policyName), spec)];
   return writes.map((entry, index) => {
     const name = index === 0 ? policyName : `${policyName}.${index + 1}`;
     return admissionBinding(admissionMetadataOf('fence', name), {
@@ -108,7 +104,7 @@ function bindingsOf(fence: LockFence): readonly AdmissionPolicyBinding[] {
   });
 }
 
-function ruleOf({ apiGroups = [''], resources }: FencedResourceRule): ResourceRule {
+function ruleOf({ apiGroups = [''], resources }: FenceEntry): ResourceRule {
   return {
     apiGroups,
     apiVersions: ['*'],
@@ -128,7 +124,7 @@ const neverProtected = [
   { apiGroups: [''], resources: ['serviceaccounts/token'] },
 ].map((rule): ResourceRule => ({ ...rule, apiVersions: ['*'], operations: ['*'], scope: '*' }));
 
-function selectionOf(entry: FencedResourceRule): MatchResources {
+function selectionOf(entry: FenceEntry): MatchResources {
   const { namespaces, objects } = entry;
   return {
     matchPolicy: 'Equivalent',

@@ -1,18 +1,18 @@
 /** Finds fences that cover the same writes. Pure. */
 import { selectorMatches } from '../../policy/selector.ts';
-import { fenceWorkloadOf, type FencedResourceRule, type LockFence } from './api.ts';
+import { fenceWorkloadOf, type FenceEntry, type LockFence } from './api.ts';
 
 /** Only pairs of entries that `counts` accepts are considered. */
 export function fencesOverlap(
   one: LockFence,
   other: LockFence,
-  counts: (a: FencedResourceRule, b: FencedResourceRule) => boolean,
+  counts: (a: FenceEntry, b: FenceEntry) => boolean,
 ): boolean {
   return one.writes.some((a) => other.writes.some((b) => overlap(a, b) && counts(a, b)));
 }
 
 /** Whether they cover the same writes of one workload by different locks. If different pods hold those, the writes of both are rejected. */
-export function fencesConflictOverSameWrites(one: LockFence, other: LockFence): boolean {
+export function fencesConflict(one: LockFence, other: LockFence): boolean {
   return (
     candidatesOf(one) === candidatesOf(other) &&
     one.lock !== other.lock &&
@@ -23,11 +23,11 @@ export function fencesConflictOverSameWrites(one: LockFence, other: LockFence): 
 const candidatesOf = (fence: LockFence): string =>
   `${fence.namespace}/${fence.candidates.serviceAccount}/${fenceWorkloadOf(fence)}`;
 
-const selectsAllOf = (wide: FencedResourceRule, narrow: FencedResourceRule): boolean =>
+const selectsAllOf = (wide: FenceEntry, narrow: FenceEntry): boolean =>
   selectorMatches({ matchLabels: wide.objects }, narrow.objects ?? {});
 
 /** Ignores label selectors. */
-function overlap(a: FencedResourceRule, b: FencedResourceRule): boolean {
+function overlap(a: FenceEntry, b: FenceEntry): boolean {
   const intersect = (some?: readonly string[], others?: readonly string[]): boolean =>
     some === undefined || others === undefined || some.some((each) => others.includes(each));
   return (

@@ -1,26 +1,26 @@
 /** Parses the LockFences that users have written. Never throws: any input gives a fence or at least one validation error. */
 import { isObject, textAt } from '../../core/locks/json.ts';
 import { readManifests, type Manifest, type SourceFile } from '../../text/input/manifests.ts';
-import type { YamlErrorAtPosition, ErrorAtFieldPath } from '../../text/input/yaml.ts';
+import type { YamlFault, FieldFault } from '../../text/input/yaml.ts';
 import { unknownFieldErrors } from '../../text/input/unknown-fields.ts';
 import { isValidName } from '../../policy/names.ts';
 import { apiVersion } from '../../policy/api.ts';
 import { jsonSchemaOfKind } from '../../policy/json-schema.ts';
-import { lockFenceKindDefinition, type LockFence } from './api.ts';
+import { lockFenceKind, type LockFence } from './api.ts';
 
-const schema = jsonSchemaOfKind(lockFenceKindDefinition);
+const schema = jsonSchemaOfKind(lockFenceKind);
 
-type ParsedFence = { readonly fence: LockFence } | { readonly faults: readonly ErrorAtFieldPath[] };
+type ParsedFence = { readonly fence: LockFence } | { readonly faults: readonly FieldFault[] };
 
 /** Also finds those inside Lists, and skips other objects. */
 export function readFences(
   file: SourceFile,
 ):
-  | { readonly faults: readonly YamlErrorAtPosition[] }
+  | { readonly faults: readonly YamlFault[] }
   | { readonly fences: readonly { readonly manifest: Manifest; readonly parsed: ParsedFence }[] } {
   const read = readManifests(file);
   if ('faults' in read) return read;
-  const fences = read.manifests.filter(({ value }) => value['kind'] === lockFenceKindDefinition.kind);
+  const fences = read.manifests.filter(({ value }) => value['kind'] === lockFenceKind.kind);
   return { fences: fences.map((manifest) => ({ manifest, parsed: parseFence(manifest.value) })) };
 }
 
@@ -28,7 +28,7 @@ export function parseFence(value: unknown): ParsedFence {
   const name = textAt(value, 'metadata', 'name');
   const namespace = textAt(value, 'metadata', 'namespace');
   // Unknown fields are errors: the API server would silently drop them, and they may have been meant to narrow the fence.
-  const faults: ErrorAtFieldPath[] = [...unknownFieldErrors(value, schema)];
+  const faults: FieldFault[] = [...unknownFieldErrors(value, schema)];
   if (textAt(value, 'apiVersion') !== apiVersion)
     faults.push({ path: ['apiVersion'], message: `the version must be \`${apiVersion}\`` });
   // The name is as restricted as a namespace's, because both become part of the names of the admission policy and its bindings.
@@ -40,7 +40,7 @@ export function parseFence(value: unknown): ParsedFence {
     const message = 'the namespace must be given: the lock and its candidates are looked for there';
     faults.push({ path: ['metadata', 'namespace'], message });
   }
-  const parsed = lockFenceKindDefinition.spec.safeParse(isObject(value) ? value['spec'] : undefined);
+  const parsed = lockFenceKind.spec.safeParse(isObject(value) ? value['spec'] : undefined);
   if (parsed.success && faults.length === 0) return { fence: { ...parsed.data, name, namespace } };
   for (const { path, message } of parsed.error?.issues ?? [])
     faults.push({ path: ['spec', ...path], message: message.charAt(0).toLowerCase() + message.slice(1) });

@@ -1,23 +1,23 @@
 import type { Replica } from '../../webhook/feature.ts';
-import type { PolicyMistakeChecker } from '../lint/policy-checks.ts';
-import { lockFenceKindDefinition } from './api.ts';
-import { FenceLeaseStateReader } from './fence-leases.ts';
-import { fenceQuotaExemptionLabel } from './limits.ts';
+import type { PolicyChecker } from '../lint/policy-checks.ts';
+import { lockFenceKind } from './api.ts';
+import { FenceLeaseReader } from './fence-leases.ts';
+import { quotaExemptionLabel } from './limits.ts';
 import { FenceReconciler } from './reconciler.ts';
 import { reviewFence } from './review.ts';
 
-export function addFences({ context, store, lead }: Replica, lint: PolicyMistakeChecker): void {
+export function addFences({ context, store, lead }: Replica, lint: PolicyChecker): void {
   const { config, controls, ownNamespace } = context;
-  lint.reviewer.otherKinds.set(lockFenceKindDefinition.kind, reviewFence);
+  lint.reviewer.otherKinds.set(lockFenceKind.kind, reviewFence);
   if (!config.fences) return;
-  const leases = new FenceLeaseStateReader(context, (namespace) => lint.locksIn(namespace));
+  const leases = new FenceLeaseReader(context, (namespace) => lint.locksIn(namespace));
   lead(
     new FenceReconciler({
       ...context,
       nowMs: () => context.serverTime.atLeastMs,
       leaseFactsOf: (fence, signal) => leases.of(fence, signal),
       isUnlimited: (namespace) =>
-        store.labelsOf(ownNamespace)[fenceQuotaExemptionLabel(namespace)] === 'unlimited',
+        store.labelsOf(ownNamespace)[quotaExemptionLabel(namespace)] === 'unlimited',
       lacksNamespace: (name) => !store.hasNamespace(name),
       stops: {
         namespace: ownNamespace,

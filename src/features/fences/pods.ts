@@ -30,7 +30,7 @@ function deploymentSuffix(workload: string): string {
 }
 
 /** Matches no pod of a Deployment whose name is longer than `workloadNameLengthMax`. */
-export function workloadPodNamePattern(workload: string): string {
+export function podNamePattern(workload: string): string {
   return `^${escaped(workload)}-(${deploymentSuffix(workload)}|${randomPodSuffixPattern}|${statefulSetOrdinalPattern})$`;
 }
 
@@ -38,22 +38,22 @@ export function workloadPodNamePattern(workload: string): string {
  * Matches identities that begin with a pod name of the workload. Most clients add nothing, or `_` and a UUID (controller-runtime). Only a
  * Deployment's pod name may be followed by `-`, because after other pod names the result could name another workload (`operator-0-backup`).
  */
-export function workloadHolderIdentityPattern(workload: string): string {
+export function holderIdentityPattern(workload: string): string {
   return `^${escaped(workload)}-(${deploymentSuffix(workload)}([^a-z0-9]|$)|(${randomPodSuffixPattern}|${statefulSetOrdinalPattern})([^-a-z0-9]|$))`;
 }
 
 /** Must agree with `isOfPod` in expressions.ts. */
-export function identityStartsWithPodName(pod: string, identity: string): boolean {
+export function startsWithPodName(pod: string, identity: string): boolean {
   return identity.startsWith(pod) && !/^[a-z0-9]/.test(identity.slice(pod.length));
 }
 
 /** Shortest first. */
-export function possibleWorkloadNamesOfPod(pod: string): readonly string[] {
+export function possibleWorkloadsOf(pod: string): readonly string[] {
   const prefixes = [2, 1].map((suffixes) => pod.split('-').slice(0, -suffixes).join('-'));
-  return prefixes.filter((workload) => new RegExp(workloadPodNamePattern(workload)).test(pod));
+  return prefixes.filter((workload) => new RegExp(podNamePattern(workload)).test(pod));
 }
 
-export function madeUpSiblingPodName(pod: string): string {
+export function madeUpSiblingOf(pod: string): string {
   return `${pod.slice(0, -1)}${pod.endsWith('2') ? '4' : '2'}`;
 }
 

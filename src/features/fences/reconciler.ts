@@ -5,7 +5,7 @@
 import { admissionPolicies, admissionPolicyBindings } from '../../kube-client/resources.ts';
 import { get, patch } from '../../kube-client/requests.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
-import { isTransientError, isKubeErrorOfKind, nullOnErrorKind } from '../../kube-client/errors.ts';
+import { isTransientError, isKubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
 import { ObjectReconciler, yieldingLabels } from '../../kube-client/object-reconciler.ts';
 import { withSuspensionCheck } from '../../webhook/registration/suspension.ts';
 import { list } from '../../kube-client/list.ts';
@@ -20,23 +20,23 @@ import {
   admissionObjectPlaceOf,
   type AdmissionObject,
 } from '../../webhook/registration/admission-paths.ts';
-import { driftedSpecFieldPaths } from '../../webhook/registration/webhook-drift.ts';
-import { leaderOnlyWriteOptions, type LeaderTask } from '../../election/leader-task.ts';
+import { specDrift } from '../../webhook/registration/webhook-drift.ts';
+import { leaderWriteOptions, type LeaderTask } from '../../election/leader-task.ts';
 import type { Term } from '../../election/term.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import { lockFenceResource, type LockFence } from './api.ts';
-import { ImpersonationPermissionCache } from './impersonation.ts';
+import { ImpersonationCache } from './impersonation.ts';
 import { installedFences, type InstalledFence } from './installed.ts';
-import type { FenceNamespaceLeases } from './lease-facts.ts';
+import type { FenceLeases } from './lease-facts.ts';
 import { FenceQuota } from './limits.ts';
 import { listFences, type ListedFence } from './listed.ts';
-import { fenceObjectsWithExpiredRenewTime, fenceAdmissionPolicyNameOf } from './objects.ts';
+import { fenceObjectsWithExpiry, fencePolicyName } from './objects.ts';
 import { readServedResources, type ServedResources } from './served.ts';
 import {
   notReadyCondition,
-  fenceOverQuotaCondition,
+  overQuotaCondition,
   readyConditionOf,
-  notReadyReasonsWithoutPolicy,
+  unwrittenReasons,
   type ReadyCondition,
 } from './status.ts';
 
@@ -56,7 +56,7 @@ interface FenceReconcilerOptions {
   readonly logger: Logger;
   readonly sleep: Sleep;
   /** Default: nothing is known. */
-  readonly leaseFactsOf?: (fence: LockFence, signal: AbortSignal) => Promise<FenceNamespaceLeases>;
+  readonly leaseFactsOf?: (fence: LockFence, signal: AbortSignal) => Promise<FenceLeases>;
   /** Whether a namespace is exempt from the quota. Default: none is. */
   readonly isUnlimited?: (namespace: string) => boolean;
   /** Whether a namespace is known not to exist. Default: every namespace may exist. */
@@ -95,7 +95,7 @@ interface Pass {
 
 export class FenceReconciler implements LeaderTask {
   readonly #options: FenceReconcilerOptions;
-  readonly #reviews: ImpersonationPermissionCache;
+  readonly #reviews: ImpersonationCache;
   #loop: Loop | null = null;
   /** As of the last pass. */
   #stop: FencesDisabledReason | null = null;
@@ -103,7 +103,7 @@ export class FenceReconciler implements LeaderTask {
 
   constructor(options: FenceReconcilerOptions) {
     this.#options = options;
-    this.#reviews = new ImpersonationPermissionCache(options);
+    this.#reviews = new ImpersonationCache(options);
   }
 
   wake(): void {
@@ -138,9 +138,7 @@ export class FenceReconciler implements LeaderTask {
     const unclaimed = await this.#managedObjects(term.signal);
     const all = [...byNamespace.values()].flat();
     const versions = all.flatMap((listed) =>
-      'lock' in listed.content
-        ? listed.content
-        : storedVersionsOf(unclaimed.get(fenceAdmissionPolicyNameOf(listed))),
+      'lock' in listed.content ? listed.content : storedVersionsOf(unclaimed.get(fencePolicyName(listed))),
     );
     const served = await readServedResources(client, versions, term.signal);
     for (const [namespace, ofNamespace] of byNamespace) {
@@ -172,10 +170,10 @@ export class FenceReconciler implements LeaderTask {
   /** Writes the objects of one fence, and takes those that it needs out of `unclaimed`. */
   async #keep(listed: ListedFence, allowance: FenceQuota | null, pass: Pass): Promise<ReadyCondition> {
     const { content, namespace } = listed;
-    const policyName = fenceAdmissionPolicyNameOf(listed);
+    const policyName = fencePolicyName(listed);
     const stored = pass.unclaimed.get(policyName) ?? [];
     const limit = 'lock' in content ? (allowance?.add(content) ?? null) : null;
-    if (limit !== null) return fenceOverQuotaCondition(namespace, limit);
+    if (limit !== null) return overQuotaCondition(namespace, limit);
     const ready = 'lock' in content ? await this.#enforce(content, pass) : content;
     // After a mistake, the previous policy stays in force, and so counts against the quota.
     const isMistake = ready.reason === 'Invalid' || ready.reason === 'Refused';
@@ -186,7 +184,7 @@ export class FenceReconciler implements LeaderTask {
 
   async #enforce(fence: LockFence, { term, served, fences, unclaimed }: Pass): Promise<ReadyCondition> {
     const stored = new Map(
-      unclaimed.get(fenceAdmissionPolicyNameOf(fence))?.map((object) => [kindSlashNameOf(object), object]),
+      unclaimed.get(fencePolicyName(fence))?.map((object) => [kindSlashNameOf(object), object]),
     );
     const leases = await this.#options.leaseFactsOf?.(fence, term.signal);
     // Keep a renew time that the stored policy already treats as expired. It is harmless once the lock has been renewed, and a new leader
@@ -203,11 +201,11 @@ export class FenceReconciler implements LeaderTask {
           );
       for (const object of desired) {
         const found = stored.get(kindSlashNameOf(object));
-        if (found === undefined || driftedSpecFieldPaths(found, yieldingLabels(found, object)).length > 0)
+        if (found === undefined || specDrift(found, yieldingLabels(found, object)).length > 0)
           await this.#write(object, term);
         stored.delete(kindSlashNameOf(object));
       }
-      unclaimed.set(fenceAdmissionPolicyNameOf(fence), [...stored.values()]);
+      unclaimed.set(fencePolicyName(fence), [...stored.values()]);
       if (this.#stop !== null) return notReadyCondition(this.#stop, stopMessages[this.#stop]);
       const { lacksNamespace } = this.#options;
       const mayImpersonate = await this.#reviews.mayImpersonate(fence, term.signal);
@@ -215,7 +213,7 @@ export class FenceReconciler implements LeaderTask {
       return readyConditionOf({ ...fence, expiredRenewal }, facts, leases?.holder !== null);
     } catch (error) {
       // One rejected fence must not keep the others from being reconciled.
-      if (!isKubeErrorOfKind(error, 'invalid') && !isKubeErrorOfKind(error, 'forbidden')) throw error;
+      if (!isKubeError(error, 'invalid') && !isKubeError(error, 'forbidden')) throw error;
       return notReadyCondition('Refused', error.message);
     }
   }
@@ -223,7 +221,7 @@ export class FenceReconciler implements LeaderTask {
   #desired(fence: LockFence, expiredRenewal: string | undefined): readonly AdmissionObject[] {
     const { stops } = this.#options;
     const enforced: LockFence = this.#stop === 'TurnedOff' ? { ...fence, enforcement: 'Audit' } : fence;
-    const objects = fenceObjectsWithExpiredRenewTime(enforced, expiredRenewal).map(withLabel);
+    const objects = fenceObjectsWithExpiry(enforced, expiredRenewal).map(withLabel);
     return stops === undefined
       ? objects
       : objects.map((object) => withSuspensionCheck(object, stops.namespace));
@@ -236,7 +234,7 @@ export class FenceReconciler implements LeaderTask {
 
   async #write(desired: AdmissionObject, term: Term): Promise<void> {
     const result = await this.#objectOf(desired).keep(desired, {
-      ...leaderOnlyWriteOptions(term),
+      ...leaderWriteOptions(term),
       mayCreate: true,
     });
     if (result.kind === 'missing' && result.rejection !== null) throw result.rejection;
@@ -253,7 +251,7 @@ export class FenceReconciler implements LeaderTask {
     const { client, clock } = this.#options;
     // An object without lockwarden's label is never overwritten: somebody may have applied one of this name since the list.
     const drift = (stored: AdmissionObject, desired: AdmissionObject): readonly string[] =>
-      isManaged(stored) ? driftedSpecFieldPaths(stored, desired) : [];
+      isManaged(stored) ? specDrift(stored, desired) : [];
     return new ObjectReconciler({ client, clock, place: admissionObjectPlaceOf(object), drift });
   }
 
@@ -268,10 +266,7 @@ export class FenceReconciler implements LeaderTask {
     if (isWritten || now === null) return;
     const fields = { fence: `${namespace}/${name}`, reason: ready.message };
     if (ready.status === 'False' && ready.reason !== this.#stop)
-      logger.warn(
-        fields,
-        notReadyReasonsWithoutPolicy.includes(ready.reason) ? 'fence not written' : 'fence has a gap',
-      );
+      logger.warn(fields, unwrittenReasons.includes(ready.reason) ? 'fence not written' : 'fence has a gap');
     const lastTransitionTime =
       before?.status === ready.status ? before.lastTransitionTime : formatMetaV1Time(now);
     const conditions = [{ type: 'Ready', ...ready, observedGeneration, lastTransitionTime }];

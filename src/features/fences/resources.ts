@@ -1,5 +1,5 @@
 /** Works out which API resources the `writes` list of a fence covers. Pure. */
-import type { FencedResourceRule } from './api.ts';
+import type { FenceEntry } from './api.ts';
 import type { ServedResources, ServedResource } from './served.ts';
 
 /**
@@ -9,7 +9,7 @@ import type { ServedResources, ServedResource } from './served.ts';
 const unprotectable =
   /^(coordination\.k8s\.io\/lease(candidate)?s|(events\.k8s\.io)?\/events|admissionregistration\.k8s\.io\/\w+admissionpolic\w+)$/;
 
-export function canFenceProtectResource(apiGroup: string, resource: string): boolean {
+export function isFenceable(apiGroup: string, resource: string): boolean {
   return !unprotectable.test(`${apiGroup}/${resource}`);
 }
 
@@ -19,19 +19,19 @@ export interface ProtectedResource extends ServedResource {
 
 /** Only resources that are known to be served. */
 export function resourcesProtectedBy(
-  { apiGroups = [''], resources }: FencedResourceRule,
+  { apiGroups = [''], resources }: FenceEntry,
   served: ServedResources,
 ): readonly ProtectedResource[] {
   return [...new Set(apiGroups)].flatMap((apiGroup) =>
     [...(served.get(apiGroup)?.values() ?? [])]
       .filter(({ name }) => resources.includes('*') || resources.includes(name))
-      .filter(({ name }) => canFenceProtectResource(apiGroup, name))
+      .filter(({ name }) => isFenceable(apiGroup, name))
       .map((resource) => ({ ...resource, apiGroup })),
   );
 }
 
 /** Such as `configmaps` or `deployments.apps`. */
-export function kubectlResourceNameOf(apiGroup: string, resource: string): string {
+export function kubectlResourceName(apiGroup: string, resource: string): string {
   return apiGroup === '' ? resource : `${resource}.${apiGroup}`;
 }
 

@@ -2,12 +2,8 @@ import { asUnchecked } from '../../core/locks/json.ts';
 import { apiVersion } from '../../policy/api.ts';
 import type { AdmissionRequest } from '../../webhook/judge/review.ts';
 import { describeLintRemark } from '../lint/policy-remarks.ts';
-import {
-  countNamesInFenceSpec,
-  fenceSpecNamesPerNamespaceMax,
-  tooManyFenceSpecNamesMessage,
-} from './limits.ts';
-import { fenceProtectionGapLintRemarks, invalidFenceLintRemark } from './lint.ts';
+import { countFenceNames, fenceNamesMax, tooManyNamesMessage } from './limits.ts';
+import { fenceGapRemarks, invalidFenceRemark } from './lint.ts';
 import { parseFence } from './parse.ts';
 
 /** The warnings for whoever writes a fence. */
@@ -18,12 +14,10 @@ export function reviewFence({
   object,
 }: AdmissionRequest): readonly string[] {
   const { spec } = asUnchecked<{ spec: unknown }>(object);
-  if (countNamesInFenceSpec(spec) > fenceSpecNamesPerNamespaceMax)
-    return [`this fence has no effect unless an administrator allows it: ${tooManyFenceSpecNamesMessage}`];
+  if (countFenceNames(spec) > fenceNamesMax)
+    return [`this fence has no effect unless an administrator allows it: ${tooManyNamesMessage}`];
   const parsed = parseFence({ apiVersion, kind, metadata: { namespace, name: name || 'generated' }, spec });
   return (
-    'faults' in parsed
-      ? parsed.faults.map(invalidFenceLintRemark)
-      : [...fenceProtectionGapLintRemarks(parsed.fence)]
+    'faults' in parsed ? parsed.faults.map(invalidFenceRemark) : [...fenceGapRemarks(parsed.fence)]
   ).map(describeLintRemark);
 }

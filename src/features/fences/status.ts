@@ -1,12 +1,7 @@
 /** Builds the `Ready` condition in the status of a LockFence. Pure. */
 import type { Enforcement } from '../../core/reasons.ts';
-import {
-  describeFenceProtectionGap,
-  findFenceProtectionGaps,
-  type FenceWithStoredPolicyValues,
-  type ClusterStateForFence,
-} from './gaps.ts';
-import { fenceQuotaExemptionLabel } from './limits.ts';
+import { describeFenceGap, findFenceGaps, type StoredFence, type FenceFacts } from './gaps.ts';
+import { quotaExemptionLabel } from './limits.ts';
 
 export interface ReadyCondition {
   readonly status: 'True' | 'False';
@@ -15,12 +10,7 @@ export interface ReadyCondition {
 }
 
 /** With these reasons, no admission policy was written for the current spec. */
-export const notReadyReasonsWithoutPolicy: readonly string[] = [
-  'Invalid',
-  'Refused',
-  'OverLimit',
-  'AppliedByHand',
-];
+export const unwrittenReasons: readonly string[] = ['Invalid', 'Refused', 'OverLimit', 'AppliedByHand'];
 
 /**
  * LIMIT: the first errors are enough. The API server rejects a message over 32 KiB, and that would keep the other fences from being
@@ -32,8 +22,8 @@ export function notReadyCondition(reason: string, message: string): ReadyConditi
   return { status: 'False', reason, message: message.slice(0, messageMax) };
 }
 
-export function fenceOverQuotaCondition(namespace: string, limit: string): ReadyCondition {
-  const remedy = `Narrow or merge them, or ask an administrator to put the label \`${fenceQuotaExemptionLabel(namespace)}=unlimited\` on lockwarden’s namespace`;
+export function overQuotaCondition(namespace: string, limit: string): ReadyCondition {
+  const remedy = `Narrow or merge them, or ask an administrator to put the label \`${quotaExemptionLabel(namespace)}=unlimited\` on lockwarden’s namespace`;
   return notReadyCondition('OverLimit', `it rejects nobody: ${limit}. ${remedy}`);
 }
 
@@ -47,13 +37,9 @@ const impersonationUnchecked =
   'whether its ServiceAccount may impersonate was not checked: lockwarden may not create SubjectAccessReviews, or got no answer';
 
 /** For a fence whose admission policy is stored. `isHeld` is false only if the lock is known to be free or missing. */
-export function readyConditionOf(
-  fence: FenceWithStoredPolicyValues,
-  facts: ClusterStateForFence,
-  isHeld: boolean,
-): ReadyCondition {
-  const gaps = findFenceProtectionGaps(fence, facts);
-  const sentences = gaps.map(describeFenceProtectionGap);
+export function readyConditionOf(fence: StoredFence, facts: FenceFacts, isHeld: boolean): ReadyCondition {
+  const gaps = findFenceGaps(fence, facts);
+  const sentences = gaps.map(describeFenceGap);
   const [widest] = gaps;
   if (widest?.isFault === true) return notReadyCondition(widest.kind, sentences.join('; '));
   // A fence with a free lock counts as ready, because it is often applied before its workload, and scripts wait for `Ready`.

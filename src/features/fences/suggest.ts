@@ -2,9 +2,9 @@
  * Suggests which resources a fence should cover, from the writes of the election's candidates in an audit log, and explains each choice.
  * Pure.
  */
-import { joinAsEnglishList } from '../../text/print/words.ts';
-import { kubectlResourceNameOf, canFenceProtectResource } from './resources.ts';
-import { suggestFenceForResources, isBuiltInApiGroup, type FenceProposal } from './suggested-entries.ts';
+import { joinWords } from '../../text/print/words.ts';
+import { kubectlResourceName, isFenceable } from './resources.ts';
+import { fenceForResources, isBuiltInApiGroup, type FenceProposal } from './suggested-entries.ts';
 
 export interface CandidatePodWrite {
   readonly pod: string;
@@ -39,15 +39,12 @@ const standbyAdvice =
   'a fence for what standbys write would block the next rollout, if new pods need those writes. Add such a resource only if their writes are a mistake. If they write other objects than the leader does, add it with `objects` or `namespaces`';
 
 /** Covers what holders write, except what a standby has tried to write too. `namespace` is that of the lock. */
-export function suggestFenceFromObservedWrites(
-  namespace: string,
-  writes: readonly CandidatePodWrite[],
-): FenceProposal {
+export function fenceForWrites(namespace: string, writes: readonly CandidatePodWrite[]): FenceProposal {
   const uses = usesOf(writes);
   const open = uses.filter(({ standby }) => standby !== undefined);
   const fenced = uses.filter(({ standby, places }) => standby === undefined && places.size > 0);
   const failed = uses.filter(({ standby, places }) => standby === undefined && places.size === 0);
-  const entries = suggestFenceForResources(
+  const entries = fenceForResources(
     fenced.map((use) => ({ ...use, ...(isNarrow(use) && { onlyIn: namespace }) })),
     open.map(({ apiGroup }) => apiGroup),
   );
@@ -63,9 +60,9 @@ export function suggestFenceFromObservedWrites(
 }
 
 function usesOf(writes: readonly CandidatePodWrite[]): readonly Use[] {
-  const protectable = writes.filter(({ apiGroup, resource }) => canFenceProtectResource(apiGroup, resource));
+  const protectable = writes.filter(({ apiGroup, resource }) => isFenceable(apiGroup, resource));
   const byName = Map.groupBy(protectable, ({ apiGroup, resource }) =>
-    kubectlResourceNameOf(apiGroup, resource),
+    kubectlResourceName(apiGroup, resource),
   );
   return [...byName].map(([name, each]) => {
     const { apiGroup = '', resource = '' } = each[0] ?? {};
@@ -107,7 +104,7 @@ function lateNote({ name, late }: Use): readonly string[] {
 function reachNotes(namespace: string, fenced: readonly Use[]): readonly string[] {
   const note = (applies: (use: Use) => boolean, text: (names: string) => string): readonly string[] => {
     const names = fenced.filter(applies).map(({ name }) => name);
-    return names.length === 0 ? [] : [text(joinAsEnglishList(names.sort()))];
+    return names.length === 0 ? [] : [text(joinWords(names.sort()))];
   };
   return [
     ...note(

@@ -1,10 +1,10 @@
 /** Turns a list of resources into the `writes` list of a suggested fence, within the size limits of a LockFence. Pure. */
-import { joinAsEnglishList } from '../../text/print/words.ts';
-import { fenceSpecListMaxItems, type FencedResourceRule } from './api.ts';
-import { countNamesInFenceSpec, fenceSpecNamesPerNamespaceMax } from './limits.ts';
+import { joinWords } from '../../text/print/words.ts';
+import { fenceItemsMax, type FenceEntry } from './api.ts';
+import { countFenceNames, fenceNamesMax } from './limits.ts';
 
 export interface FenceProposal {
-  readonly writes: readonly FencedResourceRule[];
+  readonly writes: readonly FenceEntry[];
   /** Sentences for the user about what the fence narrows or omits, and why. */
   readonly notes: readonly string[];
 }
@@ -23,7 +23,7 @@ const builtIn =
 export const isBuiltInApiGroup = (apiGroup: string): boolean => builtIn.test(apiGroup);
 
 /** Names each resource if all fit. Otherwise covers custom API groups with `*`, except those in `exactGroups`. */
-export function suggestFenceForResources(
+export function fenceForResources(
   wanted: readonly ResourceToFence[],
   exactGroups: readonly string[] = [],
 ): FenceProposal {
@@ -41,20 +41,17 @@ export function suggestFenceForResources(
   const notes = [
     `a fence cannot name all ${wanted.length} resources, so \`*\` covers whole API groups where possible`,
     ...(cut.length > 0
-      ? [`resources of these API groups do not fit, and are left out: ${joinAsEnglishList(cut)}`]
+      ? [`resources of these API groups do not fit, and are left out: ${joinWords(cut)}`]
       : []),
   ];
   return { writes, notes };
 }
 
-function fits(writes: readonly FencedResourceRule[]): boolean {
-  return (
-    writes.length <= fenceSpecListMaxItems &&
-    countNamesInFenceSpec({ writes }) <= fenceSpecNamesPerNamespaceMax
-  );
+function fits(writes: readonly FenceEntry[]): boolean {
+  return writes.length <= fenceItemsMax && countFenceNames({ writes }) <= fenceNamesMax;
 }
 
-function exactEntries(wanted: readonly ResourceToFence[]): readonly FencedResourceRule[] {
+function exactEntries(wanted: readonly ResourceToFence[]): readonly FenceEntry[] {
   const groups = Map.groupBy(wanted, ({ apiGroup, onlyIn = '' }) => `${apiGroup} ${onlyIn}`);
   return sorted([...groups.keys()]).flatMap((key) => {
     const [apiGroup = '', onlyIn = ''] = key.split(' ');
@@ -67,8 +64,8 @@ function exactEntries(wanted: readonly ResourceToFence[]): readonly FencedResour
 }
 
 function inParts(names: readonly string[]): string[][] {
-  return Array.from({ length: Math.ceil(names.length / fenceSpecListMaxItems) }, (_, part) =>
-    names.slice(part * fenceSpecListMaxItems, (part + 1) * fenceSpecListMaxItems),
+  return Array.from({ length: Math.ceil(names.length / fenceItemsMax) }, (_, part) =>
+    names.slice(part * fenceItemsMax, (part + 1) * fenceItemsMax),
   );
 }
 

@@ -3,7 +3,7 @@
  * Pure.
  */
 
-export interface ElectionCandidatePod {
+export interface CandidatePod {
   /** `NAMESPACE/NAME`, or the identity of a holder that is no known pod. */
   readonly pod: string;
   /** `KIND/NAMESPACE/NAME`, from the pod's ownerReferences if it was read, or else guessed from its name. */
@@ -26,10 +26,7 @@ export interface ElectionCandidatePod {
 const candidatesMax = 32;
 
 /** Keeps the latest sighting of each pod, oldest first. A full list drops the oldest pod whose workload has another one in it. */
-export function withCandidateAddedOrUpdated(
-  known: readonly ElectionCandidatePod[],
-  seen: ElectionCandidatePod,
-): readonly ElectionCandidatePod[] {
+export function withCandidate(known: readonly CandidatePod[], seen: CandidatePod): readonly CandidatePod[] {
   const same = known.find(({ pod }) => pod === seen.pod);
   if (same !== undefined && same.atMs > seen.atMs) return known;
   const all = [...known.filter((each) => each !== same), seen].sort((a, b) => a.atMs - b.atMs);

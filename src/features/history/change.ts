@@ -2,14 +2,14 @@
 import { releasedLeaseDurationMs } from '../../core/lock.ts';
 import { isSameClient, type LockWriteEvent } from './event.ts';
 import {
-  hasLeaseOfTermExpiredAt,
-  isLeaseLiveAtAge,
+  hasTermExpired,
+  isLiveAtAge,
   lateRenewalThresholdMs,
   steadyRenewalIntervalMs,
   type LeadershipTerm,
 } from './term.ts';
 
-export type LeadershipTermEndKind =
+export type TermEnding =
   /** By the holder itself. */
   | 'released'
   /** Somebody else cleared or deleted the lock. */
@@ -29,8 +29,8 @@ export type LeadershipTermEndKind =
   /** Two clients renew in turn, so both lead. */
   | 'shared';
 
-export interface LeadershipTermChange {
-  readonly how: LeadershipTermEndKind;
+export interface TermChange {
+  readonly how: TermEnding;
   /** Its `endedMs` is Infinity if the term continues. */
   readonly from: LeadershipTerm;
   readonly to: LeadershipTerm;
@@ -38,55 +38,43 @@ export interface LeadershipTermChange {
   readonly atMs: number;
 }
 
-const losing: readonly LeadershipTermEndKind[] = ['expired', 'taken', 'freed', 'replaced'];
+const losing: readonly TermEnding[] = ['expired', 'taken', 'freed', 'replaced'];
 
 /** Whether a change counts towards flapping: the lock has another holder, although the former one did not release it. */
-export function isLostToOther({ how, from, to }: LeadershipTermChange): boolean {
+export function isLostToOther({ how, from, to }: TermChange): boolean {
   return losing.includes(how) && from.record?.holder !== to.record?.holder;
 }
 
 /** Shared by all punctual renewals, to save a replica very many allocations. */
-export const noLeadershipTermChanges: readonly LeadershipTermChange[] = [];
+export const noTermChanges: readonly TermChange[] = [];
 
-export function changeEndingLeadershipTerm(
-  term: LeadershipTerm,
-  how: LeadershipTermEndKind,
-  to: LeadershipTerm,
-  atMs: number,
-): LeadershipTermChange {
+export function endTerm(term: LeadershipTerm, how: TermEnding, to: LeadershipTerm, atMs: number): TermChange {
   return { how, from: { ...term, endedMs: Math.min(term.endedMs, atMs) }, to, atMs };
 }
 
 /** Empty if the renewal was on time. */
-export function termChangesFromLateRenewal(
+export function lateRenewalChanges(
   from: LeadershipTerm,
   to: LeadershipTerm,
   { atMs, isNext }: LockWriteEvent,
-): readonly LeadershipTermChange[] {
+): readonly TermChange[] {
   const how = classifyLateRenewal(from, atMs, isNext);
-  return how === null ? noLeadershipTermChanges : [{ how, from, to, atMs }];
+  return how === null ? noTermChanges : [{ how, from, to, atMs }];
 }
 
 /** Null if the write is on time. `silent`: a lease of unknown duration has probably expired. */
-export function classifyLateRenewal(
-  term: LeadershipTerm,
-  atMs: number,
-  isNext: boolean,
-): LeadershipTermEndKind | null {
+export function classifyLateRenewal(term: LeadershipTerm, atMs: number, isNext: boolean): TermEnding | null {
   const gapMs = atMs - term.renewedMs;
   // The first test is cheap and settles nearly all renewals. The second has to sort.
   if (gapMs <= term.leaseMs / 3 || gapMs <= lateRenewalThresholdMs(term)) return null;
   // Without content the duration is unknown, so a renewal is late only once the usual interval is known.
   if (term.record === null && steadyRenewalIntervalMs(term) === null) return null;
-  if (!isNext || !hasLeaseOfTermExpiredAt(term, atMs)) return 'paused';
+  if (!isNext || !hasTermExpired(term, atMs)) return 'paused';
   return term.record === null ? 'silent' : 'expired';
 }
 
 /** `event` begins the next term. */
-export function classifyLeadershipTermEnd(
-  term: LeadershipTerm,
-  event: LockWriteEvent,
-): LeadershipTermEndKind {
+export function classifyTermEnd(term: LeadershipTerm, event: LockWriteEvent): TermEnding {
   const { atMs, isNext, watched } = event;
   if (term.release === null && (!isNext || mayBeReleased(term))) return 'replaced';
   if (term.leaseMs === Infinity) return 'passed';
@@ -104,19 +92,19 @@ function mayBeReleased({ fromMs, writes, leaseMs }: LeadershipTerm): boolean {
 }
 
 /** If another client cleared or deleted the lock, and it was taken within the old lease, that is a theft. */
-function endingAfterRelease(term: LeadershipTerm, event: LockWriteEvent): LeadershipTermEndKind {
+function endingAfterRelease(term: LeadershipTerm, event: LockWriteEvent): TermEnding {
   const by = term.release?.by;
   const isForced = by === 'deleter' || (by === 'stranger' && event.isNext);
-  if (!isForced || !isLiveAt(term, event.atMs)) return classifyReleaseAsByHolderOrOther(term);
+  if (!isForced || !isLiveAt(term, event.atMs)) return releaseEndingOf(term);
   return isSameHolder(term, event) ? 'passed' : 'taken';
 }
 
-export function classifyReleaseAsByHolderOrOther({ release }: LeadershipTerm): 'released' | 'freed' {
+export function releaseEndingOf({ release }: LeadershipTerm): 'released' | 'freed' {
   return release?.by === 'holder' ? 'released' : 'freed';
 }
 
 function isLiveAt({ renewedMs, leaseMs }: LeadershipTerm, atMs: number): boolean {
-  return isLeaseLiveAtAge(atMs - renewedMs, leaseMs);
+  return isLiveAtAge(atMs - renewedMs, leaseMs);
 }
 
 function isSameHolder(term: LeadershipTerm, { record, client }: LockWriteEvent): boolean {

@@ -4,51 +4,51 @@
  */
 import { hasAllElectionFields } from '../../core/lock.ts';
 import {
-  termChangesFromLateRenewal,
-  changeEndingLeadershipTerm,
+  lateRenewalChanges,
+  endTerm,
   classifyLateRenewal,
-  classifyReleaseAsByHolderOrOther,
-  type LeadershipTermEndKind,
-  type LeadershipTermChange,
+  releaseEndingOf,
+  type TermEnding,
+  type TermChange,
 } from './change.ts';
 import { isKubectlOrLockwarden, isSameClient, isSameUser, type LockWriteEvent } from './event.ts';
 import {
-  leadershipTermBegunByWrite,
-  hasLeaseOfTermExpiredAt,
-  leadershipTermAfterRenewal,
+  beginTerm,
+  hasTermExpired,
+  renewTerm,
   steadyRenewalIntervalMs,
-  holderWriteTimesSince,
+  writeTimesSince,
   type LeadershipTerm,
 } from './term.ts';
 
 interface Outcome {
   readonly holder: LeadershipTerm;
   readonly rivals: readonly LeadershipTerm[];
-  readonly changes: readonly LeadershipTermChange[];
+  readonly changes: readonly TermChange[];
 }
 
 interface Return {
   readonly own: LeadershipTerm;
   /** The client with which the writer has taken turns in renewing. */
   readonly partner?: LeadershipTerm;
-  readonly changes: readonly LeadershipTermChange[];
+  readonly changes: readonly TermChange[];
 }
 
 /** LIMIT: a leader takes the lock and keeps renewing it. Setting a label takes one write, and using a mutex takes two. */
-export const minWritesToCountAsLeader = 3;
+export const leaderWritesMin = 3;
 /** LIMIT: if more pods renew in turn, some still write again before they are forgotten. */
 const rivalsMax = 7;
 /** LIMIT: a holder has missed a renewal after this multiple of its usual renewal interval. */
 const missedGaps = 1.5;
 
-export function applyWriteToTermsOfAllLockWriters(
+export function nextContest(
   holder: LeadershipTerm,
   rivals: readonly LeadershipTerm[],
   event: LockWriteEvent,
 ): Outcome {
   const known = [holder, ...rivals].find((each) => isSameClient(each.client, event.client));
   if (known === undefined) {
-    const own = leadershipTermBegunByWrite(event, holder);
+    const own = beginTerm(event, holder);
     return withoutEnded({ holder, rivals: [...rivals, own], changes: [] }, own);
   }
   const between = [holder, ...rivals].filter((each) => each.renewedMs > known.renewedMs);
@@ -62,19 +62,18 @@ export function applyWriteToTermsOfAllLockWriters(
 
 /** Another write by a client that already has a term. `between` has the terms of those who wrote since its last write. */
 function returned(known: LeadershipTerm, between: readonly LeadershipTerm[], event: LockWriteEvent): Return {
-  const renewed = leadershipTermAfterRenewal(event, known);
+  const renewed = renewTerm(event, known);
   const partner = between.findLast((each) => takesTurn(known, each, event));
   if (partner !== undefined) {
     const own = asShared(renewed);
     return { own, partner, changes: [{ how: 'shared', from: partner, to: own, atMs: event.atMs }] };
   }
   const candidates = between.filter((each) => isSameUser(each.client, known.client));
-  if (candidates.length === 0)
-    return { own: renewed, changes: termChangesFromLateRenewal(known, renewed, event) };
+  if (candidates.length === 0) return { own: renewed, changes: lateRenewalChanges(known, renewed, event) };
   // A candidate that wrote twice in between may have taken and released the lock. This gap is then no renewal interval, so the intervals
   // are measured anew.
   const mayHaveLost =
-    !known.isShared && candidates.some((each) => holderWriteTimesSince(each, known.renewedMs).length > 1);
+    !known.isShared && candidates.some((each) => writeTimesSince(each, known.renewedMs).length > 1);
   return { own: mayHaveLost ? { ...renewed, renewals: 0, gapsMs: [] } : renewed, changes: [] };
 }
 
@@ -83,9 +82,9 @@ function asShared(term: LeadershipTerm): LeadershipTerm {
 }
 
 /** False if the rival may just be setting a label. */
-export function mayOtherWriterBeLeader(rival: LeadershipTerm, holder: LeadershipTerm): boolean {
+export function mayRivalLead(rival: LeadershipTerm, holder: LeadershipTerm): boolean {
   if (rival.record !== null) return true;
-  return rival.writes >= minWritesToCountAsLeader && isSameUser(rival.client, holder.client);
+  return rival.writes >= leaderWritesMin && isSameUser(rival.client, holder.client);
 }
 
 /**
@@ -96,20 +95,18 @@ function takesTurn(own: LeadershipTerm, other: LeadershipTerm, { record, atMs }:
   if (atMs - own.renewedMs >= own.leaseMs) return false;
   if (record !== null) return other.record !== null && hasAllElectionFields(record);
   return (
-    mayOtherWriterBeLeader(own, other) &&
-    mayOtherWriterBeLeader(other, own) &&
-    holderWriteTimesSince(other, own.renewedMs).length === 1
+    mayRivalLead(own, other) && mayRivalLead(other, own) && writeTimesSince(other, own.renewedMs).length === 1
   );
 }
 
 /** Ends the terms that the latest write by `writer` shows to be over, and forgets the rivals that seem to have only edited the lock. */
 function withoutEnded({ holder, rivals, changes }: Outcome, writer: LeadershipTerm): Outcome {
-  const leaders = [holder, ...rivals.filter((each) => mayOtherWriterBeLeader(each, writer))];
+  const leaders = [holder, ...rivals.filter((each) => mayRivalLead(each, writer))];
   const others = maySucceed(writer, holder, rivals) ? leaders.filter((each) => each !== writer) : [];
   const ousted = others.filter((each) => isOusted(each, writer));
   const first = ousted.includes(holder) ? writer : holder;
   const stays = (rival: LeadershipTerm): boolean =>
-    leaders.includes(rival) ? !ousted.includes(rival) : !hasLeaseOfTermExpiredAt(rival, writer.renewedMs);
+    leaders.includes(rival) ? !ousted.includes(rival) : !hasTermExpired(rival, writer.renewedMs);
   return {
     holder: first,
     rivals: rivals.filter((each) => each !== first && stays(each)).slice(-rivalsMax),
@@ -138,9 +135,8 @@ function maySucceed(
  */
 function isOusted(term: LeadershipTerm, by: LeadershipTerm): boolean {
   const keepsWriting =
-    steadyRenewalIntervalMs(by) !== null &&
-    holderWriteTimesSince(by, term.renewedMs).length >= minWritesToCountAsLeader;
-  if (term.release !== null || hasLeaseOfTermExpiredAt(term, by.renewedMs))
+    steadyRenewalIntervalMs(by) !== null && writeTimesSince(by, term.renewedMs).length >= leaderWritesMin;
+  if (term.release !== null || hasTermExpired(term, by.renewedMs))
     return keepsWriting || by.record !== null || isSameUser(term.client, by.client);
   // A write without content does not end a term whose content is known. The holder's next write will tell.
   if (term.record !== null && by.record === null) return false;
@@ -148,21 +144,17 @@ function isOusted(term: LeadershipTerm, by: LeadershipTerm): boolean {
 }
 
 /** The end is dated at the first write of `by` after the holder's last. */
-function oustingOf(
-  term: LeadershipTerm,
-  by: LeadershipTerm,
-  leaders: readonly LeadershipTerm[],
-): LeadershipTermChange {
+function oustingOf(term: LeadershipTerm, by: LeadershipTerm, leaders: readonly LeadershipTerm[]): TermChange {
   const atMs =
-    by.seenMs > term.renewedMs ? by.seenMs : (holderWriteTimesSince(by, term.renewedMs)[0] ?? by.renewedMs);
+    by.seenMs > term.renewedMs ? by.seenMs : (writeTimesSince(by, term.renewedMs)[0] ?? by.renewedMs);
   // The lock has not lost its leader if another pod with the same identity keeps renewing.
   const isSurvived =
     term.isShared && leaders.some((each) => each.isShared && each.renewedMs > term.renewedMs);
-  return changeEndingLeadershipTerm(term, isSurvived ? 'passed' : oustedAs(term, by, atMs), by, atMs);
+  return endTerm(term, isSurvived ? 'passed' : oustedAs(term, by, atMs), by, atMs);
 }
 
-function oustedAs(term: LeadershipTerm, by: LeadershipTerm, atMs: number): LeadershipTermEndKind {
-  if (term.release !== null) return classifyReleaseAsByHolderOrOther(term);
+function oustedAs(term: LeadershipTerm, by: LeadershipTerm, atMs: number): TermEnding {
+  if (term.release !== null) return releaseEndingOf(term);
   // A candidate that was writing before the holder's last renewal did not take the lock from it, so no leader was lost.
   const wasBeside = by.seenMs < term.renewedMs && by.renewals > 0 && isSameUser(term.client, by.client);
   if (wasBeside) return 'passed';

@@ -13,7 +13,7 @@ export interface PodBoundToToken {
 }
 
 /** `user` is empty if the API server did not accept the token. */
-export interface ClientInAuditLog {
+export interface AuditedClient {
   readonly user: string;
   readonly pod: PodBoundToToken | null;
   readonly address: string;
@@ -32,7 +32,7 @@ export interface LockWriteEvent {
   /** False if the source may have missed writes just before this one. */
   readonly isNext: boolean;
   /** Null for a watch. */
-  readonly client: ClientInAuditLog | null;
+  readonly client: AuditedClient | null;
   /** The holder's pod, as `NAMESPACE/NAME`; null if it is not known. */
   readonly pod: string | null;
   readonly isCreation?: boolean;
@@ -47,7 +47,7 @@ export interface LockWriteEvent {
 }
 
 /** Compares the pods in the tokens, or else the addresses and user agents. */
-export function isSameClient(known: ClientInAuditLog | null, client: ClientInAuditLog | null): boolean {
+export function isSameClient(known: AuditedClient | null, client: AuditedClient | null): boolean {
   if (known === null || client === null) return false;
   if (client.pod !== null || (known.pod !== null && client.user !== ''))
     return client.pod?.id === known.pod?.id;
@@ -59,7 +59,7 @@ export function isSameClient(known: ClientInAuditLog | null, client: ClientInAud
 }
 
 /** Tells candidates from other writers: candidates usually share a ServiceAccount, and tools that set labels have their own. */
-export function isSameUser(a: ClientInAuditLog | null, b: ClientInAuditLog | null): boolean {
+export function isSameUser(a: AuditedClient | null, b: AuditedClient | null): boolean {
   return a?.user === b?.user;
 }
 
@@ -67,10 +67,10 @@ export function isSameUser(a: ClientInAuditLog | null, b: ClientInAuditLog | nul
  * For a field manager or user agent other than the holder's.
  * SOURCE: the field managers of failover/release.ts, `lockwarden release` and kubectl, which are also their user agents.
  */
-export function classifyNonHolderFieldManager(manager: string): 'lockwarden' | 'person' | 'stranger' {
+export function classifyManager(manager: string): 'lockwarden' | 'person' | 'stranger' {
   return /^lockwarden\b/.test(manager) ? 'lockwarden' : /^kubectl\b/.test(manager) ? 'person' : 'stranger';
 }
 
 export function isKubectlOrLockwarden(manager: string): boolean {
-  return classifyNonHolderFieldManager(manager) !== 'stranger';
+  return classifyManager(manager) !== 'stranger';
 }

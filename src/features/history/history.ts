@@ -5,80 +5,56 @@
  * INVARIANT: less evidence gives a vaguer answer, never a different one.
  */
 import { releasedLeaseDurationMs, type LockRecord } from '../../core/lock.ts';
-import {
-  termChangesFromLateRenewal,
-  changeEndingLeadershipTerm,
-  classifyLeadershipTermEnd,
-  noLeadershipTermChanges,
-  type LeadershipTermChange,
-} from './change.ts';
-import {
-  applyWriteToTermsOfAllLockWriters,
-  minWritesToCountAsLeader,
-  mayOtherWriterBeLeader,
-} from './contest.ts';
+import { lateRenewalChanges, endTerm, classifyTermEnd, noTermChanges, type TermChange } from './change.ts';
+import { nextContest, leaderWritesMin, mayRivalLead } from './contest.ts';
 import {
   isSameClient,
   isSameUser,
-  classifyNonHolderFieldManager,
+  classifyManager,
   type LockReleaserKind,
   type LockWriteEvent,
 } from './event.ts';
-import {
-  leadershipTermBegunByWrite,
-  lateRenewalThresholdMs,
-  leadershipTermAfterRenewal,
-  type LeadershipTerm,
-} from './term.ts';
+import { beginTerm, lateRenewalThresholdMs, renewTerm, type LeadershipTerm } from './term.ts';
 
 /** It does not grow, so a caller that needs earlier terms must collect them from `changes` after each write. */
-export interface LockLeadershipHistory {
+export interface TermHistory {
   /** The latest holder's term. It is kept after a release, until the next holder comes. */
   readonly term: LeadershipTerm | null;
   /** See contest.ts. Nearly always null. */
   readonly contest: { readonly rivals: readonly LeadershipTerm[] } | null;
   /** What the latest write revealed. Empty after a punctual renewal. */
-  readonly changes: readonly LeadershipTermChange[];
+  readonly changes: readonly TermChange[];
 }
 
-export const emptyLeadershipHistory: LockLeadershipHistory = {
+export const emptyHistory: TermHistory = {
   term: null,
   contest: null,
-  changes: noLeadershipTermChanges,
+  changes: noTermChanges,
 };
 
 /** LIMIT: a write whose renewTime is older than this is no renewal, because a client reads its clock just before it sends one. */
 const sendingMs = 500;
 
-export function applyWriteToLeadershipHistory(
-  history: LockLeadershipHistory,
-  event: LockWriteEvent,
-): LockLeadershipHistory {
-  const last = mostRecentlyRenewedTerm(history);
+export function nextHistory(history: TermHistory, event: LockWriteEvent): TermHistory {
+  const last = latestTerm(history);
   if (last === null || beganWithLabel(last, event)) return begun(event);
   if (isRelease(last, event)) return released(history, last, event);
   if (beginsTerm(last, event)) return taken(history, last, event);
   if (isEdit(history, last, event)) return edited(history, last, event);
   if (history.contest === null && isOfHolder(last, event)) return renewed(last, event);
-  const { holder, rivals, changes } = applyWriteToTermsOfAllLockWriters(
-    history.term ?? last,
-    history.contest?.rivals ?? [],
-    event,
-  );
+  const { holder, rivals, changes } = nextContest(history.term ?? last, history.contest?.rivals ?? [], event);
   return { term: holder, contest: rivals.length === 0 ? null : { rivals }, changes };
 }
 
 /** The holder's term, and those of the rivals that may be leading too. */
-export function termsOfPossibleLeaders({ term, contest }: LockLeadershipHistory): readonly LeadershipTerm[] {
-  return term === null
-    ? []
-    : [term, ...(contest?.rivals.filter((each) => mayOtherWriterBeLeader(each, term)) ?? [])];
+export function leadingTerms({ term, contest }: TermHistory): readonly LeadershipTerm[] {
+  return term === null ? [] : [term, ...(contest?.rivals.filter((each) => mayRivalLead(each, term)) ?? [])];
 }
 
 /** Null if no holder has been seen. */
-export function mostRecentlyRenewedTerm(history: LockLeadershipHistory): LeadershipTerm | null {
+export function latestTerm(history: TermHistory): LeadershipTerm | null {
   if (history.contest === null) return history.term;
-  return termsOfPossibleLeaders(history).reduce((a, b) => (b.renewedMs > a.renewedMs ? b : a));
+  return leadingTerms(history).reduce((a, b) => (b.renewedMs > a.renewedMs ? b : a));
 }
 
 /** Whether the first writer in an audit log, which was taken for the holder, probably only set a label. The history then starts anew. */
@@ -86,7 +62,7 @@ function beganWithLabel(
   { fromMs, seenMs, writes, record, client }: LeadershipTerm,
   event: LockWriteEvent,
 ): boolean {
-  if (fromMs !== -Infinity || writes >= minWritesToCountAsLeader || client === null) return false;
+  if (fromMs !== -Infinity || writes >= leaderWritesMin || client === null) return false;
   if (record === null) return !isSameUser(client, event.client);
   const hasOldRenewTime = (record.renewTime?.at ?? Infinity) < seenMs - sendingMs;
   return writes === 1 && hasOldRenewTime && !isSameClient(client, event.client);
@@ -116,14 +92,10 @@ function beginsTerm(term: LeadershipTerm, event: LockWriteEvent): boolean {
 }
 
 /** An edit leaves renewTime and the duration unchanged, as when a label or `preferredHolder` is set. */
-function isEdit(
-  history: LockLeadershipHistory,
-  term: LeadershipTerm,
-  { record, client }: LockWriteEvent,
-): boolean {
+function isEdit(history: TermHistory, term: LeadershipTerm, { record, client }: LockWriteEvent): boolean {
   if (record === null || !hasSamePromise(record, term.record)) return false;
   // Pods that share an identity and write whole seconds may renew with the same renewTime.
-  return !termsOfPossibleLeaders(history).some((each) => each.isShared && isSameClient(each.client, client));
+  return !leadingTerms(history).some((each) => each.isShared && isSameClient(each.client, client));
 }
 
 function hasSamePromise({ renewTime, leaseDurationMs }: LockRecord, before: LockRecord | null): boolean {
@@ -141,41 +113,33 @@ function isOfHolder(term: LeadershipTerm, { record, client }: LockWriteEvent): b
   return known === undefined || pod === undefined || known === pod || record.acquireTime === null;
 }
 
-function alone(term: LeadershipTerm, changes = noLeadershipTermChanges): LockLeadershipHistory {
+function alone(term: LeadershipTerm, changes = noTermChanges): TermHistory {
   return { term, contest: null, changes };
 }
 
-function begun(event: LockWriteEvent): LockLeadershipHistory {
-  return leavesNoHolder(event) ? emptyLeadershipHistory : alone(leadershipTermBegunByWrite(event, null));
+function begun(event: LockWriteEvent): TermHistory {
+  return leavesNoHolder(event) ? emptyHistory : alone(beginTerm(event, null));
 }
 
-function renewed(term: LeadershipTerm, event: LockWriteEvent): LockLeadershipHistory {
-  const to = leadershipTermAfterRenewal(event, term);
-  return alone(to, termChangesFromLateRenewal(term, to, event));
+function renewed(term: LeadershipTerm, event: LockWriteEvent): TermHistory {
+  const to = renewTerm(event, term);
+  return alone(to, lateRenewalChanges(term, to, event));
 }
 
 /** Notes that preferredHolder asks the holder to step down, unless its renewal was already late: it then stopped for another reason. */
-function edited(
-  history: LockLeadershipHistory,
-  term: LeadershipTerm,
-  { record, atMs }: LockWriteEvent,
-): LockLeadershipHistory {
+function edited(history: TermHistory, term: LeadershipTerm, { record, atMs }: LockWriteEvent): TermHistory {
   const isAsked = record?.preferredHolder !== undefined && record.preferredHolder !== record.holder;
   if (!isAsked || history.contest !== null || atMs - term.renewedMs > lateRenewalThresholdMs(term))
-    return { ...history, changes: noLeadershipTermChanges };
+    return { ...history, changes: noTermChanges };
   return alone({ ...term, wasAskedToLeave: true });
 }
 
 /** The end of the term is not reported yet: only the next holder's write shows whether the release was part of a theft. */
-function released(
-  history: LockLeadershipHistory,
-  last: LeadershipTerm,
-  event: LockWriteEvent,
-): LockLeadershipHistory {
+function released(history: TermHistory, last: LeadershipTerm, event: LockWriteEvent): TermHistory {
   if (last.release !== null) return alone(last);
   // The release may end a rival's term, because the rival may have taken the lock with a write without content.
   const candidates = history.contest?.rivals.filter((each) => isSameUser(each.client, last.client)) ?? [];
-  const terms = [...termsOfPossibleLeaders(history), ...candidates];
+  const terms = [...leadingTerms(history), ...candidates];
   const term = terms.find((each) => isSameClient(each.client, event.client)) ?? last;
   const release = { by: releaserOf(term, event), isNext: event.isNext };
   const to = { ...term, endedMs: event.atMs, release };
@@ -185,18 +149,14 @@ function released(
 function releaserOf(term: LeadershipTerm, { did, client, watched }: LockWriteEvent): LockReleaserKind {
   if (watched !== undefined) return watched.by;
   if (isSameClient(term.client, client)) return 'holder';
-  return did === 'deleted' ? 'deleter' : classifyNonHolderFieldManager(client?.agent ?? '');
+  return did === 'deleted' ? 'deleter' : classifyManager(client?.agent ?? '');
 }
 
-function taken(
-  history: LockLeadershipHistory,
-  last: LeadershipTerm,
-  event: LockWriteEvent,
-): LockLeadershipHistory {
-  const [to, atMs] = [leadershipTermBegunByWrite(event, last), takenAtMs(last, event)];
+function taken(history: TermHistory, last: LeadershipTerm, event: LockWriteEvent): TermHistory {
+  const [to, atMs] = [beginTerm(event, last), takenAtMs(last, event)];
   return alone(to, [
     ...othersEnded(history, last, to, atMs),
-    changeEndingLeadershipTerm(last, classifyLeadershipTermEnd(last, event), to, atMs),
+    endTerm(last, classifyTermEnd(last, event), to, atMs),
   ]);
 }
 
@@ -209,11 +169,11 @@ function takenAtMs(before: LeadershipTerm, { record, atMs, isNext, watched }: Lo
 
 /** The terms beside `last` end without a loss, because the lock has lost its leader only once. */
 function othersEnded(
-  history: LockLeadershipHistory,
+  history: TermHistory,
   last: LeadershipTerm,
   to: LeadershipTerm,
   atMs: number,
-): readonly LeadershipTermChange[] {
-  const others = termsOfPossibleLeaders(history).filter((each) => each !== last);
-  return others.map((each) => changeEndingLeadershipTerm(each, 'passed', to, atMs));
+): readonly TermChange[] {
+  const others = leadingTerms(history).filter((each) => each !== last);
+  return others.map((each) => endTerm(each, 'passed', to, atMs));
 }

@@ -1,11 +1,11 @@
 /** A term is the period in which one client holds one lock. Times are Unix milliseconds. Pure. */
 import type { LockRecord } from '../../core/lock.ts';
-import type { ClientInAuditLog, LockReleaserKind, LockWriteEvent } from './event.ts';
+import type { AuditedClient, LockReleaserKind, LockWriteEvent } from './event.ts';
 
 export interface LeadershipTerm {
   /** As of the last renewal. Null if the audit log lacks the content: `client` then identifies the holder, and `leaseMs` is a guess. */
   readonly record: LockRecord | null;
-  readonly client: ClientInAuditLog | null;
+  readonly client: AuditedClient | null;
   /** `NAMESPACE/NAME`; null if it is not known. */
   readonly pod: string | null;
   /** Minus infinity if the term may have begun before the watch or log did. */
@@ -48,11 +48,11 @@ const gapsMax = 7;
  */
 const [renewalsPerLease, guessMinMs, guessMaxMs] = [5, 15_000, 150_000];
 
-export function isLeaseLiveAtAge(ageMs: number, leaseMs: number): boolean {
+export function isLiveAtAge(ageMs: number, leaseMs: number): boolean {
   return ageMs < leaseMs - leaseExpiryToleranceMs;
 }
 
-export function hasLeaseOfTermExpiredAt({ renewedMs, leaseMs }: LeadershipTerm, atMs: number): boolean {
+export function hasTermExpired({ renewedMs, leaseMs }: LeadershipTerm, atMs: number): boolean {
   return atMs - renewedMs > leaseMs + leaseExpiryToleranceMs;
 }
 
@@ -73,29 +73,23 @@ export function lateRenewalThresholdMs(term: LeadershipTerm): number {
 }
 
 /** Oldest first. A term remembers only its latest writes. */
-export function holderWriteTimesSince(
-  { renewedMs, gapsMs }: LeadershipTerm,
-  sinceMs: number,
-): readonly number[] {
+export function writeTimesSince({ renewedMs, gapsMs }: LeadershipTerm, sinceMs: number): readonly number[] {
   const timesMs = [renewedMs];
   for (const gapMs of gapsMs.toReversed()) timesMs.unshift((timesMs[0] ?? 0) - gapMs);
   return timesMs.filter((ms) => ms > sinceMs);
 }
 
 /** Patches without content may be those of several pods that renew one liveness Lease on purpose, and no election. */
-export function mayBeSharedLivenessLease({ record, isPatched }: LeadershipTerm): boolean {
+export function mayBeLivenessLease({ record, isPatched }: LeadershipTerm): boolean {
   return record === null && isPatched;
 }
 
-export function doLeadershipTermsOverlap(a: LeadershipTerm, b: LeadershipTerm): boolean {
+export function doTermsOverlap(a: LeadershipTerm, b: LeadershipTerm): boolean {
   return Math.max(a.fromMs, b.fromMs) < Math.min(a.endedMs, b.endedMs);
 }
 
 /** Without content, the duration is guessed from the term `before`, because candidates share their settings. */
-export function leadershipTermBegunByWrite(
-  event: LockWriteEvent,
-  before: LeadershipTerm | null,
-): LeadershipTerm {
+export function beginTerm(event: LockWriteEvent, before: LeadershipTerm | null): LeadershipTerm {
   const { record, client, pod, atMs } = event;
   const guessMs = Math.min(before?.leaseMs ?? guessMinMs, guessMaxMs);
   return {
@@ -120,13 +114,13 @@ export function leadershipTermBegunByWrite(
 }
 
 /** Replicas call this for every renewal, so it does not sort if the record is known. */
-export function leadershipTermAfterRenewal(event: LockWriteEvent, term: LeadershipTerm): LeadershipTerm {
+export function renewTerm(event: LockWriteEvent, term: LeadershipTerm): LeadershipTerm {
   const { record, atMs, isNext } = event;
   const gapMs = atMs - term.renewedMs;
   const isGap = isNext && gapMs >= 0;
   const gapsMs = isGap ? withGap(term.gapsMs, gapMs) : term.gapsMs;
   // A write after the expiry restarts the count: it may be a stalled request of a process that has ended since.
-  const earlier = isNext && hasLeaseOfTermExpiredAt(term, atMs) ? 0 : term.renewals;
+  const earlier = isNext && hasTermExpired(term, atMs) ? 0 : term.renewals;
   const isInTime = isGap && gapMs <= term.leaseMs && term.leaseMs !== Infinity;
   return {
     ...term,

@@ -4,28 +4,23 @@
  */
 import {
   emptyLockRecord,
-  protectedLeaseDurationMaxMs,
+  protectedLeaseMaxMs,
   releasedLeaseDurationMs,
   type LockRecord,
   type LockState,
-  type ManagedFieldsStamp,
+  type Stamp,
 } from '../../core/lock.ts';
-import {
-  serverTimeOfLastRenewal,
-  lockRecordOf,
-  startOfLease,
-  managedFieldsEntryOfWrite,
-} from '../../core/stamps.ts';
+import { lastRenewalStamp, lockRecordOf, startOfLease, stampOfWrite } from '../../core/stamps.ts';
 import { isSameRenewal, type ObservedStoredLock } from '../../core/stored.ts';
-import { serverTimestampResolutionMs, type MonotonicMs } from '../../core/time.ts';
-import { classifyNonHolderFieldManager, type LockReleaserKind, type LockWriteEvent } from './event.ts';
-import { isLeaseLiveAtAge } from './term.ts';
+import { stampResolutionMs, type MonotonicMs } from '../../core/time.ts';
+import { classifyManager, type LockReleaserKind, type LockWriteEvent } from './event.ts';
+import { isLiveAtAge } from './term.ts';
 
 /** LIMIT: two clocks agree on a write within this much. A stamp is up to a second early, and a request may take another second. */
 const agreeMs = 2_000;
 
 /** When a replica read a watch event, by its own monotonic clock (`at`) and by the API server's clock (`serverMs`). */
-export interface WatchEventArrivalTime {
+export interface WatchArrival {
   readonly at: MonotonicMs;
   /** How long the event may have waited unread, because the replica was stalled. */
   readonly waitedMs: number;
@@ -33,7 +28,7 @@ export interface WatchEventArrivalTime {
 }
 
 /** Null if the write only removed fields or the object, or there are no managedFields. */
-export function managedFieldsTimeOfWrite(before: LockState | null, after: LockState | null): number | null {
+export function writeStampOf(before: LockState | null, after: LockState | null): number | null {
   return after && (stampedEntry(before, after)?.at ?? null);
 }
 
@@ -45,18 +40,18 @@ export function remainingLeaseAtWrite(
   promise: ObservedStoredLock,
   after: LockState | null,
   stamp: number | null,
-  arrival: WatchEventArrivalTime,
+  arrival: WatchArrival,
 ): { readonly isLive: boolean; readonly leftMs: number } {
-  const leaseMs = Math.min(lockRecordOf(promise.state)?.leaseDurationMs ?? 0, protectedLeaseDurationMaxMs);
+  const leaseMs = Math.min(lockRecordOf(promise.state)?.leaseDurationMs ?? 0, protectedLeaseMaxMs);
   const ageMs = Math.max(0, ageOf(promise, after, stamp, arrival));
-  return { isLive: isLeaseLiveAtAge(ageMs, leaseMs), leftMs: leaseMs - ageMs };
+  return { isLive: isLiveAtAge(ageMs, leaseMs), leftMs: leaseMs - ageMs };
 }
 
 function ageOf(
   promise: ObservedStoredLock,
   after: LockState | null,
   stamp: number | null,
-  arrival: WatchEventArrivalTime,
+  arrival: WatchArrival,
 ): number {
   const { state, stampedAt, since } = promise;
   const seenMs = arrival.at - arrival.waitedMs - since.max;
@@ -69,7 +64,7 @@ function ageOf(
   // A lease from a list was renewed some time before the list arrived, so its age is also measured from its stamp.
   if (stamp === null)
     return stampedAt === null ? Math.max(seenMs, arrival.serverMs - arrival.waitedMs - start) : seenMs;
-  const stampedMs = subsecondManagedFieldsTimeMs(stamp, after) - subsecondManagedFieldsTimeMs(start, state);
+  const stampedMs = refinedStampMs(stamp, after) - refinedStampMs(start, state);
   if (agree(stampedMs, writtenMs) || agree(stampedMs, seenMs)) return stampedMs;
   // The stamp of a listed lock may belong to a later write to another field, so the larger age counts.
   if (stampedAt === null) return Math.max(stampedMs, seenMs);
@@ -77,11 +72,9 @@ function ageOf(
 }
 
 /** Refines a stamp, which has whole seconds, with the fraction from the writer's renewTime. The result stays within the stamp's second. */
-export function subsecondManagedFieldsTimeMs(stamp: number, state: LockState | null): number {
+export function refinedStampMs(stamp: number, state: LockState | null): number {
   const writtenMs = writtenAt(state);
-  return agree(writtenMs, stamp)
-    ? Math.min(Math.max(writtenMs, stamp), stamp + serverTimestampResolutionMs)
-    : stamp;
+  return agree(writtenMs, stamp) ? Math.min(Math.max(writtenMs, stamp), stamp + stampResolutionMs) : stamp;
 }
 
 function writtenAt(state: LockState | null): number {
@@ -93,7 +86,7 @@ function agree(aMs: number, bMs: number): boolean {
 }
 
 /** Null if the write changed nothing that the history uses. `nowMs` dates a write without a stamp. */
-export function lockWriteEventFromWatch(
+export function watchedWriteOf(
   before: ObservedStoredLock | null,
   after: ObservedStoredLock,
   nowMs: () => number,
@@ -103,12 +96,12 @@ export function lockWriteEventFromWatch(
   if (isRepeat && hasSameSettings(lockRecordOf(before.state) ?? emptyLockRecord, record)) return null;
   const isHeld = record.holder !== null && !isRepeat;
   const stamp =
-    (isRepeat ? null : after.stampedAt) ?? (isHeld ? serverTimeOfLastRenewal(after.state) : null) ?? nowMs();
+    (isRepeat ? null : after.stampedAt) ?? (isHeld ? lastRenewalStamp(after.state) : null) ?? nowMs();
   const mayBeRelease = before !== null && (!isHeld || record.leaseDurationMs === releasedLeaseDurationMs);
   return {
     did: 'stored',
     record,
-    atMs: subsecondManagedFieldsTimeMs(stamp, after.state),
+    atMs: refinedStampMs(stamp, after.state),
     isNext: before !== null && after.stampedAt !== null && isSteady(before, after),
     client: null,
     pod: null,
@@ -137,18 +130,14 @@ function wasLiveAtTakeover(
 
 /** Whether the replica's or the holder's clock confirms the time between two stamps. The clocks of API servers may differ or be reset. */
 function isSteady(before: ObservedStoredLock, after: ObservedStoredLock): boolean {
-  const stampedMs =
-    (after.stampedAt ?? NaN) - (before.stampedAt ?? serverTimeOfLastRenewal(before.state) ?? NaN);
+  const stampedMs = (after.stampedAt ?? NaN) - (before.stampedAt ?? lastRenewalStamp(before.state) ?? NaN);
   const writtenMs = writtenAt(after.state) - writtenAt(before.state);
   return agree(after.since.max - before.since.max, stampedMs) || agree(writtenMs, stampedMs);
 }
 
-function stampedEntry(before: LockState | null, after: LockState): ManagedFieldsStamp | undefined {
+function stampedEntry(before: LockState | null, after: LockState): Stamp | undefined {
   const known = new Map(before?.stamps.entries.map(({ key, at }) => [key, at]));
-  return (
-    managedFieldsEntryOfWrite(before, after) ??
-    after.stamps.entries.findLast(({ key, at }) => known.get(key) !== at)
-  );
+  return stampOfWrite(before, after) ?? after.stamps.entries.findLast(({ key, at }) => known.get(key) !== at);
 }
 
 /** Field managers tell programs apart, but not the pods of one program. */
@@ -156,5 +145,5 @@ function writerOf(before: LockState, after: LockState): LockReleaserKind {
   const { manager } = stampedEntry(before, after) ?? {};
   const renewers = before.stamps.entries.filter(({ ownsRenewTime }) => ownsRenewTime);
   if (manager === undefined || renewers.some((each) => each.manager === manager)) return 'holder';
-  return classifyNonHolderFieldManager(manager);
+  return classifyManager(manager);
 }

@@ -7,21 +7,13 @@ import type { Policy } from '../../policy/policy.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import { resolveEffectivePolicy } from '../../policy/resolve.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import { lintDroppedInheritedValues, mayDropInheritedValues } from './dropped.ts';
-import {
-  labelsSatisfyingSelectors,
-  policiesMayCoverSameLock,
-  exampleLocksMatchingAllPolicies,
-  type LintContext,
-} from './example-locks.ts';
-import { lintRemarksPerPolicyMax, type LintRemark } from './finding.ts';
-import { lintValuesOverruledByFloor } from './floors.ts';
+import { lintDroppedValues, mayDropInherited } from './dropped.ts';
+import { labelsSatisfying, policiesMayOverlap, exampleLocksOf, type LintContext } from './example-locks.ts';
+import { lintRemarksMax, type LintRemark } from './finding.ts';
+import { lintBelowFloor } from './floors.ts';
 
-export function lintOverriddenValuesForLock(
-  policy: Policy,
-  effective: EffectivePolicy,
-): readonly LintRemark[] {
-  return [...lintValuesOverruledByFloor(policy, effective), ...lintDroppedInheritedValues(policy, effective)];
+export function lintOverrides(policy: Policy, effective: EffectivePolicy): readonly LintRemark[] {
+  return [...lintBelowFloor(policy, effective), ...lintDroppedValues(policy, effective)];
 }
 
 /**
@@ -29,24 +21,23 @@ export function lintOverriddenValuesForLock(
  *
  * @param all the ClusterLockPolicies, and the LockPolicies of the policy's namespace. Another version of `policy` in this list is ignored
  */
-function* lintAgainstOtherPolicies(
+function* lintAgainstOthers(
   policy: Policy,
   all: readonly Policy[],
   context: LintContext,
 ): Generator<readonly LintRemark[]> {
   const { name, namespace } = policy.ref;
-  if (!all.some((other) => isFloorFor(policy, other) || mayDropInheritedValues(policy, other))) return;
+  if (!all.some((other) => isFloorFor(policy, other) || mayDropInherited(policy, other))) return;
   const others = all.filter(
     (other) =>
-      (other.ref.name !== name || other.ref.namespace !== namespace) &&
-      policiesMayCoverSameLock(policy, other),
+      (other.ref.name !== name || other.ref.namespace !== namespace) && policiesMayOverlap(policy, other),
   );
   const ofCluster = others.filter(({ ref }) => ref.kind === 'ClusterLockPolicy');
   const reported = new Set<string>();
   for (const partners of partnersOf(policy, others, ofCluster)) {
     const policies = [...new Set([policy, ...partners, ...ofCluster])];
     const shared = new Map<string, EffectivePolicy>();
-    for (const example of exampleLocksMatchingAllPolicies([policy, ...partners], context)) {
+    for (const example of exampleLocksOf([policy, ...partners], context)) {
       const known = shared.size;
       const effective = resolveEffectivePolicy(
         { ...example, policies, ownNamespace: context.ownNamespace },
@@ -54,11 +45,11 @@ function* lintAgainstOtherPolicies(
       );
       // A lock with the same policies as an earlier one has the same problems.
       const remarks = (
-        effective === null || shared.size === known ? [] : lintOverriddenValuesForLock(policy, effective)
+        effective === null || shared.size === known ? [] : lintOverrides(policy, effective)
       ).filter(({ message }) => !reported.has(message));
       for (const { message } of remarks) reported.add(message);
       yield remarks;
-      if (reported.size >= lintRemarksPerPolicyMax) return;
+      if (reported.size >= lintRemarksMax) return;
     }
     // Even a search that finds no lock takes time, so the caller may want to stop.
     yield [];
@@ -72,26 +63,24 @@ const assumedSelectorsMax = 8;
  * Files often lack the Namespace, whose labels decide whether a floor applies. Lint then also reports what would happen if the
  * ClusterLockPolicy's selector matched.
  */
-export function lintAgainstPoliciesInFiles(
+export function lintAgainstFiles(
   policy: Policy,
   all: readonly Policy[],
   context: LintContext,
 ): readonly LintRemark[] {
   const { namespace } = policy.ref;
-  const certain = [...lintAgainstOtherPolicies(policy, all, context)].flat();
+  const certain = [...lintAgainstOthers(policy, all, context)].flat();
   if (namespace === '' || context.namespaces.get(namespace) !== undefined) return certain;
   const remarks = new Map(certain.map((remark) => [remark.message, remark]));
   const selecting = all.filter(
     (other) =>
       other.spec.match?.namespaceSelector !== undefined &&
-      (isFloorFor(policy, other) || mayDropInheritedValues(policy, other)) &&
-      policiesMayCoverSameLock(policy, other),
+      (isFloorFor(policy, other) || mayDropInherited(policy, other)) &&
+      policiesMayOverlap(policy, other),
   );
   for (const { ref, spec } of selecting.slice(0, assumedSelectorsMax)) {
-    const namespaces = new Map([
-      [namespace, labelsSatisfyingSelectors([spec.match?.namespaceSelector ?? {}]) ?? {}],
-    ]);
-    for (const remark of [...lintAgainstOtherPolicies(policy, all, { ...context, namespaces })].flat())
+    const namespaces = new Map([[namespace, labelsSatisfying([spec.match?.namespaceSelector ?? {}]) ?? {}]]);
+    for (const remark of [...lintAgainstOthers(policy, all, { ...context, namespaces })].flat())
       if (!remarks.has(remark.message))
         remarks.set(remark.message, {
           ...remark,
@@ -103,7 +92,7 @@ export function lintAgainstPoliciesInFiles(
 }
 
 /** `added` is a ClusterLockPolicy that is about to be stored. */
-export function lintAgainstPoliciesInCluster(
+export function lintAgainstCluster(
   policy: Policy,
   store: PolicyStore,
   ownNamespace: string,
@@ -116,7 +105,7 @@ export function lintAgainstPoliciesInCluster(
       ? stored
       : [added, ...stored.filter(({ ref }) => ref.namespace !== '' || ref.name !== added.ref.name)];
   const namespaces = { get: (name: string) => (store.hasNamespace(name) ? store.labelsOf(name) : undefined) };
-  return lintAgainstOtherPolicies(policy, all, { ownNamespace, namespaces });
+  return lintAgainstOthers(policy, all, { ownNamespace, namespaces });
 }
 
 function isFloorFor({ ref }: Policy, other: Policy): boolean {
@@ -138,5 +127,5 @@ function* partnersOf(
       if (other !== floor && (other.spec.match?.names ?? other.spec.match?.kinds) !== undefined)
         yield [floor, other];
   }
-  for (const other of others) if (mayDropInheritedValues(policy, other)) yield [other];
+  for (const other of others) if (mayDropInherited(policy, other)) yield [other];
 }

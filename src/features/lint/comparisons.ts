@@ -3,7 +3,7 @@ import { parse, type ASTNode } from '@marcbachmann/cel-js';
 import type { Expiry } from '../../core/expiry.ts';
 import { lockKinds, type LockWrite } from '../../core/lock.ts';
 import type { LockWriteKind } from '../../core/transition.ts';
-import type { YamlFieldPath } from '../../text/input/yaml.ts';
+import type { FieldPath } from '../../text/input/yaml.ts';
 import { subexpressionsOf } from '../../policy/expression.ts';
 import type { Policy } from '../../policy/policy.ts';
 import { didYouMean, quotedList, type LintRemark } from './finding.ts';
@@ -21,9 +21,7 @@ const enumVariables = new Map<string, readonly string[]>([
   ['lock.kind', lockKinds],
 ]);
 
-export function* lintImpossibleCelComparisons({
-  spec: { conditions = [], candidates },
-}: Policy): Generator<LintRemark> {
+export function* lintComparisons({ spec: { conditions = [], candidates } }: Policy): Generator<LintRemark> {
   for (const [index, { expression }] of conditions.entries())
     yield* remarksOn(expression, changes, ['spec', 'conditions', index, 'expression']);
   if (candidates?.holderExpression !== undefined)
@@ -33,7 +31,7 @@ export function* lintImpossibleCelComparisons({
 function* remarksOn(
   expression: string,
   transitions: readonly string[],
-  path: YamlFieldPath,
+  path: FieldPath,
 ): Generator<LintRemark> {
   for (const [left, { op, args: text }] of comparedPairs(parse(expression).ast)) {
     const variable = variableNameOf(left) ?? '';

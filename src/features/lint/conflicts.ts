@@ -1,20 +1,15 @@
 /** Lints for policies that cover a lock equally specifically, but set different values for a field. */
-import type { YamlFieldPath } from '../../text/input/yaml.ts';
+import type { FieldPath } from '../../text/input/yaml.ts';
 import type { LockRef } from '../../core/lock.ts';
 import type { PolicyFieldConflict, PolicyFieldName } from '../../policy/effective.ts';
 import type { Policy } from '../../policy/policy.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
-import {
-  mapsDisagreeOnSomeKey,
-  policiesMayCoverSameLock,
-  resolveExampleLocksOfPolicyPair,
-  type LintContext,
-} from './example-locks.ts';
-import { lintFindingAtPosition, lintRemarksPerPolicyMax, type LintFinding } from './finding.ts';
+import { mapsDisagree, policiesMayOverlap, resolveExampleLocks, type LintContext } from './example-locks.ts';
+import { lintFindingAt, lintRemarksMax, type LintFinding } from './finding.ts';
 import type { PolicyFromFile } from './read-policy.ts';
 
 /** Takes the LockPolicies of one namespace, or the ClusterLockPolicies. */
-export function* lintConflictingPolicies(
+export function* lintConflicts(
   policies: readonly PolicyFromFile[],
   context: LintContext,
 ): Generator<LintFinding> {
@@ -22,8 +17,8 @@ export function* lintConflictingPolicies(
   for (const [index, a] of entries.entries()) {
     const findings: LintFinding[] = [];
     for (const b of entries.slice(index + 1)) {
-      if (findings.length >= lintRemarksPerPolicyMax) break;
-      if (policiesMayCoverSameLock(a.policy, b.policy) && mapsDisagreeOnSomeKey(a.values, b.values))
+      if (findings.length >= lintRemarksMax) break;
+      if (policiesMayOverlap(a.policy, b.policy) && mapsDisagree(a.values, b.values))
         findings.push(...findingsBetween(a.policy, b.policy, context));
     }
     yield* findings;
@@ -43,7 +38,7 @@ export function* conflictsBetween(
   context: LintContext,
 ): Generator<PolicyFieldConflict & { readonly lock: LockRef }> {
   const reported = new Set<PolicyFieldName>();
-  for (const { lock, conflicts } of resolveExampleLocksOfPolicyPair(a, b, context))
+  for (const { lock, conflicts } of resolveExampleLocks(a, b, context))
     for (const conflict of conflicts.filter(({ field }) => !reported.has(field))) {
       reported.add(conflict.field);
       yield { ...conflict, lock };
@@ -58,7 +53,7 @@ function* findingsBetween(
   for (const { lock, field, winner: ref } of conflictsBetween(a, b, context)) {
     const [winner, loser] = ref === a.ref ? [a, b] : [b, a];
     const place = `${winner.manifest.file}:${winner.manifest.placeOf(pathOf(field, winner)).line}`;
-    yield lintFindingAtPosition(loser.manifest.file, loser.manifest.placeOf(pathOf(field, loser)), {
+    yield lintFindingAt(loser.manifest.file, loser.manifest.placeOf(pathOf(field, loser)), {
       rule: 'ConflictingPolicies',
       message: `it disagrees about \`${field}\` with ${describePolicy(ref)} (${place}), which is equally specific and wins, for locks such as ${lock.kind.toLowerCase()}/${lock.name} in ${lock.namespace}`,
       suggestion: 'let one of the two match more narrowly, or say it in one only',
@@ -66,7 +61,7 @@ function* findingsBetween(
   }
 }
 
-function pathOf(field: PolicyFieldName, { spec: { rules = [] } }: PolicyFromFile): YamlFieldPath {
+function pathOf(field: PolicyFieldName, { spec: { rules = [] } }: PolicyFromFile): FieldPath {
   const index = rules.findIndex(({ reason }) => field === `rules[${reason}]`);
   return index < 0 ? ['spec', field] : ['spec', 'rules', index];
 }

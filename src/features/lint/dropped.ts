@@ -7,15 +7,15 @@ import { policyFieldsWithTrait, type PolicyFieldWithTrait } from '../../policy/f
 import type { Policy } from '../../policy/policy.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { LintRemark } from './finding.ts';
-import { joinFirstFewItems } from './values.ts';
+import { joinFirstFew } from './values.ts';
 
-export function mayDropInheritedValues(policy: Policy, other: Policy): boolean {
+export function mayDropInherited(policy: Policy, other: Policy): boolean {
   return policyFieldsWithTrait('hasParts').some(
     (field) => policy.layer[field] !== undefined && droppedParts(field, other, policy).length > 0,
   );
 }
 
-export function* lintDroppedInheritedValues(
+export function* lintDroppedValues(
   policy: Policy,
   { replaced = [], overruled = [] }: EffectivePolicy,
 ): Generator<LintRemark> {
@@ -31,7 +31,7 @@ export function* lintDroppedInheritedValues(
     yield {
       rule: 'DropsInherited',
       path: ['spec', field],
-      message: `it replaces all of \`${field}\` of ${describePolicy(from.ref)}, and so drops ${joinFirstFewItems(parts)}`,
+      message: `it replaces all of \`${field}\` of ${describePolicy(from.ref)}, and so drops ${joinFirstFew(parts)}`,
       suggestion: 'repeat here what should still apply',
     };
   }

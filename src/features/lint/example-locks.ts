@@ -1,7 +1,7 @@
 /** Makes up example locks that several policies cover at once, so that lint can see how the policies affect each other. */
 import type { LockRef } from '../../core/lock.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
-import { patternsWithTheirOverlaps } from '../../policy/overlaps.ts';
+import { withOverlaps } from '../../policy/overlaps.ts';
 import { isPatternSubsetOf, patternsOverlap } from '../../policy/pattern.ts';
 import type { Policy } from '../../policy/policy.ts';
 import { resolveEffectivePolicy } from '../../policy/resolve.ts';
@@ -13,7 +13,7 @@ import {
   type PolicyNamespaceSelector,
   type LabelSelectorRequirement,
 } from '../../policy/selector.ts';
-import { exampleNameForPattern, type LockOrNamespaceNameKind } from '../../policy/names.ts';
+import { exampleNameFor, type NameKind } from '../../policy/names.ts';
 
 export interface LintContext {
   readonly ownNamespace: string;
@@ -29,13 +29,9 @@ const examplesMax = 256;
 const overlapLimits = { overlaps: examplesMax, steps: 20_000 };
 
 /** The effective settings of made-up locks that both policies cover. */
-export function* resolveExampleLocksOfPolicyPair(
-  a: Policy,
-  b: Policy,
-  context: LintContext,
-): Generator<Example> {
-  if (!policiesMayCoverSameLock(a, b)) return;
-  for (const example of exampleLocksMatchingAllPolicies([a, b], context)) {
+export function* resolveExampleLocks(a: Policy, b: Policy, context: LintContext): Generator<Example> {
+  if (!policiesMayOverlap(a, b)) return;
+  for (const example of exampleLocksOf([a, b], context)) {
     const effective = resolveEffectivePolicy({
       ...example,
       policies: [a, b],
@@ -46,7 +42,7 @@ export function* resolveExampleLocksOfPolicyPair(
 }
 
 /** One for each combination of overlapping name and namespace patterns. Exclusions are ignored, so a policy may not cover every example. */
-export function* exampleLocksMatchingAllPolicies(
+export function* exampleLocksOf(
   policies: readonly Policy[],
   context: LintContext,
 ): Generator<{ readonly lock: LockRef; readonly namespaceLabels: Labels }> {
@@ -68,10 +64,10 @@ export function* exampleLocksMatchingAllPolicies(
 }
 
 /** A cheap check: thousands of policies make millions of pairs, and most have nothing in common. */
-export function policiesMayCoverSameLock(a: Policy, b: Policy): boolean {
+export function policiesMayOverlap(a: Policy, b: Policy): boolean {
   return (
     mayOverlap(namesOf(a), namesOf(b)) &&
-    !mapsDisagreeOnSomeKey(
+    !mapsDisagree(
       a.spec.match?.namespaceSelector?.matchLabels,
       b.spec.match?.namespaceSelector?.matchLabels,
     ) &&
@@ -83,19 +79,16 @@ function mayOverlap(a: readonly string[], b: readonly string[]): boolean {
   return a.some((one) => b.some((other) => patternsOverlap(one, other)));
 }
 
-export function mapsDisagreeOnSomeKey(a: Labels = {}, b: Labels = {}): boolean {
+export function mapsDisagree(a: Labels = {}, b: Labels = {}): boolean {
   for (const key in a) if (Object.hasOwn(b, key) && b[key] !== a[key]) return true;
   return false;
 }
 
-function exampleNames(
-  kind: LockOrNamespaceNameKind,
-  lists: readonly (readonly string[])[],
-): ReadonlySet<string> {
+function exampleNames(kind: NameKind, lists: readonly (readonly string[])[]): ReadonlySet<string> {
   const shared = lists.reduce(sharedPatterns, ['*']);
   // The shortest name that matches `orders*` is `orders`, which a policy may exclude or select by its exact name.
   const longer = shared.map((pattern) => pattern.replaceAll('*', 'x'));
-  return new Set([...shared, ...longer].flatMap((pattern) => exampleNameForPattern(pattern, kind) ?? []));
+  return new Set([...shared, ...longer].flatMap((pattern) => exampleNameFor(pattern, kind) ?? []));
 }
 
 function sharedPatterns(a: readonly string[], b: readonly string[]): readonly string[] {
@@ -104,7 +97,7 @@ function sharedPatterns(a: readonly string[], b: readonly string[]): readonly st
   const given = new Set(lists.flat());
   const isShared = (pattern: string): boolean =>
     !given.has(pattern) || lists.every((list) => list.some((wider) => isPatternSubsetOf(pattern, wider)));
-  return patternsWithTheirOverlaps(lists, overlapLimits).patterns.filter(isShared).slice(0, examplesMax);
+  return withOverlaps(lists, overlapLimits).patterns.filter(isShared).slice(0, examplesMax);
 }
 
 const namesOf = ({ spec }: Policy): readonly string[] => spec.match?.names ?? ['*'];
@@ -129,11 +122,11 @@ function labelsOf(namespace: string, policies: readonly Policy[], context: LintC
   const exists = known !== undefined || policies.some(({ ref }) => ref.kind === 'LockPolicy');
   const selectors = policies.map(({ spec }) => spec.match?.namespaceSelector ?? {});
   const name = { [namespaceNameLabel]: namespace };
-  return exists ? { ...known, ...name } : labelsSatisfyingSelectors([{ matchLabels: name }, ...selectors]);
+  return exists ? { ...known, ...name } : labelsSatisfying([{ matchLabels: name }, ...selectors]);
 }
 
 /** Null if the selectors contradict each other. */
-export function labelsSatisfyingSelectors(selectors: readonly PolicyNamespaceSelector[]): Labels | null {
+export function labelsSatisfying(selectors: readonly PolicyNamespaceSelector[]): Labels | null {
   const labels = {};
   // Requirements on different keys are independent.
   for (const [key, matchExpressions] of Map.groupBy(

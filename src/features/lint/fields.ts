@@ -1,8 +1,8 @@
 /** Lints a policy manifest for fields and values that the API server or lockwarden would reject or drop. */
-import { quoteValueForMessage, valueAtFieldPath, type Manifest } from '../../text/input/manifests.ts';
+import { quoteValue, valueAtFieldPath, type Manifest } from '../../text/input/manifests.ts';
 import { unknownFields } from '../../text/input/unknown-fields.ts';
-import type { YamlFieldPath } from '../../text/input/yaml.ts';
-import { clusterLockPolicyKindDefinition, lockPolicyKindDefinition } from '../../policy/api.ts';
+import type { FieldPath } from '../../text/input/yaml.ts';
+import { clusterPolicyDefinition, lockPolicyDefinition } from '../../policy/api.ts';
 import type { JsonSchema } from '../../text/input/json-schema.ts';
 import { jsonSchemaOfKind } from '../../policy/json-schema.ts';
 import { formatFieldPath, type PolicyValidationError } from '../../policy/policy.ts';
@@ -10,14 +10,14 @@ import { labelKeyRegex, labelValueRegex } from '../../policy/selector.ts';
 import { didYouMean, quotedList, type LintRemark } from './finding.ts';
 
 const schemas = {
-  LockPolicy: jsonSchemaOfKind(lockPolicyKindDefinition),
-  ClusterLockPolicy: jsonSchemaOfKind(clusterLockPolicyKindDefinition),
+  LockPolicy: jsonSchemaOfKind(lockPolicyDefinition),
+  ClusterLockPolicy: jsonSchemaOfKind(clusterPolicyDefinition),
 };
 
 type Kind = keyof typeof schemas;
 
 /** @param faults what `parsePolicy` has found */
-export function* lintUnknownAndInvalidFields(
+export function* lintFields(
   { value }: Manifest,
   kind: Kind,
   faults: readonly PolicyValidationError[],
@@ -41,7 +41,7 @@ function* metadataRemarks(value: Manifest['value'], kind: Kind): Generator<LintR
     yield {
       rule: 'InvalidValue',
       path: ['metadata', field],
-      message: `\`metadata.${field}\` does not take ${quoteValueForMessage(content)}`,
+      message: `\`metadata.${field}\` does not take ${quoteValue(content)}`,
       suggestion: `give a value of the type ${type}`,
     };
   }
@@ -55,7 +55,7 @@ function* metadataRemarks(value: Manifest['value'], kind: Kind): Generator<LintR
       yield {
         rule: 'InvalidValue',
         path: ['metadata', field, key],
-        message: `\`metadata.${field}\` does not take ${quoteValueForMessage(isValid ? key : text)}`,
+        message: `\`metadata.${field}\` does not take ${quoteValue(isValid ? key : text)}`,
         suggestion: isText
           ? 'keys and labels have at most 63 letters, digits, `-`, `_` and `.`, and begin and end with a letter or digit'
           : 'put it in quotes; without them it is no text',
@@ -73,7 +73,7 @@ function typeOf(value: unknown): string {
 /** The fields with which people try to select locks by label, which policies cannot do. */
 const labelSelection = /^((lock|object|label)?selector|(match)?labels|matchexpressions)$/i;
 
-function unknownField(path: YamlFieldPath, kind: Kind): LintRemark {
+function unknownField(path: FieldPath, kind: Kind): LintRemark {
   const name = String(path.at(-1));
   const parent = path.slice(0, -1);
   const where = parent.length === 0 ? 'a policy' : `\`${formatFieldPath(parent)}\``;
@@ -93,7 +93,7 @@ function unknownField(path: YamlFieldPath, kind: Kind): LintRemark {
   };
 }
 
-function advice(name: string, parent: YamlFieldPath, kind: Kind): string {
+function advice(name: string, parent: FieldPath, kind: Kind): string {
   const other: Kind = kind === 'LockPolicy' ? 'ClusterLockPolicy' : 'LockPolicy';
   if (schemaAt(schemas[other], [...parent, name]) !== undefined) return `only a ${other} has it`;
   const known = Object.keys(schemaAt(schemas[kind], parent)?.properties ?? {});
@@ -103,7 +103,7 @@ function advice(name: string, parent: YamlFieldPath, kind: Kind): string {
 }
 
 /** Finds duplicates in lists that the API server treats as sets or keyed maps. */
-function* duplicates(value: unknown, schema: JsonSchema, path: YamlFieldPath): Generator<LintRemark> {
+function* duplicates(value: unknown, schema: JsonSchema, path: FieldPath): Generator<LintRemark> {
   if (typeof value !== 'object' || value === null) return;
   if (Array.isArray(value)) yield* duplicateEntries(value, schema, path);
   for (const [name, child] of Object.entries(value) as [string, unknown][]) {
@@ -116,7 +116,7 @@ function* duplicates(value: unknown, schema: JsonSchema, path: YamlFieldPath): G
 function* duplicateEntries(
   list: readonly unknown[],
   schema: JsonSchema,
-  path: YamlFieldPath,
+  path: FieldPath,
 ): Generator<LintRemark> {
   const [key] = (schema['x-kubernetes-list-map-keys'] ?? []) as readonly string[];
   if (key === undefined && schema['x-kubernetes-list-type'] !== 'set') return;
@@ -145,7 +145,7 @@ function faultRemark(
   const values = schemaAt(schemas[kind], path)?.enum;
   const remark = { rule: 'InvalidValue', path, suggestion: descriptionAt(path, kind) } as const;
   if (found === undefined) return { ...remark, message: `\`${field}\` is missing` };
-  const message = `\`${field}\` does not take ${quoteValueForMessage(found)}`;
+  const message = `\`${field}\` does not take ${quoteValue(found)}`;
   if (values !== undefined) return { ...remark, message, suggestion: oneOf(found, values) };
   if (isMisformed) return { ...remark, message };
   return { ...remark, message: `\`${field}\`: ${why.charAt(0).toLowerCase()}${why.slice(1)}` };
@@ -157,13 +157,13 @@ function oneOf(found: unknown, values: readonly string[]): string {
 }
 
 /** Falls back to the nearest parent with a description; `spec` always has one. */
-function descriptionAt(path: YamlFieldPath, kind: Kind): string {
+function descriptionAt(path: FieldPath, kind: Kind): string {
   const description = schemaAt(schemas[kind], path)?.description;
   if (description === undefined) return descriptionAt(path.slice(0, -1), kind);
   return `${formatFieldPath(path)}: ${description}`;
 }
 
-function schemaAt(schema: JsonSchema, path: YamlFieldPath): JsonSchema | undefined {
+function schemaAt(schema: JsonSchema, path: FieldPath): JsonSchema | undefined {
   return path.reduce<JsonSchema | undefined>(
     (current, step) => (typeof step === 'number' ? current?.items : current?.properties?.[String(step)]),
     schema,
@@ -174,7 +174,7 @@ function schemaAt(schema: JsonSchema, path: YamlFieldPath): JsonSchema | undefin
  * Where a field belongs that is only indented wrongly: further out, or further in. A field of another branch means something else, as
  * `candidates.serviceAccounts` does for `exempt.serviceAccounts`. And a move into or out of `exempt` would reverse a field's effect.
  */
-function properPlace(schema: JsonSchema, parent: YamlFieldPath, name: string): YamlFieldPath | undefined {
+function properPlace(schema: JsonSchema, parent: FieldPath, name: string): FieldPath | undefined {
   if (parent.includes('exempt')) return undefined;
   const outer = parent.map((_, index) => parent.slice(0, -1 - index));
   return [...outer, ...placesIn(schemaAt(schema, parent) ?? {}, parent)]
@@ -182,6 +182,6 @@ function properPlace(schema: JsonSchema, parent: YamlFieldPath, name: string): Y
     .find((place) => Object.hasOwn(schemaAt(schema, place)?.properties ?? {}, name));
 }
 
-function placesIn({ properties = {} }: JsonSchema, path: YamlFieldPath): readonly YamlFieldPath[] {
+function placesIn({ properties = {} }: JsonSchema, path: FieldPath): readonly FieldPath[] {
   return [path, ...Object.entries(properties).flatMap(([key, inner]) => placesIn(inner, [...path, key]))];
 }

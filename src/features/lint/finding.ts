@@ -1,7 +1,7 @@
 /** The rules of `lockwarden lint`. A remark is a problem at a field, and a finding is one at a place in a file. */
 import type { Manifest } from '../../text/input/manifests.ts';
 import { nearestName } from '../../text/input/nearest.ts';
-import type { YamlFieldPath, LineAndColumn } from '../../text/input/yaml.ts';
+import type { FieldPath, LineAndColumn } from '../../text/input/yaml.ts';
 
 /** With an error, the policy does not do what it says. A warning may be intentional. */
 type Severity = 'error' | 'warning';
@@ -75,7 +75,7 @@ export type LintRule = keyof typeof lintRules;
 /** `message` and `suggestion` are phrases in lower case. */
 export interface LintRemark {
   readonly rule: LintRule;
-  readonly path: YamlFieldPath;
+  readonly path: FieldPath;
   readonly message: string;
   readonly suggestion: string;
 }
@@ -86,22 +86,22 @@ export interface LintFinding extends Omit<LintRemark, 'path'>, LineAndColumn {
 }
 
 /** LIMIT: many remarks of one kind usually have one cause, and the first few show it. */
-export const lintRemarksPerPolicyMax = 20;
+export const lintRemarksMax = 20;
 
-/** Drops the remarks beyond `lintRemarksPerPolicyMax`. */
-export function locateLintRemarksInFile(
+/** Drops the remarks beyond `lintRemarksMax`. */
+export function locateRemarks(
   { file, placeOf }: Manifest,
   remarks: Iterable<LintRemark>,
 ): readonly LintFinding[] {
   const findings: LintFinding[] = [];
   for (const remark of remarks) {
-    findings.push(lintFindingAtPosition(file, placeOf(remark.path), remark));
-    if (findings.length === lintRemarksPerPolicyMax) break;
+    findings.push(lintFindingAt(file, placeOf(remark.path), remark));
+    if (findings.length === lintRemarksMax) break;
   }
   return findings;
 }
 
-export function lintFindingAtPosition(
+export function lintFindingAt(
   file: string,
   { line, column }: LineAndColumn,
   remark: Omit<LintRemark, 'path'>,

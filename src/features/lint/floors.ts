@@ -1,30 +1,20 @@
 /** Lints a LockPolicy for values that the floor of a ClusterLockPolicy overrules, completely or in part. */
 import { allViolationReasons, type ViolationReason } from '../../core/reasons.ts';
 import type { Settings } from '../../core/settings.ts';
-import type { YamlFieldPath } from '../../text/input/yaml.ts';
-import type {
-  EffectivePolicy,
-  ValueOverruledByFloor,
-  RuleEnforcementFieldName,
-} from '../../policy/effective.ts';
+import type { FieldPath } from '../../text/input/yaml.ts';
+import type { EffectivePolicy, OverruledValue, RuleFieldName } from '../../policy/effective.ts';
 import type { Policy } from '../../policy/policy.ts';
 import type { LintRemark } from './finding.ts';
 import {
   describeDurationBounds,
   describeCandidates,
-  describeDeadHolderSettings,
+  describeDeadHolder,
   formatMsAsSeconds,
 } from './values.ts';
 
-export function* lintValuesOverruledByFloor(
-  policy: Policy,
-  effective: EffectivePolicy,
-): Generator<LintRemark> {
+export function* lintBelowFloor(policy: Policy, effective: EffectivePolicy): Generator<LintRemark> {
   const own = (effective.overruled ?? []).filter((each) => each.policy === policy);
-  const values = own.map((each): [YamlFieldPath, string | null] => [
-    [each.field],
-    aboutValue(each, effective),
-  ]);
+  const values = own.map((each): [FieldPath, string | null] => [[each.field], aboutValue(each, effective)]);
   for (const [path, message] of [...aboutRules(policy, own, effective.settings), ...values])
     if (message !== null)
       yield {
@@ -37,9 +27,9 @@ export function* lintValuesOverruledByFloor(
 
 function* aboutRules(
   { spec }: Policy,
-  own: readonly ValueOverruledByFloor[],
+  own: readonly OverruledValue[],
   settings: Settings,
-): Generator<[YamlFieldPath, string]> {
+): Generator<[FieldPath, string]> {
   const { rules = [] } = spec;
   const floorOf = (reason: ViolationReason): string | undefined =>
     own.findLast(({ field }) => field === `rules[${reason}]`)?.floor;
@@ -64,7 +54,7 @@ function* aboutRules(
 }
 
 function aboutValue(
-  { field, policy: { spec, layer }, floor, cluster }: ValueOverruledByFloor,
+  { field, policy: { spec, layer }, floor, cluster }: OverruledValue,
   { settings, deadHolder }: EffectivePolicy,
 ): string | null {
   const replaced = (wanted: string, actual: string): string =>
@@ -98,12 +88,9 @@ function aboutValue(
     case 'failurePolicy':
       return replaced('Ignore', 'Fail');
     case 'deadHolder':
-      return replaced(
-        describeDeadHolderSettings(layer.deadHolder ?? deadHolder),
-        describeDeadHolderSettings(deadHolder),
-      );
+      return replaced(describeDeadHolder(layer.deadHolder ?? deadHolder), describeDeadHolder(deadHolder));
     default:
-      field satisfies RuleEnforcementFieldName;
+      field satisfies RuleFieldName;
       return null;
   }
 }

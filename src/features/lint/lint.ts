@@ -9,15 +9,10 @@ import { textAt } from '../../core/locks/json.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import { namespaceNameLabel, type Labels } from '../../policy/selector.ts';
 import { PolicyStore } from '../../policy/store.ts';
-import { lintAgainstPoliciesInFiles } from './combinations.ts';
-import { lintConflictingPolicies } from './conflicts.ts';
-import {
-  lintFindingAtPosition,
-  locateLintRemarksInFile,
-  type LintFinding,
-  type LintRemark,
-} from './finding.ts';
-import { lintRulesMissingRequiredSetting } from './needs.ts';
+import { lintAgainstFiles } from './combinations.ts';
+import { lintConflicts } from './conflicts.ts';
+import { lintFindingAt, locateRemarks, type LintFinding, type LintRemark } from './finding.ts';
+import { lintRequiredSettings } from './needs.ts';
 import { lintSinglePolicy } from './policy-remarks.ts';
 import { isPolicy, lintDroppedNamespace, readPolicy, type PolicyFromFile } from './read-policy.ts';
 import { lintMisspeltCandidates } from './subjects.ts';
@@ -27,7 +22,7 @@ interface LintResult {
   readonly policies: number;
 }
 
-interface PoliciesLoadedFromFiles {
+interface LoadedPolicies {
   readonly store: PolicyStore;
   /** The policies with a `namespaceSelector`. Labels are known only for the Namespaces in the files. */
   readonly byLabels: readonly PolicyRef[];
@@ -48,22 +43,20 @@ export function lint(files: readonly SourceFile[], ownNamespace: string): LintRe
   const { findings, policies, namespaces, accounts, count } = readFiles(files, ownNamespace);
   const context = { ownNamespace, namespaces };
   const byNamespace = Map.groupBy(policies.values(), ({ ref }) => ref.namespace);
-  const conflicts = [...byNamespace.values()].flatMap((group) => [
-    ...lintConflictingPolicies(group, context),
-  ]);
+  const conflicts = [...byNamespace.values()].flatMap((group) => [...lintConflicts(group, context)]);
   const combined = [...byNamespace].flatMap(([namespace, group]) => {
     const around = namespace === '' ? group : [...(byNamespace.get('') ?? []), ...group];
     return group.flatMap((policy) =>
-      locateLintRemarksInFile(
+      locateRemarks(
         policy.manifest,
-        lintAgainstPoliciesInFiles(policy, around, context).map((remark) => named(policy, remark)),
+        lintAgainstFiles(policy, around, context).map((remark) => named(policy, remark)),
       ),
     );
   });
   const all = [...policies.values()];
   const unmet = all.flatMap((policy) =>
-    locateLintRemarksInFile(policy.manifest, [
-      ...lintRulesMissingRequiredSetting(policy, all),
+    locateRemarks(policy.manifest, [
+      ...lintRequiredSettings(policy, all),
       ...lintMisspeltCandidates(policy, accounts),
     ]),
   );
@@ -74,10 +67,7 @@ export function lint(files: readonly SourceFile[], ownNamespace: string): LintRe
 }
 
 /** For commands that work without a cluster. */
-export function loadPoliciesFromFiles(
-  files: readonly SourceFile[],
-  ownNamespace: string,
-): PoliciesLoadedFromFiles {
+export function loadPoliciesFromFiles(files: readonly SourceFile[], ownNamespace: string): LoadedPolicies {
   const { findings, policies, namespaces } = readFiles(files, ownNamespace);
   const store = new PolicyStore(ownNamespace);
   for (const [name, labels] of namespaces) store.putNamespace(name, labels);
@@ -117,9 +107,7 @@ function readFiles(files: readonly SourceFile[], ownNamespace: string): Contents
     if ('faults' in read) {
       const suggestion = 'mend the YAML; nothing else of this file was looked at';
       for (const { message, ...place } of read.faults)
-        contents.findings.push(
-          lintFindingAtPosition(file.name, place, { rule: 'InvalidYaml', message, suggestion }),
-        );
+        contents.findings.push(lintFindingAt(file.name, place, { rule: 'InvalidYaml', message, suggestion }));
       continue;
     }
     for (const manifest of read.manifests) {
@@ -134,7 +122,7 @@ function readFiles(files: readonly SourceFile[], ownNamespace: string): Contents
           ['LockFence', 'Namespace', 'ServiceAccount'].includes(String(manifest.value['kind'])),
       )
     )
-      contents.findings.push(lintFindingAtPosition(file.name, { line: 1, column: 1 }, noPolicy));
+      contents.findings.push(lintFindingAt(file.name, { line: 1, column: 1 }, noPolicy));
   }
   return contents;
 }
@@ -152,7 +140,7 @@ function addAccount({ accounts }: Contents, { value }: Manifest): void {
 
 function addPolicy(contents: Contents, manifest: Manifest, ownNamespace: string): void {
   const report = (remarks: Iterable<LintRemark>): number =>
-    contents.findings.push(...locateLintRemarksInFile(manifest, remarks));
+    contents.findings.push(...locateRemarks(manifest, remarks));
   const { policy, remarks } = readPolicy(manifest);
   contents.count += 1;
   report(remarks);

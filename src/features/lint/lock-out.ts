@@ -5,21 +5,21 @@ import type { RuleFinding } from '../../core/finding.ts';
 import { isExempt } from '../../core/identity.ts';
 import {
   describeLock,
-  managedFieldsStampsForRenewalAt,
+  renewalStampsAt,
   type LockRecord,
   type LockRef,
   type LockState,
   type Requester,
-  type LockRecordWithHolderUser,
+  type RecordWithRequester,
 } from '../../core/lock.ts';
 import { quoteUntrustedText } from '../../core/message.ts';
 import {
   policyConditionsRule,
   forbiddenCandidateRule,
-  holderMustMatchPodRule,
+  holderMismatchRule,
   durationBoundsRule,
 } from '../../core/policy-rules.ts';
-import { violationReasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
+import { reasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
 import { responsiblePolicyFor, floorAndOwnSettings, type Settings } from '../../core/settings.ts';
 import { serverMs } from '../../core/time.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
@@ -28,10 +28,10 @@ import {
   rulesConfiguredByField,
   type PolicyFieldWithTrait,
 } from '../../policy/field-traits.ts';
-import { conditionDependsOnRequester, type Policy } from '../../policy/policy.ts';
+import { dependsOnRequester, type Policy } from '../../policy/policy.ts';
 
 /** `unknown`: it depends on the holder's user or pod, which is not known. */
-export type HolderReelectionVerdict =
+export type Reelection =
   | { readonly kind: 'allowed' | 'unknown' }
   | {
       readonly kind: 'refused';
@@ -52,7 +52,7 @@ export function restrictsCandidates({ spec }: Policy): boolean {
 }
 
 /** Whether a candidate could be rejected after the lease has expired, which would leave the lock without a leader. */
-export function mayRejectTakeoverOfExpiredLock(settings: Settings): boolean {
+export function mayLockOut(settings: Settings): boolean {
   return floorAndOwnSettings(settings).some(hasLastingRule);
 }
 
@@ -73,11 +73,11 @@ function hasLastingRule(settings: Settings): boolean {
  */
 const patienceMs = 3_600_000;
 
-export function checkHolderCanBeReelected(
+export function checkReelection(
   lock: LockRef,
-  holding: LockRecordWithHolderUser,
+  holding: RecordWithRequester,
   { settings }: EffectivePolicy,
-): HolderReelectionVerdict {
+): Reelection {
   const results = floorAndOwnSettings(settings)
     .filter((each) => each === settings || hasLastingRule(each))
     .map((each) => reelectionUnder(lock, holding, each));
@@ -89,9 +89,9 @@ export function checkHolderCanBeReelected(
 
 function reelectionUnder(
   lock: LockRef,
-  { record, requester }: LockRecordWithHolderUser,
+  { record, requester }: RecordWithRequester,
   settings: Settings,
-): HolderReelectionVerdict {
+): Reelection {
   const { usernames, groups } = settings.exempt;
   if (requester === null && usernames.length + groups.length > 0) return { kind: 'unknown' };
   if (requester !== null && isExempt(requester, settings.exempt)) return { kind: 'allowed' };
@@ -102,7 +102,7 @@ function reelectionUnder(
   const rejection = rejectionAfter(1_000) && rejectionAfter(patienceMs);
   if (rejection === undefined)
     return { kind: requester === null && asksWho(settings) ? 'unknown' : 'allowed' };
-  const why = `${describeLock(lock)} may have no leader after a failover, because its holder ${quoteUntrustedText(record.holder ?? '')} could not take it again: ${violationReasonDescriptions[rejection.reason]} (${rejection.detail}) [${rejection.reason}]`;
+  const why = `${describeLock(lock)} may have no leader after a failover, because its holder ${quoteUntrustedText(record.holder ?? '')} could not take it again: ${reasonDescriptions[rejection.reason]} (${rejection.detail}) [${rejection.reason}]`;
   return {
     kind: 'refused',
     policy: rejection.policy ?? responsiblePolicyFor(settings, rejection.reason),
@@ -114,7 +114,7 @@ function asksWho({ candidates: { usernames, holder, holderCondition }, condition
   return (
     usernames !== null ||
     holder !== 'Any' ||
-    [holderCondition ?? [], conditions].flat().some(conditionDependsOnRequester)
+    [holderCondition ?? [], conditions].flat().some(dependsOnRequester)
   );
 }
 
@@ -125,9 +125,9 @@ function withoutRequester(settings: Settings): Settings {
     candidates: {
       usernames: null,
       holder: 'Any',
-      holderCondition: own === null || conditionDependsOnRequester(own) ? null : own,
+      holderCondition: own === null || dependsOnRequester(own) ? null : own,
     },
-    conditions: settings.conditions.filter((condition) => !conditionDependsOnRequester(condition)),
+    conditions: settings.conditions.filter((condition) => !dependsOnRequester(condition)),
   };
 }
 
@@ -156,7 +156,7 @@ function rejectionOf(
     facts,
     settings,
   );
-  return [durationBoundsRule, forbiddenCandidateRule, holderMustMatchPodRule, policyConditionsRule]
+  return [durationBoundsRule, forbiddenCandidateRule, holderMismatchRule, policyConditionsRule]
     .flatMap((rule) => rule(context) ?? [])
     .find(({ reason }) => lasting.includes(reason) && settings.enforcement[reason] === 'Deny');
 }
@@ -168,14 +168,14 @@ function stateOf(record: LockRecord, atMs: number): LockState {
     uid: '',
     version: null,
     reading,
-    stamps: managedFieldsStampsForRenewalAt(time.at),
+    stamps: renewalStampsAt(time.at),
     createdAt: null,
     terminating: false,
   };
 }
 
 /** `exists` takes `namespace/name`, and returns null if it cannot tell. */
-export function describeMissingServiceAccounts(
+export function describeMissingAccounts(
   { ref, spec }: Policy,
   exists: (account: string) => boolean | null,
 ): readonly string[] {

@@ -6,18 +6,18 @@ import {
   type Enforcement,
   type ViolationReason,
 } from '../../core/reasons.ts';
-import type { YamlFieldPath } from '../../text/input/yaml.ts';
+import type { FieldPath } from '../../text/input/yaml.ts';
 import { isExcludedNamespace } from '../../policy/built-in.ts';
-import { parseDurationToMs } from '../../policy/duration.ts';
+import { parseDurationMs } from '../../policy/duration.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
 import { toleranceMsMax, type Policy } from '../../policy/policy.ts';
-import { policiesMayCoverSameLock } from './example-locks.ts';
+import { policiesMayOverlap } from './example-locks.ts';
 import type { LintRemark } from './finding.ts';
 
 /** The values of one policy, or a lock's effective settings. */
 type Given = Pick<Policy, 'layer' | 'conditions'> & { readonly kinds: readonly LockKind[] };
 
-interface SettingRequiredByRule {
+interface RequiredSetting {
   /** Undefined if the values leave that field to other policies. */
   readonly isMet: (given: Given, wanted: Enforcement) => boolean | undefined;
   readonly isMetByDefault?: true;
@@ -31,13 +31,13 @@ interface SettingRequiredByRule {
 
 const neverApplies = 'never applies';
 
-const inspection = (without: string): SettingRequiredByRule => ({
+const inspection = (without: string): RequiredSetting => ({
   isMet: ({ layer }) => layer.inspectRenewals,
   setting: '`inspectRenewals: true`',
   without,
 });
 
-const takeoversRejected: SettingRequiredByRule = {
+const takeoversRejected: RequiredSetting = {
   isMet: ({ layer }, wanted) => {
     const takeovers = layer['rules[PrematureTakeover]'] ?? layer.enforcement;
     return takeovers && enforcementSeverity[takeovers] >= enforcementSeverity[wanted];
@@ -47,14 +47,14 @@ const takeoversRejected: SettingRequiredByRule = {
   without: 'is only as strict as PrematureTakeover',
 };
 
-const annotations: SettingRequiredByRule = {
+const annotations: RequiredSetting = {
   isMet: ({ kinds }) => kinds.some(hasRecordInAnnotation),
   setting: 'a ConfigMap or Endpoints lock',
   without: neverApplies,
 };
 
 /** INVARIANT: every rule is listed, so that a new rule does not compile until somebody has decided what it needs. */
-const needs: Readonly<Record<ViolationReason, SettingRequiredByRule | null>> = {
+const needs: Readonly<Record<ViolationReason, RequiredSetting | null>> = {
   PrematureTakeover: null,
   PrematureRecreation: null,
   HandedOn: takeoversRejected,
@@ -110,17 +110,14 @@ const needs: Readonly<Record<ViolationReason, SettingRequiredByRule | null>> = {
 };
 
 /** A rule that is set to `Audit` still records as asked, even if it sees fewer writes. It is reported only if it never applies. */
-function isWorthSaying({ without }: SettingRequiredByRule, wanted: Enforcement): boolean {
+function isWorthSaying({ without }: RequiredSetting, wanted: Enforcement): boolean {
   return wanted !== 'Audit' || without === neverApplies;
 }
 
 /** @param others the policies that may supply the setting */
-export function* lintRulesMissingRequiredSetting(
-  policy: Policy,
-  others: readonly Policy[],
-): Generator<LintRemark> {
+export function* lintRequiredSettings(policy: Policy, others: readonly Policy[]): Generator<LintRemark> {
   const givenBy = (each: Policy): Given => ({ ...each, kinds: each.scope.kinds });
-  const lists: [YamlFieldPath, Policy['spec']['rules']][] = [
+  const lists: [FieldPath, Policy['spec']['rules']][] = [
     [['spec', 'rules'], policy.spec.rules],
     [['spec', 'floor', 'rules'], policy.spec.floor?.rules],
   ];
@@ -129,7 +126,7 @@ export function* lintRulesMissingRequiredSetting(
       const need = needs[reason];
       if (need === null || need.isMinor || !isWorthSaying(need, enforcement)) continue;
       const supplies = (other: Policy): boolean =>
-        need.isMet(givenBy(other), enforcement) === true && policiesMayCoverSameLock(policy, other);
+        need.isMet(givenBy(other), enforcement) === true && policiesMayOverlap(policy, other);
       if (need.isMet(givenBy(policy), enforcement) ?? need.isMetByDefault ?? others.some(supplies)) continue;
       const suggestion = 'add that, unless another policy or a flag of the replicas sets it for these locks';
       yield {
@@ -142,8 +139,8 @@ export function* lintRulesMissingRequiredSetting(
 }
 
 /** Values that have no effect, whatever other policies set. */
-export function* lintValuesWithoutEffect({ spec }: Policy): Generator<LintRemark> {
-  const idle = (path: YamlFieldPath, message: string, suggestion: string): LintRemark => ({
+export function* lintNoEffect({ spec }: Policy): Generator<LintRemark> {
+  const idle = (path: FieldPath, message: string, suggestion: string): LintRemark => ({
     rule: 'NoEffect',
     path: ['spec', ...path],
     message,
@@ -163,7 +160,7 @@ export function* lintValuesWithoutEffect({ spec }: Policy): Generator<LintRemark
       `renewals in \`${system}\` are never inspected`,
       `leave \`${system}\` to another policy`,
     );
-  if ((parseDurationToMs(floor?.toleranceMax ?? '') ?? 0) > toleranceMsMax)
+  if ((parseDurationMs(floor?.toleranceMax ?? '') ?? 0) > toleranceMsMax)
     yield idle(
       ['floor', 'toleranceMax'],
       `no policy may have a tolerance above ${toleranceMsMax / 1_000}s anyway`,
@@ -173,17 +170,17 @@ export function* lintValuesWithoutEffect({ spec }: Policy): Generator<LintRemark
 
 export function describeRequiredSetting(
   reason: ViolationReason,
-  { without, setting }: SettingRequiredByRule,
+  { without, setting }: RequiredSetting,
 ): string {
   return `\`${reason}\` ${without} without ${setting}`;
 }
 
 /** `need` is the missing setting that keeps the rule from taking full effect. */
-export function actualEnforcementOfRule(
+export function actualEnforcementOf(
   reason: ViolationReason,
   { settings, renewals }: EffectivePolicy,
   kind: LockKind,
-): { readonly enforcement: Enforcement; readonly need: SettingRequiredByRule | null } {
+): { readonly enforcement: Enforcement; readonly need: RequiredSetting | null } {
   const { deletion, candidates, conditions, enforcement, leaseDurationMs: leaseDuration } = settings;
   const { PrematureTakeover: takeovers, [reason]: wanted } = enforcement;
   const layer = {

@@ -3,7 +3,7 @@
  * Lint does not know the holder, so it reports only what is false whoever that is.
  */
 import { parse, serialize, type ASTNode } from '@marcbachmann/cel-js';
-import type { LockWriteForCel } from '../../core/view.ts';
+import type { CelWrite } from '../../core/view.ts';
 import { compileExpression, subexpressionsOf } from '../../policy/expression.ts';
 import type { Policy } from '../../policy/policy.ts';
 import { variableNameOf } from './comparisons.ts';
@@ -54,7 +54,7 @@ export function* lintOwnWrites({ spec: { conditions = [] } }: Policy): Generator
 }
 
 /** A short lease that is new, and a long one that is old. client-go's release writes a duration of one second. */
-function examplesOf({ transition }: OwnWrite): readonly LockWriteForCel[] {
+function examplesOf({ transition }: OwnWrite): readonly CelWrite[] {
   return [
     { leaseDurationSeconds: 5, elapsedSeconds: 0, transitions: 0 },
     { leaseDurationSeconds: 3_600, elapsedSeconds: 4, transitions: 1_000 },
@@ -85,7 +85,7 @@ function examplesOf({ transition }: OwnWrite): readonly LockWriteForCel[] {
   });
 }
 
-type Examples = OwnWrite & { readonly examples: readonly LockWriteForCel[] };
+type Examples = OwnWrite & { readonly examples: readonly CelWrite[] };
 
 /** The value of an expression for a write. Null if it depends on the election. */
 function truthOf(node: ASTNode, write: Examples): boolean | null {

@@ -1,5 +1,5 @@
 /** Lints a policy for name and namespace patterns that match nothing, and for exclusions that remove everything or nothing. */
-import type { YamlFieldPath } from '../../text/input/yaml.ts';
+import type { FieldPath } from '../../text/input/yaml.ts';
 import {
   openShiftNamespacePrefix,
   istioPreemptibleLocks,
@@ -12,9 +12,9 @@ import {
   patternsOverlap,
 } from '../../policy/pattern.ts';
 import type { Policy } from '../../policy/policy.ts';
-import { labelsSatisfyingSelectors } from './example-locks.ts';
+import { labelsSatisfying } from './example-locks.ts';
 import { quotedList, type LintRemark } from './finding.ts';
-import { exampleNameForPattern, type LockOrNamespaceNameKind } from '../../policy/names.ts';
+import { exampleNameFor, type NameKind } from '../../policy/names.ts';
 
 export function* lintNamePatterns(policy: Policy, ownNamespace: string): Generator<LintRemark> {
   for (const kind of ['lock', 'namespace'] as const) {
@@ -22,7 +22,7 @@ export function* lintNamePatterns(policy: Policy, ownNamespace: string): Generat
     yield* exclusions(policy, kind);
   }
   const selector = policy.spec.match?.namespaceSelector;
-  if (selector !== undefined && labelsSatisfyingSelectors([selector]) === null) {
+  if (selector !== undefined && labelsSatisfying([selector]) === null) {
     const message = 'no labels can meet all requirements of the selector';
     yield matchesNothing(['namespaceSelector'], message, 'remove the requirement that contradicts another');
   }
@@ -37,33 +37,30 @@ const nameRules = {
   namespace: 'names of namespaces have at most 63 characters, none of them a `.`',
 };
 
-function matchesNothing(pathInMatch: YamlFieldPath, message: string, suggestion: string): LintRemark {
+function matchesNothing(pathInMatch: FieldPath, message: string, suggestion: string): LintRemark {
   return { rule: 'MatchesNothing', path: ['spec', 'match', ...pathInMatch], message, suggestion };
 }
 
-function* impossibleNames(
-  { spec: { match = {} } }: Policy,
-  kind: LockOrNamespaceNameKind,
-): Generator<LintRemark> {
+function* impossibleNames({ spec: { match = {} } }: Policy, kind: NameKind): Generator<LintRemark> {
   for (const field of fields[kind])
     for (const [index, pattern] of (match[field] ?? []).entries()) {
       const message = `no ${kind} can have a name that \`${pattern}\` matches`;
-      if (exampleNameForPattern(pattern, kind) === null)
+      if (exampleNameFor(pattern, kind) === null)
         yield matchesNothing([field, index], message, nameRules[kind]);
     }
 }
 
-function* exclusions({ spec: { match = {} } }: Policy, kind: LockOrNamespaceNameKind): Generator<LintRemark> {
+function* exclusions({ spec: { match = {} } }: Policy, kind: NameKind): Generator<LintRemark> {
   const [field, excludeField] = fields[kind];
   const { [field]: included, [excludeField]: excluded = [] } = match;
   for (const [index, pattern] of (included ?? []).entries()) {
     const wider = excluded.find((each) => isPatternSubsetOf(pattern, each));
-    if (wider === undefined || exampleNameForPattern(pattern, kind) === null) continue;
+    if (wider === undefined || exampleNameFor(pattern, kind) === null) continue;
     const message = `whatever \`${pattern}\` matches, \`${wider}\` of ${excludeField} leaves out again`;
     yield matchesNothing([field, index], message, `remove one of the two, or narrow \`${wider}\``);
   }
   for (const [index, pattern] of excluded.entries()) {
-    if (exampleNameForPattern(pattern, kind) === null) continue;
+    if (exampleNameFor(pattern, kind) === null) continue;
     if (included === undefined && matchesEveryName(pattern)) {
       const message = `\`${pattern}\` leaves out every ${kind}`;
       yield matchesNothing([excludeField, index], message, 'narrow the pattern, or remove the policy');
@@ -134,7 +131,7 @@ function* uncoveredIstioLocks(policy: Policy): Generator<LintRemark> {
   };
 }
 
-function namespaceFields({ ref, spec }: Policy): readonly [pattern: string, path: YamlFieldPath][] {
+function namespaceFields({ ref, spec }: Policy): readonly [pattern: string, path: FieldPath][] {
   if (ref.kind === 'LockPolicy') return [[ref.namespace, ['metadata', 'namespace']]];
   return (spec.match?.namespaces ?? []).map((name, index) => [name, ['spec', 'match', 'namespaces', index]]);
 }

@@ -1,11 +1,11 @@
 import type { Replica } from '../../webhook/feature.ts';
-import { PolicyMistakeChecker } from './policy-checks.ts';
-import { ServiceAccountNameWatch } from './service-accounts.ts';
+import { PolicyChecker } from './policy-checks.ts';
+import { ServiceAccountWatch } from './service-accounts.ts';
 
-export function addLint(replica: Replica): PolicyMistakeChecker {
+export function addLint(replica: Replica): PolicyChecker {
   const { context, store, holders } = replica;
-  const accounts = replica.add('background', new ServiceAccountNameWatch(context));
-  const checks = new PolicyMistakeChecker({ ...context, store, holders, accounts });
+  const accounts = replica.add('background', new ServiceAccountWatch(context));
+  const checks = new PolicyChecker({ ...context, store, holders, accounts });
   replica.warnOnPolicies((request) => checks.reviewer.warningsFor(request));
   return checks;
 }

@@ -2,35 +2,25 @@
  * Checks policies for mistakes, using the cluster's actual locks and ServiceAccounts. The results become warnings on `kubectl apply`, and
  * the policy conditions `LocksOut`, `Mistaken` and `HasWarnings`.
  */
-import type { WorkTimeSlicer } from '../../runtime/pacer.ts';
+import type { TimeSlicer } from '../../runtime/pacer.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { PolicyAdmissionLinter } from './policy-review.ts';
-import { lintAgainstPoliciesInCluster } from './combinations.ts';
-import {
-  checkHolderCanBeReelected,
-  mayRejectTakeoverOfExpiredLock,
-  describeMissingServiceAccounts,
-  type HolderReelectionVerdict,
-} from './lock-out.ts';
-import { lintRulesMissingRequiredSetting } from './needs.ts';
-import {
-  describeLintRemark,
-  hasErrorSeverity,
-  warnsOfMisleadingValue,
-  lintSinglePolicy,
-} from './policy-remarks.ts';
+import { lintAgainstCluster } from './combinations.ts';
+import { checkReelection, mayLockOut, describeMissingAccounts, type Reelection } from './lock-out.ts';
+import { lintRequiredSettings } from './needs.ts';
+import { describeLintRemark, hasErrorSeverity, isMisleading, lintSinglePolicy } from './policy-remarks.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
 import { parsePolicy, type Policy } from '../../policy/policy.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import type { PickDependencies } from '../../webhook/replica/context.ts';
 import type { HolderPodResolver } from '../../webhook/facts/holders.ts';
-import type { ServiceAccountNameWatch } from './service-accounts.ts';
+import type { ServiceAccountWatch } from './service-accounts.ts';
 
 interface Evaluation {
   readonly effective: EffectivePolicy;
   /** The cache key of `reelection`, together with `effective`. */
   readonly inputs: string;
-  readonly reelection: HolderReelectionVerdict;
+  readonly reelection: Reelection;
 }
 
 /** LIMIT: grouping this many locks by namespace takes a millisecond. With more, the result is cached for ten seconds. */
@@ -45,10 +35,10 @@ const namespaceMsMax = 100;
 interface Options extends PickDependencies<'clock' | 'memories', 'namespace' | 'inspectRenewals'> {
   readonly store: PolicyStore;
   readonly holders: Pick<HolderPodResolver, 'holdingOf'>;
-  readonly accounts: Pick<ServiceAccountNameWatch, 'has'>;
+  readonly accounts: Pick<ServiceAccountWatch, 'has'>;
 }
 
-export class PolicyMistakeChecker {
+export class PolicyChecker {
   readonly reviewer: PolicyAdmissionLinter;
   readonly #options: Options;
   readonly #mistakes = new WeakMap<Policy, readonly string[]>();
@@ -88,21 +78,19 @@ export class PolicyMistakeChecker {
   }
 
   /** Values that do not do what they seem to, whichever locks exist. */
-  async warningsAbout(policy: Policy, pacer: WorkTimeSlicer): Promise<readonly string[]> {
+  async warningsAbout(policy: Policy, pacer: TimeSlicer): Promise<readonly string[]> {
     const among = this.#options.store.policiesFor(policy.ref.namespace);
     const known = this.#warnings.get(policy);
     if (known?.among === among) return known.warnings;
     const { namespace } = this.#options.config;
     const warnings: string[] = [];
-    const combinations = lintAgainstPoliciesInCluster(policy, this.#options.store, namespace);
+    const combinations = lintAgainstCluster(policy, this.#options.store, namespace);
     await pacer.forEach(combinations, (remarks) => warnings.push(...remarks.map(describeLintRemark)));
-    warnings.push(
-      ...lintSinglePolicy(policy, namespace).flat().filter(warnsOfMisleadingValue).map(describeLintRemark),
-    );
+    warnings.push(...lintSinglePolicy(policy, namespace).flat().filter(isMisleading).map(describeLintRemark));
     // A rule of a ClusterLockPolicy may wait for the settings of teams.
     if (policy.ref.kind === 'LockPolicy') {
       const others = [...among, ...this.#flagsAsPolicy()];
-      warnings.push(...Array.from(lintRulesMissingRequiredSetting(policy, others), describeLintRemark));
+      warnings.push(...Array.from(lintRequiredSettings(policy, others), describeLintRemark));
     }
     this.#warnings.set(policy, { among, warnings });
     return warnings;
@@ -119,19 +107,17 @@ export class PolicyMistakeChecker {
   }
 
   missingAccountsOf(policy: Policy): readonly string[] {
-    return describeMissingServiceAccounts(policy, (account) => this.#options.accounts.has(account));
+    return describeMissingAccounts(policy, (account) => this.#options.accounts.has(account));
   }
 
   /** Begins a pass over all locks. The returned function gives null if a lock has no holder, or if its policies restrict nobody. */
-  beginPass(): (lock: LockRef, effective: EffectivePolicy) => HolderReelectionVerdict | null {
+  beginPass(): (lock: LockRef, effective: EffectivePolicy) => Reelection | null {
     const { clock } = this.#options;
     const earlier = this.#evaluations;
     const spentMs = new Map<string, number>();
     this.#evaluations = new Map();
     return (lock, effective) => {
-      const holding = mayRejectTakeoverOfExpiredLock(effective.settings)
-        ? this.#options.holders.holdingOf(lock)
-        : null;
+      const holding = mayLockOut(effective.settings) ? this.#options.holders.holdingOf(lock) : null;
       if (holding === null) return null;
       const { record, requester } = holding;
       const inputs = [
@@ -145,7 +131,7 @@ export class PolicyMistakeChecker {
         const spent = spentMs.get(lock.namespace) ?? 0;
         if (spent > namespaceMsMax) return { kind: 'unknown' };
         const startedAt = clock.monotonicMs();
-        evaluation = { effective, inputs, reelection: checkHolderCanBeReelected(lock, holding, effective) };
+        evaluation = { effective, inputs, reelection: checkReelection(lock, holding, effective) };
         spentMs.set(lock.namespace, spent + clock.monotonicMs() - startedAt);
       }
       this.#evaluations.set(describeLock(lock), evaluation);

@@ -1,31 +1,31 @@
 /** The lint checks for a single valid policy. `lockwarden lint`, the warnings of `kubectl apply` and the status all use them. */
 import { formatFieldPath, type Policy } from '../../policy/policy.ts';
-import { lintImpossibleCelComparisons } from './comparisons.ts';
-import { lintRules, lintRemarksPerPolicyMax, type LintRule, type LintRemark } from './finding.ts';
-import { lintValuesWithoutEffect } from './needs.ts';
+import { lintComparisons } from './comparisons.ts';
+import { lintRules, lintRemarksMax, type LintRule, type LintRemark } from './finding.ts';
+import { lintNoEffect } from './needs.ts';
 import { lintOwnWrites } from './own-writes.ts';
 import { lintNamePatterns } from './patterns.ts';
 import {
   lintDeadHolderAction,
-  lintLeaseDurationAndTolerance,
+  lintDurations,
   lintOverbroadExemptions,
   lintFailurePolicy,
 } from './settings.ts';
-import { lintExemptUserAndGroupNames } from './subjects.ts';
+import { lintExemptNames } from './subjects.ts';
 
 /** Caps the remarks of each check, so that many of one kind do not hide the others. */
 export function lintSinglePolicy(policy: Policy, ownNamespace: string): readonly (readonly LintRemark[])[] {
   return [
     lintNamePatterns(policy, ownNamespace),
-    lintLeaseDurationAndTolerance(policy),
+    lintDurations(policy),
     lintFailurePolicy(policy, ownNamespace),
     lintDeadHolderAction(policy),
     lintOverbroadExemptions(policy),
-    lintExemptUserAndGroupNames(policy),
-    lintImpossibleCelComparisons(policy),
+    lintExemptNames(policy),
+    lintComparisons(policy),
     lintOwnWrites(policy),
-    lintValuesWithoutEffect(policy),
-  ].map((remarks) => [...remarks].slice(0, lintRemarksPerPolicyMax));
+    lintNoEffect(policy),
+  ].map((remarks) => [...remarks].slice(0, lintRemarksMax));
 }
 
 export function hasErrorSeverity({ rule }: LintRemark): boolean {
@@ -44,7 +44,7 @@ const surprising: readonly LintRule[] = [
 ];
 
 /** A value that does not do what it seems to, such as an exemption that matches nobody. */
-export function warnsOfMisleadingValue({ rule }: LintRemark): boolean {
+export function isMisleading({ rule }: LintRemark): boolean {
   return surprising.includes(rule);
 }
 

@@ -2,21 +2,12 @@
  * Returns admission warnings about mistakes in a policy or a fence when it is written, using only what the replica has in memory. The write
  * is never rejected, because correcting a policy must not depend on lockwarden's approval.
  */
-import type { LockRef, LockRecordWithHolderUser } from '../../core/lock.ts';
-import { lintAgainstPoliciesInCluster } from './combinations.ts';
+import type { LockRef, RecordWithRequester } from '../../core/lock.ts';
+import { lintAgainstCluster } from './combinations.ts';
 import { conflictsBetween } from './conflicts.ts';
-import {
-  checkHolderCanBeReelected,
-  mayRejectTakeoverOfExpiredLock,
-  describeMissingServiceAccounts,
-} from './lock-out.ts';
-import { lintRulesMissingRequiredSetting } from './needs.ts';
-import {
-  describeLintRemark,
-  hasErrorSeverity,
-  warnsOfMisleadingValue,
-  lintSinglePolicy,
-} from './policy-remarks.ts';
+import { checkReelection, mayLockOut, describeMissingAccounts } from './lock-out.ts';
+import { lintRequiredSettings } from './needs.ts';
+import { describeLintRemark, hasErrorSeverity, isMisleading, lintSinglePolicy } from './policy-remarks.ts';
 import { asUnchecked } from '../../core/locks/json.ts';
 import { parsePolicy, type Policy } from '../../policy/policy.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
@@ -24,14 +15,14 @@ import type { PolicyStore } from '../../policy/store.ts';
 import type { PolicyWarnings } from '../../webhook/judge/handler.ts';
 import type { AdmissionRequest } from '../../webhook/judge/review.ts';
 
-interface ClusterStateForPolicyWarnings {
+interface LinterFacts {
   readonly store: PolicyStore;
   readonly ownNamespace: string;
   readonly monotonicMs: () => number;
   /** The locks of a namespace, or of all namespaces for the empty string. */
   readonly locksIn: (namespace: string) => Iterable<LockRef>;
   /** Null if the lock is free. */
-  readonly holdingOf: (lock: LockRef) => LockRecordWithHolderUser | null;
+  readonly holdingOf: (lock: LockRef) => RecordWithRequester | null;
   /** Takes `namespace/name`. Null if unknown. */
   readonly hasAccount: (account: string) => boolean | null;
 }
@@ -49,11 +40,11 @@ const unfinished = 'lockwarden had no time to check all of this; its status will
 export class PolicyAdmissionLinter {
   /** The checks of lockwarden's other kinds of object. They share a namespace's budget of time. */
   readonly otherKinds = new Map<string, PolicyWarnings>();
-  readonly #facts: ClusterStateForPolicyWarnings;
+  readonly #facts: LinterFacts;
   /** When each namespace's budget of time is full again. The one that was checked longest ago comes first. */
   readonly #paidAt = new Map<string, number>();
 
-  constructor(facts: ClusterStateForPolicyWarnings) {
+  constructor(facts: LinterFacts) {
     this.#facts = facts;
   }
 
@@ -88,10 +79,8 @@ export class PolicyAdmissionLinter {
     const limit = store.exceededWith(policy);
     const warnings = [
       ...(limit === null ? [] : [`this policy or a newer one will have no effect: ${limit}`]),
-      ...describeMissingServiceAccounts(policy, hasAccount).slice(0, locksShownMax),
-      ...remarks
-        .filter((remark) => hasErrorSeverity(remark) || warnsOfMisleadingValue(remark))
-        .map(describeLintRemark),
+      ...describeMissingAccounts(policy, hasAccount).slice(0, locksShownMax),
+      ...remarks.filter((remark) => hasErrorSeverity(remark) || isMisleading(remark)).map(describeLintRemark),
     ];
     // Only a limited number of warnings reach the client, so the worst come first.
     const lockOuts: string[] = [];
@@ -112,9 +101,8 @@ export class PolicyAdmissionLinter {
     let unknown = 0;
     for (const lock of locksIn(policy.ref.namespace)) {
       const effective = effectiveFor(lock);
-      const holding =
-        effective !== null && mayRejectTakeoverOfExpiredLock(effective.settings) ? holdingOf(lock) : null;
-      const reelection = effective && holding && checkHolderCanBeReelected(lock, holding, effective);
+      const holding = effective !== null && mayLockOut(effective.settings) ? holdingOf(lock) : null;
+      const reelection = effective && holding && checkReelection(lock, holding, effective);
       if (reelection?.kind === 'unknown') unknown += 1;
       yield reelection?.kind === 'refused' ? [reelection.why] : [];
       if (reelection?.kind === 'refused' && (shown += 1) === locksShownMax) return;
@@ -132,8 +120,8 @@ export class PolicyAdmissionLinter {
     const others = (namespace === '' ? store.inForceIn('') : store.policiesFor(namespace)).filter(
       ({ ref }) => describePolicy(ref) !== describePolicy(policy.ref),
     );
-    yield [...lintRulesMissingRequiredSetting(policy, others)].map(describeLintRemark);
-    for (const remarks of lintAgainstPoliciesInCluster(policy, store, ownNamespace))
+    yield [...lintRequiredSettings(policy, others)].map(describeLintRemark);
+    for (const remarks of lintAgainstCluster(policy, store, ownNamespace))
       yield remarks.map(describeLintRemark);
   }
 
@@ -146,11 +134,11 @@ export class PolicyAdmissionLinter {
       if (inForce === null || ref.kind !== 'LockPolicy') continue;
       if (policy.scope.namespaceRank(ref.namespace, store.labelsOf(ref.namespace)) === null) continue;
       const known = new Set<string>();
-      for (const remarks of lintAgainstPoliciesInCluster(inForce, store, ownNamespace)) {
+      for (const remarks of lintAgainstCluster(inForce, store, ownNamespace)) {
         for (const { message } of remarks) known.add(message);
         yield [];
       }
-      for (const remarks of lintAgainstPoliciesInCluster(inForce, store, ownNamespace, policy)) {
+      for (const remarks of lintAgainstCluster(inForce, store, ownNamespace, policy)) {
         const added = remarks.filter(({ message }) => !known.has(message));
         yield added.map((remark) => `${describePolicy(ref)}: ${describeLintRemark(remark)}`);
         shown += added.length;

@@ -1,10 +1,10 @@
 /** Reads policies from manifests, and reports what the API server or lockwarden would reject. */
-import { quoteValueForMessage, valueAtFieldPath, type Manifest } from '../../text/input/manifests.ts';
-import type { YamlFieldPath } from '../../text/input/yaml.ts';
+import { quoteValue, valueAtFieldPath, type Manifest } from '../../text/input/manifests.ts';
+import type { FieldPath } from '../../text/input/yaml.ts';
 import { apiGroup, apiVersion } from '../../policy/api.ts';
 import { parsePolicy, type Policy } from '../../policy/policy.ts';
 import type { PolicyRef } from '../../policy/policy-ref.ts';
-import { lintUnknownAndInvalidFields } from './fields.ts';
+import { lintFields } from './fields.ts';
 import { didYouMean, type LintRemark } from './finding.ts';
 import { isValidName } from '../../policy/names.ts';
 
@@ -28,7 +28,7 @@ export function readPolicy(
   const ref = refOf(manifest.value, defaultNamespace);
   if ('rule' in ref) return { policy: null, remarks: [ref] };
   const parsed = parsePolicy({ ref, generation: 1, spec: withoutNulls(manifest.value['spec']) });
-  const remarks = lintUnknownAndInvalidFields(manifest, ref.kind, parsed.ok ? [] : parsed.faults);
+  const remarks = lintFields(manifest, ref.kind, parsed.ok ? [] : parsed.faults);
   return { policy: parsed.ok ? { ...parsed.policy, manifest } : null, remarks };
 }
 
@@ -47,7 +47,7 @@ export function* lintDroppedNamespace(
   yield {
     rule: 'NeedsSetting',
     path,
-    message: `a ClusterLockPolicy has no namespace, so this one holds in the whole cluster, and not only in ${quoteValueForMessage(namespace)}`,
+    message: `a ClusterLockPolicy has no namespace, so this one holds in the whole cluster, and not only in ${quoteValue(namespace)}`,
     suggestion: 'name the namespace in `spec.match.namespaces`; if you mean the whole cluster, remove it',
   };
 }
@@ -73,7 +73,7 @@ function refOf(value: Manifest['value'], defaultNamespace: string): PolicyRef | 
   const namespace = valueAtFieldPath(value, ['metadata', 'namespace']) ?? '';
   if (!isKind(kind)) {
     const message =
-      kind === undefined ? 'the policy has no `kind`' : `${quoteValueForMessage(kind)} is no kind of policy`;
+      kind === undefined ? 'the policy has no `kind`' : `${quoteValue(kind)} is no kind of policy`;
     return invalid(['kind'], message, didYouMean(kind, kinds) ?? 'it is `LockPolicy` or `ClusterLockPolicy`');
   }
   if (version !== apiVersion)
@@ -81,12 +81,12 @@ function refOf(value: Manifest['value'], defaultNamespace: string): PolicyRef | 
       ['apiVersion'],
       version === undefined
         ? `the \`apiVersion\` of a ${kind} is missing`
-        : `${quoteValueForMessage(version)} is not the version of a ${kind}`,
+        : `${quoteValue(version)} is not the version of a ${kind}`,
       `it is \`${apiVersion}\``,
     );
   if (typeof name !== 'string' || !isValidName(name, 'lock')) {
     const message =
-      name === undefined ? 'the policy has no name' : `${quoteValueForMessage(name)} is no name of an object`;
+      name === undefined ? 'the policy has no name' : `${quoteValue(name)} is no name of an object`;
     return invalid(['metadata', 'name'], message, 'give one of lower case letters, digits, `-` and `.`');
   }
   if (spec === undefined || spec === null)
@@ -96,11 +96,11 @@ function refOf(value: Manifest['value'], defaultNamespace: string): PolicyRef | 
   if (typeof namespace === 'string' && isValidName(namespace, 'namespace')) return { kind, name, namespace };
   return invalid(
     ['metadata', 'namespace'],
-    `${quoteValueForMessage(namespace)} is no name of a namespace`,
+    `${quoteValue(namespace)} is no name of a namespace`,
     'give one of at most 63 lower case letters, digits and `-`',
   );
 }
 
-function invalid(path: YamlFieldPath, message: string, suggestion: string): LintRemark {
+function invalid(path: FieldPath, message: string, suggestion: string): LintRemark {
   return { rule: 'InvalidObject', path, message, suggestion };
 }

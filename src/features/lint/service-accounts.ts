@@ -8,7 +8,7 @@ import type { CommonDependencyKeys, PickDependencies } from '../../webhook/repli
 /** LIMIT: an installation whose RBAC rules do not allow watching ServiceAccounts causes one Forbidden request in this time. */
 const backoff = { capMs: 60_000 };
 
-export class ServiceAccountNameWatch extends Watch<ServiceAccount> {
+export class ServiceAccountWatch extends Watch<ServiceAccount> {
   readonly #names = new Set<string>();
   #isListed = false;
   #isConnected = true;

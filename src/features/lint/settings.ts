@@ -1,7 +1,7 @@
 /** Lints a policy for settings that are valid, but do harm or have no effect. */
 import { builtInDefaults } from '../../core/settings.ts';
-import type { YamlFieldPath } from '../../text/input/yaml.ts';
-import { isExcludedOrOwnNamespace } from '../../policy/built-in.ts';
+import type { FieldPath } from '../../text/input/yaml.ts';
+import { isExcludedOrOwn } from '../../policy/built-in.ts';
 import { matchesEveryName } from '../../policy/pattern.ts';
 import type { Policy } from '../../policy/policy.ts';
 import type { LintRemark } from './finding.ts';
@@ -19,7 +19,7 @@ const leaseStepMs = 1_000;
  */
 const shortestUsefulMs = 2_000;
 
-export function* lintLeaseDurationAndTolerance({ layer }: Policy): Generator<LintRemark> {
+export function* lintDurations({ layer }: Policy): Generator<LintRemark> {
   const { min = null, max = null } = layer.leaseDuration ?? {};
   if (max !== null) yield* boundRemarks(min, max);
   const toleranceMs = layer.tolerance ?? 0;
@@ -83,12 +83,11 @@ export function* lintFailurePolicy({ spec, ref }: Policy, ownNamespace: string):
   }
   const { namespace, kind } = ref;
   if (kind === 'LockPolicy') {
-    if (isExcludedOrOwnNamespace(namespace, ownNamespace)) yield neverFails(namespace, path);
+    if (isExcludedOrOwn(namespace, ownNamespace)) yield neverFails(namespace, path);
     return;
   }
   for (const [index, name] of (namespaces ?? []).entries()) {
-    if (isExcludedOrOwnNamespace(name, ownNamespace))
-      yield neverFails(name, ['spec', 'match', 'namespaces', index]);
+    if (isExcludedOrOwn(name, ownNamespace)) yield neverFails(name, ['spec', 'match', 'namespaces', index]);
   }
   if (namespaceSelector === undefined && (namespaces?.some(matchesEveryName) ?? true)) {
     yield {
@@ -134,7 +133,7 @@ export function* lintOverbroadExemptions({ spec, ref, layer }: Policy): Generato
   }
 }
 
-function neverFails(namespace: string, path: YamlFieldPath): LintRemark {
+function neverFails(namespace: string, path: FieldPath): LintRemark {
   return {
     rule: 'FailWhereNeeded',
     path,

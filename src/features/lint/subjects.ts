@@ -6,7 +6,7 @@ import { isValidName } from '../../policy/names.ts';
 
 type Mistake = readonly [why: string, suggestion: string];
 
-export function* lintExemptUserAndGroupNames({ spec: { exempt } }: Policy): Generator<LintRemark> {
+export function* lintExemptNames({ spec: { exempt } }: Policy): Generator<LintRemark> {
   for (const [list, mistakeIn] of [
     ['users', mistakeInUser],
     ['groups', mistakeInGroup],

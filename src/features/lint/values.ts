@@ -28,14 +28,14 @@ export function formatMsAsSeconds(ms: number): string {
   return `${ms / 1_000}s`;
 }
 
-export function describeDeadHolderSettings({ action, container }: DeadHolderSettings): string {
+export function describeDeadHolder({ action, container }: DeadHolderSettings): string {
   return container === null ? action : `${action}, container ${container}`;
 }
 
 /** LIMIT: a policy may name 128 users and groups, and a lint message has room for only a few. */
 const shownMax = 8;
 
-export function joinFirstFewItems(items: readonly string[]): string {
+export function joinFirstFew(items: readonly string[]): string {
   const more = items.length > shownMax ? ` and ${items.length - shownMax} more` : '';
   return `${joinOrNone(items.slice(0, shownMax))}${more}`;
 }

@@ -5,11 +5,11 @@
 import { z } from 'zod';
 import type { ConfigMap } from '../../kube-client/objects.ts';
 import type { Decision } from '../../core/decision.ts';
-import { isLeaseWithDurationAndTime } from '../../core/expiry.ts';
+import { isTimed } from '../../core/expiry.ts';
 import { parseLockRef, describeLock, type LockWrite } from '../../core/lock.ts';
 import { releaseCommandLine } from '../../core/message.ts';
 import type { ViolationReason } from '../../core/reasons.ts';
-import type { RecentRenewTimesByHolder } from '../../core/renew-times.ts';
+import type { RenewTimesByHolder } from '../../core/renew-times.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 import { parseJson } from '../../core/locks/json.ts';
 import { printable } from '../../text/print/text.ts';
@@ -21,7 +21,7 @@ export const lockoutEndMessage = 'lockout ended';
  * LIMIT: a lockout ends this long after the last rejection. Candidates try again every few seconds, some only twice a minute, so after a
  * longer pause nobody is waiting.
  */
-export const lockoutReportExpiryMs = 90_000;
+export const lockoutExpiryMs = 90_000;
 /** LIMIT: fits any lock's name with its namespace and kind. */
 const textMax = 330;
 
@@ -44,13 +44,13 @@ export const lockoutSchema = z.object({
 export type Lockout = z.infer<typeof lockoutSchema>;
 
 interface HolderRenewalHistory {
-  readonly renewTimes: RecentRenewTimesByHolder;
+  readonly renewTimes: RenewTimesByHolder;
   /** For how long candidates have been rejected without any write to the lock being stored. */
   readonly unchangedMs: number;
 }
 
 /** Null unless the rejected write would have given the lock a leader, and no holder is working. */
-export function lockoutShownByRejection(
+export function lockoutOf(
   write: LockWrite,
   decision: Decision,
   atMs: number,
@@ -59,7 +59,7 @@ export function lockoutShownByRejection(
   if (!rejectsCandidate(write, decision) || mayBeLed(write, decision, history)) return null;
   const reasons = decision.violations.flatMap((each) => (each.enforcement === 'Deny' ? each.reason : []));
   const { expiry } = decision;
-  const isReleasable = reasons.every(ruleProtectsOnlyLastHolder);
+  const isReleasable = reasons.every(isLiftedByRelease);
   return {
     lock: printable(describeLock(write.lock), textMax),
     requester: printable(write.requester.username, textMax),
@@ -67,8 +67,7 @@ export function lockoutShownByRejection(
     policy: decision.policy,
     refusedAtMs: Math.round(atMs),
     isReleasable,
-    ...(isReleasable &&
-      isLeaseWithDurationAndTime(expiry) && { renewedAtMs: Math.round(atMs - expiry.ageMs.min) }),
+    ...(isReleasable && isTimed(expiry) && { renewedAtMs: Math.round(atMs - expiry.ageMs.min) }),
   };
 }
 
@@ -81,13 +80,13 @@ export function rejectsCandidate({ dryRun, operation, after }: LockWrite, { outc
  * LIMIT: a holder whose renewal interval is unknown counts as working for this long after a renewal. Nearly all holders renew more often,
  * and a leaderless lock is to be reported within a minute.
  */
-export const defaultRenewalOverdueAfterMs = 45_000;
+export const defaultOverdueMs = 45_000;
 
 /**
  * After this silence, a holder that renews every `gapMs` no longer counts as working: a missed renewal, plus the usual renew deadline. That
  * is 13 s with client-go's defaults.
  */
-export function renewalOverdueAfterMs(gapMs: number): number {
+export function overdueAfterMs(gapMs: number): number {
   return 1.5 * gapMs + 10_000;
 }
 
@@ -101,24 +100,24 @@ function mayBeLed(
   const isHidden = breaks('PrematureRecreation');
   const isOver = expiry.verdict === 'free' || expiry.verdict === 'expired';
   if ((isOver && !isHidden) || breaks('DeadHolderTakeover')) return false;
-  const silentMs = Math.max(history.unchangedMs, isLeaseWithDurationAndTime(expiry) ? expiry.ageMs.min : 0);
+  const silentMs = Math.max(history.unchangedMs, isTimed(expiry) ? expiry.ageMs.min : 0);
   const gapMs = renewalGapMs(
     history.renewTimes,
-    isLeaseWithDurationAndTime(expiry) ? expiry.holder : lockRecordOf(write.before)?.holder,
+    isTimed(expiry) ? expiry.holder : lockRecordOf(write.before)?.holder,
   );
   // Whatever its rhythm was, a holder may use half of its lease: some renew only between steps of their work.
   if (expiry.verdict === 'live' && !isHidden && silentMs < expiry.leaseDurationMs / 2) return true;
-  if (gapMs !== null) return silentMs < renewalOverdueAfterMs(gapMs);
+  if (gapMs !== null) return silentMs < overdueAfterMs(gapMs);
   // A lock to which neither holder nor candidate gives a lease duration is a mutex, whose holder never renews.
   if (expiry.verdict === 'untimed' && lockRecordOf(write.after)?.leaseDurationMs == null) return true;
-  return silentMs < defaultRenewalOverdueAfterMs;
+  return silentMs < defaultOverdueMs;
 }
 
 /**
  * The longest of the last three intervals between the holder's renewals; null if fewer than two are known. One interval says nothing,
  * because client-go renews at once after it has taken a lock.
  */
-function renewalGapMs(renewTimes: RecentRenewTimesByHolder, holder: string | null = null): number | null {
+function renewalGapMs(renewTimes: RenewTimesByHolder, holder: string | null = null): number | null {
   const times = renewTimes.find((each) => each.holder === holder)?.times.slice(-4) ?? [];
   const gaps = times.slice(1).map((time, index) => Math.abs(time - (times[index] ?? time)));
   return gaps.length < 2 ? null : Math.max(...gaps);
@@ -137,7 +136,7 @@ const ofLastHolder: readonly string[] = [
   'UntimedRecord',
 ] satisfies ViolationReason[];
 
-export function ruleProtectsOnlyLastHolder(reason: string): boolean {
+export function isLiftedByRelease(reason: string): boolean {
   return ofLastHolder.includes(reason);
 }
 
@@ -157,17 +156,16 @@ export function lockoutRemedy({ lock, isReleasable }: Pick<Lockout, 'lock' | 'is
 export function readLockouts(configMap: ConfigMap | null, nowMs: number): readonly Lockout[] {
   const recent = Object.values(configMap?.data ?? {})
     .flatMap((text = '') => z.array(lockoutSchema).safeParse(parseJson(text)).data ?? [])
-    .filter(({ refusedAtMs }) => nowMs - refusedAtMs <= lockoutReportExpiryMs)
+    .filter(({ refusedAtMs }) => nowMs - refusedAtMs <= lockoutExpiryMs)
     .sort((a, b) => a.refusedAtMs - b.refusedAtMs);
   return [...new Map(recent.map((each) => [each.lock, each])).values()];
 }
 
 /** A replica that exits during a lockout leaves its key behind. */
-export function outdatedLockoutConfigMapKeys(configMap: ConfigMap | null, nowMs: number): readonly string[] {
+export function outdatedLockoutKeys(configMap: ConfigMap | null, nowMs: number): readonly string[] {
   return Object.entries(configMap?.data ?? {})
     .filter(
-      ([key, text = '']) =>
-        readLockouts({ data: { [key]: text } }, nowMs - lockoutReportExpiryMs).length === 0,
+      ([key, text = '']) => readLockouts({ data: { [key]: text } }, nowMs - lockoutExpiryMs).length === 0,
     )
     .map(([key]) => key);
 }

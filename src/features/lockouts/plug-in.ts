@@ -1,7 +1,7 @@
 import type { Replica } from '../../webhook/feature.ts';
-import { CandidateLockoutReporter } from './reporter.ts';
+import { LockoutReporter } from './reporter.ts';
 
 export function addLockouts(replica: Replica): void {
-  const lockouts = replica.add('background', new CandidateLockoutReporter(replica.context));
+  const lockouts = replica.add('background', new LockoutReporter(replica.context));
   replica.onDecision((write, decision) => lockouts.decided(write, decision));
 }

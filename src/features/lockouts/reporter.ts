@@ -11,9 +11,9 @@ import { lockoutsConfigMapName } from '../../webhook/replica/names.ts';
 import {
   lockoutEndMessage,
   lockoutMessage,
-  lockoutShownByRejection,
-  lockoutReportExpiryMs,
-  outdatedLockoutConfigMapKeys,
+  lockoutOf,
+  lockoutExpiryMs,
+  outdatedLockoutKeys,
   rejectsCandidate,
   type Lockout,
 } from './lockout.ts';
@@ -42,7 +42,7 @@ const confirmMs = 2_000;
 
 type Options = ConfigMapPublisherOptions & PickDependencies<'controls' | 'memories' | 'metrics' | 'nowMs'>;
 
-export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
+export class LockoutReporter extends ConfigMapPublisher<Options> {
   /** Ordered by their last rejection, oldest first. */
   readonly #lockouts = new Map<string, Lockout>();
   /**
@@ -59,7 +59,7 @@ export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
       check: (signal) => this.#publish(signal),
       onError: (error, retryInMs) =>
         options.logger.warn({ reason: messageOf(error), retryInMs }, 'lockouts not written'),
-      outdatedIn: (configMap) => outdatedLockoutConfigMapKeys(configMap, options.nowMs()),
+      outdatedIn: (configMap) => outdatedLockoutKeys(configMap, options.nowMs()),
     });
     options.memories.onShown((lock, before, after) => this.#shown(lock, before, after));
     options.metrics.registry
@@ -76,7 +76,7 @@ export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
     const { renewTimes, stored } = this.options.memories.memoryOf(write.lock);
     // A request whose old object is outdated says nothing about the present holder.
     if (stored !== null && stored.version > (write.before?.version ?? stored.version)) return;
-    const lockout = lockoutShownByRejection(write, decision, atMs, {
+    const lockout = lockoutOf(write, decision, atMs, {
       renewTimes,
       unchangedMs: this.#unchangedMs(write, atMs),
     });
@@ -112,7 +112,7 @@ export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
   #current(): readonly Lockout[] {
     const { controls, nowMs } = this.options;
     for (const [lock, { refusedAtMs }] of this.#lockouts)
-      if (controls.suspension !== null || nowMs() - refusedAtMs > lockoutReportExpiryMs)
+      if (controls.suspension !== null || nowMs() - refusedAtMs > lockoutExpiryMs)
         this.#lockouts.delete(lock);
     return [...this.#lockouts.values()];
   }
@@ -133,7 +133,7 @@ export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
       .map(({ lock }) => lock)
       .sort()
       .join();
-    const isDue = all.length > 0 && atMs - this.#published.atMs >= lockoutReportExpiryMs / 3;
+    const isDue = all.length > 0 && atMs - this.#published.atMs >= lockoutExpiryMs / 3;
     if (locks !== this.#published.locks || isDue) {
       await this.write(all.length === 0 ? null : all.slice(-publishedMax), signal);
       this.#published = { locks, atMs };
@@ -151,10 +151,7 @@ export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
       logger.info({ ...last, endedAtMs: Math.round(this.options.nowMs()) }, lockoutEndMessage);
     }
     for (const each of latest) {
-      if (
-        each.refusedAtMs - (this.#logged.get(each.lock)?.refusedAtMs ?? -Infinity) <
-        lockoutReportExpiryMs / 3
-      )
+      if (each.refusedAtMs - (this.#logged.get(each.lock)?.refusedAtMs ?? -Infinity) < lockoutExpiryMs / 3)
         continue;
       this.#logged.set(each.lock, each);
       logger.warn({ ...each, command: 'lockwarden status' }, lockoutMessage);

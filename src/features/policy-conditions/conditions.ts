@@ -1,10 +1,10 @@
 /** Counts what each policy does for its locks, and makes its conditions from that. */
-import { describeProtectionGap, type ProtectionGap } from '../protection/gaps.ts';
+import { describeGap, type ProtectionGap } from '../protection/gaps.ts';
 import {
   describeProtectionCounts,
-  whyProtectionIsUncertain,
+  whyUncertain,
   emptyProtectionCounts,
-  protectionStatesInOrder,
+  protectionOrder,
   type InstallationState,
 } from '../protection/protection.ts';
 import { formatMetaV1Time } from '../../core/locks/recorded-time.ts';
@@ -13,24 +13,21 @@ import type { PolicyStatus } from '../../policy/api.ts';
 import type { EffectivePolicy, PolicyFieldConflict } from '../../policy/effective.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import type { PolicyStore, StoredPolicy } from '../../policy/store.ts';
-import type { WorkTimeSlicer } from '../../runtime/pacer.ts';
+import type { TimeSlicer } from '../../runtime/pacer.ts';
 import type { NextStatus, PolicyConditions } from '../../webhook/policies/policy-status.ts';
 import type { PickDependencies } from '../../webhook/replica/context.ts';
-import type { EarlyReleaseController } from '../failover/failover.ts';
-import { restrictsCandidates, type HolderReelectionVerdict } from '../lint/lock-out.ts';
-import type { PolicyMistakeChecker } from '../lint/policy-checks.ts';
-import type { LockProtectionReporter } from '../protection/protection-report.ts';
+import type { FailoverController } from '../failover/failover.ts';
+import { restrictsCandidates, type Reelection } from '../lint/lock-out.ts';
+import type { PolicyChecker } from '../lint/policy-checks.ts';
+import type { ProtectionReporter } from '../protection/protection-report.ts';
 import type { StandInReconciler } from '../stand-in/reconciler.ts';
-import { policyStatusOf, type LockCountPerDeadHolderAction, type PolicyStatusInputs } from './status.ts';
+import { policyStatusOf, type DeadHolderCount, type PolicyStatusInputs } from './status.ts';
 
 export interface ConditionSources {
-  readonly failover: Pick<EarlyReleaseController, 'outlook' | 'lacksPermission'>;
+  readonly failover: Pick<FailoverController, 'outlook' | 'lacksPermission'>;
   readonly standInKeeper: Pick<StandInReconciler, 'activeScope'>;
-  readonly protection: Pick<LockProtectionReporter, 'installation' | 'of'>;
-  readonly checks?: Pick<
-    PolicyMistakeChecker,
-    'beginPass' | 'mistakesIn' | 'warningsAbout' | 'missingAccountsOf'
-  >;
+  readonly protection: Pick<ProtectionReporter, 'installation' | 'of'>;
+  readonly checks?: Pick<PolicyChecker, 'beginPass' | 'mistakesIn' | 'warningsAbout' | 'missingAccountsOf'>;
 }
 
 interface Options extends ConditionSources, PickDependencies<'controls' | 'memories' | 'nowMs'> {
@@ -45,7 +42,7 @@ class LockTally {
   /** One example lock for each cause. */
   readonly gaps = new Map<ProtectionGap['cause'], [string, ProtectionGap]>();
   readonly gapsWhileDown = new Map<ProtectionGap['cause'], [string, ProtectionGap]>();
-  readonly ifHoldersDied = new Map<string, LockCountPerDeadHolderAction>();
+  readonly ifHoldersDied = new Map<string, DeadHolderCount>();
   readonly releaseDeniedIn = new Set<string>();
   readonly rejectedHolders: string[] = [];
   unknownHolders = 0;
@@ -60,7 +57,7 @@ export class PolicyDescriber implements PolicyConditions {
     this.#options = options;
   }
 
-  async count(pacer: WorkTimeSlicer): Promise<void> {
+  async count(pacer: TimeSlicer): Promise<void> {
     const { protection, checks, memories } = this.#options;
     const { installation } = protection;
     const reelectionOf = checks?.beginPass() ?? ((): null => null);
@@ -68,7 +65,7 @@ export class PolicyDescriber implements PolicyConditions {
     await pacer.forEach(memories.locks(), (lock) => this.#countLock(lock, installation, reelectionOf));
   }
 
-  async of(policy: StoredPolicy, pacer: WorkTimeSlicer): Promise<NextStatus> {
+  async of(policy: StoredPolicy, pacer: TimeSlicer): Promise<NextStatus> {
     const { checks } = this.#options;
     const coverage = this.#tallies.get(describePolicy(policy.ref)) ?? new LockTally();
     if (checks && policy.inForce) coverage.warnings = await checks.warningsAbout(policy.inForce, pacer);
@@ -78,7 +75,7 @@ export class PolicyDescriber implements PolicyConditions {
   #countLock(
     lock: LockRef,
     installation: InstallationState,
-    reelectionOf: (lock: LockRef, effective: EffectivePolicy) => HolderReelectionVerdict | null,
+    reelectionOf: (lock: LockRef, effective: EffectivePolicy) => Reelection | null,
   ): void {
     const { store, failover, protection } = this.#options;
     const effective = store.effectiveFor(lock);
@@ -118,12 +115,12 @@ export class PolicyDescriber implements PolicyConditions {
     const isTooLarge =
       this.#options.standInKeeper.activeScope?.leftOut.includes(policy.ref.namespace) ?? false;
     const facts = { policy, locksMatched, rejections, conflicts, whileDown, isTooLarge, ifHoldersDied };
-    const states = protectionStatesInOrder.filter((state) => coverage.protection[state] > 0);
+    const states = protectionOrder.filter((state) => coverage.protection[state] > 0);
     const protection = {
       states,
       counts: describeProtectionCounts(coverage.protection),
       gaps: describeExamples(coverage.gaps),
-      doubt: whyProtectionIsUncertain(this.#options.protection.installation),
+      doubt: whyUncertain(this.#options.protection.installation),
     };
     const gapsWhileDown = describeExamples(coverage.gapsWhileDown);
     const isSuspended = this.#options.controls.suspension !== null;
@@ -168,7 +165,7 @@ function keepExample(examples: LockTally['gaps'], lock: LockRef, gap: Protection
 
 function describeExamples(examples: LockTally['gaps']): readonly string[] {
   const clauses = [...examples.values()].map(([lock, gap]) => {
-    const { thief, why, remedy } = describeProtectionGap(gap);
+    const { thief, why, remedy } = describeGap(gap);
     return `${lock}: ${thief}, because ${why} (${remedy})`;
   });
   return clauses.sort();

@@ -2,7 +2,7 @@
 import type { deadHolderActions, PolicyStatus } from '../../policy/api.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { PolicyFieldConflict } from '../../policy/effective.ts';
-import { mustReloadPolicyBackWithinQuota, type StoredPolicy } from '../../policy/group.ts';
+import { needsReload, type StoredPolicy } from '../../policy/group.ts';
 
 export interface PolicyStatusInputs {
   readonly policy: StoredPolicy;
@@ -15,7 +15,7 @@ export interface PolicyStatusInputs {
   readonly isTooLarge: boolean;
   /** A phrase for each reason why a theft would pass while lockwarden is down. */
   readonly gapsWhileDown?: readonly string[];
-  readonly ifHoldersDied: readonly LockCountPerDeadHolderAction[];
+  readonly ifHoldersDied: readonly DeadHolderCount[];
   readonly releaseDeniedIn?: readonly string[];
   /**
    * For the condition `Enforcing`. `counts` says in words how many locks are in each of `states`, and `gaps` has a phrase for each reason
@@ -30,20 +30,20 @@ export interface PolicyStatusInputs {
   };
   readonly isSuspended?: boolean;
   /** Absent if the policy does not restrict candidates. */
-  readonly reelections?: HolderReelectionProblems | undefined;
+  readonly reelections?: ReelectionProblems | undefined;
   /** Lint errors, for the condition `Mistaken`. */
   readonly mistakes?: readonly string[] | undefined;
   /** Lint warnings, for the condition `HasWarnings`. */
   readonly warnings?: readonly string[] | undefined;
 }
 
-export interface LockCountPerDeadHolderAction {
+export interface DeadHolderCount {
   readonly action: (typeof deadHolderActions)[number];
   readonly why: string;
   readonly locks: number;
 }
 
-interface HolderReelectionProblems {
+interface ReelectionProblems {
   /** A message for each lock whose holder could not acquire it again. */
   readonly refused: readonly string[];
   /** The number of locks for which that is unknown, because the holder's user is. */
@@ -87,7 +87,7 @@ export function policyStatusOf(facts: PolicyStatusInputs, before: PolicyStatus, 
 }
 
 /** Also says which version applies instead. Null if the latest one is in force. */
-export function describeWhyPolicyNotInForce(policy: StoredPolicy): string | null {
+export function whyNotInForce(policy: StoredPolicy): string | null {
   const [status, , message] = ready(policy);
   if (status === 'True') return null;
   return policy.faults.length === 0 ? message : `it is invalid (${invalid(policy)[2]}), so ${message}`;
@@ -96,7 +96,7 @@ export function describeWhyPolicyNotInForce(policy: StoredPolicy): string | null
 function ready(policy: StoredPolicy): Condition {
   const { inForce, faults, overLimit } = policy;
   if (overLimit !== undefined) return ['False', 'OverLimit', `the policy has no effect: ${overLimit}`];
-  if (mustReloadPolicyBackWithinQuota(policy))
+  if (needsReload(policy))
     return [
       'False',
       'OverLimit',
@@ -176,7 +176,7 @@ function earlyRelease({ ifHoldersDied }: PolicyStatusInputs): Condition {
   return [status, commonReason(actions), `if the holders of its locks died now: ${counts.join('; ')}`];
 }
 
-function locksOut({ refused, unknown, missingAccounts }: HolderReelectionProblems): Condition {
+function locksOut({ refused, unknown, missingAccounts }: ReelectionProblems): Condition {
   if (refused.length > 0)
     return ['True', 'HolderRefused', firstOf([...refused.toSorted(), ...missingAccounts])];
   if (missingAccounts.length > 0) return ['True', 'ServiceAccountMissing', firstOf(missingAccounts)];

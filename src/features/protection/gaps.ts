@@ -4,7 +4,7 @@ import type { Requester } from '../../core/lock.ts';
 import type { ViolationReason } from '../../core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../core/settings.ts';
 import { printable } from '../../text/print/text.ts';
-import { joinAsEnglishList } from '../../text/print/words.ts';
+import { joinWords } from '../../text/print/words.ts';
 import { lacksManagedFields, type TheftAttempt, type TheftTarget, type TheftMethod } from './thefts.ts';
 
 /** The keys are public API in JSON output. */
@@ -78,11 +78,11 @@ export interface ProtectionGap {
 }
 
 /** Gaps with the same key can be reported in one sentence. */
-export function protectionGapGroupingKey({ cause, subjects }: ProtectionGap): string {
+export function gapKey({ cause, subjects }: ProtectionGap): string {
   return JSON.stringify([cause, subjects]);
 }
 
-export const gapCausesInLockOrHolder: readonly ProtectionGapCause[] = [
+export const causesInLock: readonly ProtectionGapCause[] = [
   'NoRecord',
   'ShortLease',
   'NoStamps',
@@ -141,13 +141,13 @@ const firstSteps: Readonly<Record<TheftMethod, string>> = {
 const subjectsMax = 6;
 
 /** Three printable clauses in lower case. `thief` says what a thief can do. */
-export interface ProtectionGapDescription {
+export interface GapDescription {
   readonly thief: string;
   readonly why: string;
   readonly remedy: string;
 }
 
-export function describeProtectionGap({ cause, ways, subjects }: ProtectionGap): ProtectionGapDescription {
+export function describeGap({ cause, ways, subjects }: ProtectionGap): GapDescription {
   const [why, remedy] = causes[cause];
   const more = subjects.length > subjectsMax ? [`and ${subjects.length - subjectsMax} more`] : [];
   const lengthMax = cause === 'ReplicaFails' ? Infinity : 256;
@@ -159,9 +159,7 @@ export function describeProtectionGap({ cause, ways, subjects }: ProtectionGap):
   const steps = shown.map((way) => firstSteps[way]);
   return {
     thief:
-      steps.length === 0
-        ? 'a thief can take it'
-        : `a thief can ${joinAsEnglishList(steps, 'or')}, and then take it`,
+      steps.length === 0 ? 'a thief can take it' : `a thief can ${joinWords(steps, 'or')}, and then take it`,
     why: `${why} ${named}`.trimEnd(),
     remedy,
   };

@@ -2,17 +2,17 @@
  * Finds out, on the leading replica, which holders' pods are gone. No write to the lock shows that, but a theft in two steps passes then.
  * It reads one pod at a time, because a watch of all pods would cost too much.
  */
-import { holderProcessLookupFor } from '../../core/decide.ts';
-import type { HolderProcessLookup } from '../../core/facts.ts';
+import { processLookupFor } from '../../core/decide.ts';
+import type { ProcessLookup } from '../../core/facts.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { holderProcessStateOf, type HolderProcessState } from '../../core/process.ts';
 import type { LeaderTask } from '../../election/leader-task.ts';
 import type { Term } from '../../election/term.ts';
 import { HolderProcessChecker } from '../../kube-client/holder-processes.ts';
-import { readPodByName, summarizePodProcesses } from '../../kube-client/pod-reports.ts';
+import { readPodByName, podProcessesOf } from '../../kube-client/pod-reports.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import { Loop } from '../../runtime/loop.ts';
-import { WorkTimeSlicer } from '../../runtime/pacer.ts';
+import { TimeSlicer } from '../../runtime/pacer.ts';
 import type { PickDependencies } from '../../webhook/replica/context.ts';
 import { isTheftTargetHeld } from './thefts.ts';
 
@@ -50,7 +50,7 @@ export class HolderRounds implements LeaderTask {
     const { memories, logger, sleep } = this.#options;
     await sleep(roundPauseMs, signal);
     const held = new Map<string, LockRef>();
-    await new WorkTimeSlicer(this.#options, signal).forEach(memories.locks(), (lock) => {
+    await new TimeSlicer(this.#options, signal).forEach(memories.locks(), (lock) => {
       if (this.#questionAbout(lock) !== null) held.set(describeLock(lock), lock);
     });
     for (const key of this.#missing.keys()) if (!held.has(key)) this.#missing.delete(key);
@@ -75,17 +75,17 @@ export class HolderRounds implements LeaderTask {
   }
 
   /** Null unless the lease is live, and the holder's pod is known. */
-  #questionAbout(lock: LockRef): HolderProcessLookup | null {
+  #questionAbout(lock: LockRef): ProcessLookup | null {
     const { memories, clock } = this.#options;
     const memory = memories.memoryOf(lock);
     const isHeld = isTheftTargetHeld({ lock, memory, now: memories.serverTimeAt(clock.monotonicMs()) });
-    return isHeld ? holderProcessLookupFor(memories.holderPod(lock), memory.stored?.state ?? null) : null;
+    return isHeld ? processLookupFor(memories.holderPod(lock), memory.stored?.state ?? null) : null;
   }
 
   /** The checker cannot tell a failed read from a missing pod, so the pod is read first. @throws KubeError */
-  async #lookUp(question: HolderProcessLookup, signal: AbortSignal): Promise<HolderProcessState> {
+  async #lookUp(question: ProcessLookup, signal: AbortSignal): Promise<HolderProcessState> {
     const { client, sleep } = this.#options;
-    const found = summarizePodProcesses(await readPodByName(client, question.pod, signal), false);
+    const found = podProcessesOf(await readPodByName(client, question.pod, signal), false);
     const report =
       found?.uid === question.pod.uid
         ? found

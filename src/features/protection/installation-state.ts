@@ -3,7 +3,7 @@
  * Pure.
  */
 import type { Webhook, WebhookConfiguration } from '../../kube-client/objects.ts';
-import { canaryLeaseWebhookName } from '../../webhook/registration/webhook-configuration.ts';
+import { canaryWebhookName } from '../../webhook/registration/webhook-configuration.ts';
 import { lockKindApiInfo, type LockRef } from '../../core/lock.ts';
 import type { LeaseRecord } from '../../election/record.ts';
 import type { InstallationState } from './protection.ts';
@@ -11,8 +11,8 @@ import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { nonElectionLeases } from '../../policy/built-in.ts';
 import { selectorMatches } from '../../policy/selector.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import type { ApiServerHealthReport } from '../../webhook/heartbeat/server-report.ts';
-import { isHeartbeatLeaseUnexpired } from '../../webhook/heartbeat/heartbeat-record.ts';
+import type { ApiServerReport } from '../../webhook/heartbeat/server-report.ts';
+import { isHeartbeatLive } from '../../webhook/heartbeat/heartbeat-record.ts';
 import { standInSettingsFor, type StandInScope } from '../stand-in/scope.ts';
 
 export interface InstallationStateInput {
@@ -29,7 +29,7 @@ export interface InstallationStateInput {
   /** A replica has reported that calls fail on and off, so one successful probe proves nothing. */
   readonly isIntermittent?: boolean;
   /** The worst API server decides, because a thief can choose. */
-  readonly servers?: ApiServerHealthReport | null;
+  readonly servers?: ApiServerReport | null;
   /** The skew that is annotated on the heartbeat, and that the stand-in adds to its tolerance. Default: the skew in `servers`. */
   readonly notedSkewMs?: number;
   readonly isSuspended: boolean;
@@ -45,7 +45,7 @@ export function installationStateOf(facts: InstallationStateInput): Installation
   const hasUncalled = (servers?.uncalled.length ?? 0) > 0 || facts.isIntermittent === true;
   const isProven = hasUncalled ? false : facts.isProven;
   const skew = servers?.clockSkewMs ?? { min: 0, max: 0 };
-  const isAsleep = isHeartbeatLeaseUnexpired(heartbeat, nowMs);
+  const isAsleep = isHeartbeatLive(heartbeat, nowMs);
   const stored = configuration === 'unread' ? null : configuration;
   const entries = stored?.webhooks ?? [];
   // Replicas also renew the heartbeat while there is no configuration, so only a later renewal proves calls.
@@ -97,7 +97,7 @@ function isFor(
   store: InstallationStateInput['store'],
 ): boolean {
   return (
-    entry.name !== canaryLeaseWebhookName &&
+    entry.name !== canaryWebhookName &&
     (entry.rules ?? []).some((rule) => rule.resources?.includes(lockKindApiInfo[kind].resource)) &&
     selectorMatches(entry.namespaceSelector ?? {}, store.labelsOf(namespace))
   );

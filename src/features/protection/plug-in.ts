@@ -1,11 +1,11 @@
 import type { Replica } from '../../webhook/feature.ts';
 import type { StandInReconciler } from '../stand-in/reconciler.ts';
 import { HolderRounds } from './holder-rounds.ts';
-import { LockProtectionReporter } from './protection-report.ts';
+import { ProtectionReporter } from './protection-report.ts';
 
-export function addProtection(replica: Replica, standInKeeper: StandInReconciler): LockProtectionReporter {
+export function addProtection(replica: Replica, standInKeeper: StandInReconciler): ProtectionReporter {
   const { context, store, holders, roster, webhookWriter, heartbeat, canary } = replica;
-  const protection = new LockProtectionReporter({
+  const protection = new ProtectionReporter({
     ...context,
     store,
     holders,

@@ -8,29 +8,29 @@ import type { LeaderTask } from '../../election/leader-task.ts';
 import type { Term } from '../../election/term.ts';
 import {
   emptyProtectionCounts,
-  protectionStatesInOrder,
-  exemptsAnyServiceAccount,
-  whyProtectionIsUncertain,
+  protectionOrder,
+  exemptsAnyAccount,
+  whyUncertain,
   protectionOf,
-  protectionWhileWebhookIsDown,
-  protectionWithoutLeaseDuration,
+  protectionWhileDown,
+  untimedProtectionOf,
   type InstallationState,
   type Protection,
   type ProtectionCounts,
-  type ProtectionWhileWebhookIsDown,
+  type OutageProtection,
 } from './protection.ts';
 import type { HolderRounds } from './holder-rounds.ts';
 import type { TheftTarget } from './thefts.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { installationStateOf } from './installation-state.ts';
-import type { HeartbeatLeaseRenewer } from '../../webhook/heartbeat/heartbeat.ts';
+import type { HeartbeatRenewer } from '../../webhook/heartbeat/heartbeat.ts';
 import type { StandInReconciler } from '../stand-in/reconciler.ts';
 import type { ApiServerProber } from '../../webhook/canary/prober.ts';
 import type { ReplicaRoster } from '../../webhook/replica/roster.ts';
 import type { PickDependencies } from '../../webhook/replica/context.ts';
 import type { HolderPodResolver } from '../../webhook/facts/holders.ts';
-import { WorkTimeSlicer } from '../../runtime/pacer.ts';
-import type { WebhookConfigurationWriter } from '../../webhook/replica/webhook-writer.ts';
+import { TimeSlicer } from '../../runtime/pacer.ts';
+import type { WebhookWriter } from '../../webhook/replica/webhook-writer.ts';
 
 interface Options extends PickDependencies<
   'clock' | 'controls' | 'logger' | 'memories' | 'metrics' | 'nowMs' | 'sleep'
@@ -39,9 +39,9 @@ interface Options extends PickDependencies<
   readonly holders: Pick<HolderPodResolver, 'holdingOf'>;
   readonly rounds: Pick<HolderRounds, 'processOf'>;
   readonly roster: Pick<ReplicaRoster, 'failures'>;
-  readonly webhookWriter: Pick<WebhookConfigurationWriter, 'configuration'>;
+  readonly webhookWriter: Pick<WebhookWriter, 'configuration'>;
   readonly standInKeeper: Pick<StandInReconciler, 'activeScope'>;
-  readonly heartbeat: Pick<HeartbeatLeaseRenewer, 'record' | 'isIntermittent'> | null;
+  readonly heartbeat: Pick<HeartbeatRenewer, 'record' | 'isIntermittent'> | null;
   readonly canary: Pick<ApiServerProber, 'isProven' | 'servers'>;
 }
 
@@ -55,7 +55,7 @@ const recountMs = 60_000;
  */
 const restMsPerLock = 0.4;
 
-export class LockProtectionReporter implements LeaderTask {
+export class ProtectionReporter implements LeaderTask {
   readonly #options: Options;
   /** Null on a follower, and while the protection is uncertain. */
   #counts: ProtectionCounts | null = null;
@@ -70,7 +70,7 @@ export class LockProtectionReporter implements LeaderTask {
       'Locks, by what their theft would meet. Only the leader reports them.',
       'state',
     );
-    for (const state of protectionStatesInOrder) gauge.follow(() => this.#counts?.[state] ?? null, { state });
+    for (const state of protectionOrder) gauge.follow(() => this.#counts?.[state] ?? null, { state });
   }
 
   get installation(): InstallationState {
@@ -81,11 +81,11 @@ export class LockProtectionReporter implements LeaderTask {
   of(
     lock: LockRef,
     installation = this.installation,
-  ): { readonly now: Protection; readonly whileDown: ProtectionWhileWebhookIsDown } {
+  ): { readonly now: Protection; readonly whileDown: OutageProtection } {
     const [target, settings] = this.#targetOf(lock, installation);
     return {
       now: this.#protectionOf(installation, target, settings),
-      whileDown: protectionWhileWebhookIsDown(installation, target, settings),
+      whileDown: protectionWhileDown(installation, target, settings),
     };
   }
 
@@ -94,15 +94,14 @@ export class LockProtectionReporter implements LeaderTask {
     const protection = protectionOf(installation, target, settings);
     const isLeaseless =
       memory.stored?.holder === null && this.#options.memories.entryOf(lock)?.isLeaseless === true;
-    return isLeaseless && settings !== null ? protectionWithoutLeaseDuration(lock, protection) : protection;
+    return isLeaseless && settings !== null ? untimedProtectionOf(lock, protection) : protection;
   }
 
   #targetOf(lock: LockRef, installation: InstallationState): [TheftTarget, Settings | null] {
     const { memories, clock, store, holders, rounds } = this.#options;
     const settings = store.effectiveFor(lock)?.settings ?? null;
     const needsHolder =
-      settings !== null &&
-      [settings, installation.standInFor(lock) ?? settings].some(exemptsAnyServiceAccount);
+      settings !== null && [settings, installation.standInFor(lock) ?? settings].some(exemptsAnyAccount);
     const holder = needsHolder ? (holders.holdingOf(lock)?.requester ?? null) : null;
     const now = memories.serverTimeAt(clock.monotonicMs());
     return [
@@ -168,11 +167,11 @@ export class LockProtectionReporter implements LeaderTask {
     this.#counted = inputs;
     const counts = emptyProtectionCounts();
     let seen = 0;
-    await new WorkTimeSlicer(this.#options, signal).forEach(memories.locks(), (lock) => {
+    await new TimeSlicer(this.#options, signal).forEach(memories.locks(), (lock) => {
       seen += 1;
       counts[this.#protectionOf(installation, ...this.#targetOf(lock, installation)).state] += 1;
     });
-    this.#counts = whyProtectionIsUncertain(installation) === null ? counts : null;
+    this.#counts = whyUncertain(installation) === null ? counts : null;
     const restMs = Math.floor(restMsPerLock * seen);
     if (restMs > 0) await sleep(restMs, signal);
     return Math.max(0, intervalMs - restMs);

@@ -10,13 +10,13 @@ import { hasRecordInAnnotation, type LockRef, type Requester } from '../../core/
 import { builtInDefaults, type Settings } from '../../core/settings.ts';
 import type { SharedLockFacts } from '../../core/shared-facts.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
-import { holderPodOf, type ObservedLeadershipTerm } from '../../core/stored.ts';
+import { holderPodOf, type ObservedTerm } from '../../core/stored.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
-import { conditionDependsOnRequester } from '../../policy/policy.ts';
+import { dependsOnRequester } from '../../policy/policy.ts';
 import {
   describeFailure,
   whySettingsMayBeStale,
-  failedTaskTraitsOf,
+  taskTraitsOf,
   type ReplicaTaskFailure,
 } from '../../webhook/replica/tasks.ts';
 import { whyTheftPassed, type ProtectionGapCause, type ProtectionGap } from './gaps.ts';
@@ -25,11 +25,11 @@ import {
   holderClockLagMs,
   isTheftTargetHeld,
   lacksManagedFields,
-  managedFieldsStrippingTheft,
-  mayTakeOverAfterExpiry,
+  stampTheft,
+  mayTakeExpired,
   simulatedPodRequester,
-  standInDecisionOnTakeover,
-  victimLockRecordOf,
+  standInDecisionOf,
+  victimRecordOf,
   theftMethodsFor,
   type TheftAttempt,
   type TheftTarget,
@@ -61,7 +61,7 @@ export type ProtectionState = keyof typeof protectionStates;
 
 export type ProtectionCounts = Record<ProtectionState, number>;
 
-export const protectionStatesInOrder = Object.keys(protectionStates) as readonly ProtectionState[];
+export const protectionOrder = Object.keys(protectionStates) as readonly ProtectionState[];
 
 /** The facts about an installation that decide how well locks are protected. */
 export interface InstallationState {
@@ -112,9 +112,9 @@ export function protectionOf(
     const isInDoubt = (installation.clockSkewMs ?? 0) > settings.toleranceMs;
     if (isInDoubt && settings.enforcement.PrematureTakeover === 'Deny')
       return open('WarningOnly', 'ClocksDiffer');
-    return withFailures(protectionWhileWebhookIsCalled(target, settings), target.lock, installation);
+    return withFailures(protectionWhileCalled(target, settings), target.lock, installation);
   }
-  const { by } = protectionWhileWebhookIsDown(installation, target, settings);
+  const { by } = protectionWhileDown(installation, target, settings);
   if (by === 'Closed') {
     // `Fail` rejects only the calls that fail. If some get through, a thief can retry until a replica checks its write, so the lock is no
     // better protected than with a working webhook.
@@ -129,11 +129,7 @@ export function protectionOf(
 }
 
 /** A replica may have outdated policies. Null if there is no such doubt. */
-export function whyProtectionIsUncertain({
-  isSuspended,
-  webhook,
-  failures,
-}: InstallationState): string | null {
+export function whyUncertain({ isSuspended, webhook, failures }: InstallationState): string | null {
   return webhook === 'called' && !isSuspended ? whySettingsMayBeStale(failures) : null;
 }
 
@@ -156,7 +152,7 @@ function withFailures(
   { failures = [], isViewStale = false }: InstallationState,
 ): Protection {
   const failure = (isViewStale ? [...failures, staleView] : failures).find((each) =>
-    failedTaskTraitsOf(each).opens?.includes(kind),
+    taskTraitsOf(each).opens?.includes(kind),
   );
   if (failure === undefined || (protection.state !== 'Enforcing' && protection.state !== 'Partial'))
     return protection;
@@ -174,7 +170,7 @@ function withFailures(
  * For a program that is known to write no duration; the simulation assumes that the next holder writes one. A Lease that fails closed stays
  * protected, because it cannot change hands anyway.
  */
-export function protectionWithoutLeaseDuration(lock: LockRef, protection: Protection): Protection {
+export function untimedProtectionOf(lock: LockRef, protection: Protection): Protection {
   if (!hasRecordInAnnotation(lock.kind) && protection.state === 'FailingClosed') return protection;
   return { state: 'Nothing', gaps: [{ cause: 'Untimed', ways: theftMethodsFor(lock), subjects: [] }] };
 }
@@ -188,10 +184,10 @@ interface Trial {
 }
 
 /** A term's object stays the same while its holder renews, so the thefts are simulated once for each holder. */
-const tried = new WeakMap<ObservedLeadershipTerm, Trial>();
+const tried = new WeakMap<ObservedTerm, Trial>();
 const enforcing: Protection = { state: 'Enforcing', gaps: [] };
 
-export function protectionWhileWebhookIsCalled(target: TheftTarget, settings: Settings): Protection {
+export function protectionWhileCalled(target: TheftTarget, settings: Settings): Protection {
   const { stored, known } = target.memory;
   // No caching for a missing lock, nor for a held lock without a renew time, whose protection may change as time passes.
   if (
@@ -201,7 +197,7 @@ export function protectionWhileWebhookIsCalled(target: TheftTarget, settings: Se
       lockRecordOf(stored.state)?.leaseDurationMs != null)
   )
     return tryAll(target, settings);
-  const { holder, leaseDurationMs, renewTime } = victimLockRecordOf(target);
+  const { holder, leaseDurationMs, renewTime } = victimRecordOf(target);
   const flags = [
     holder === stored.holder,
     renewTime === null,
@@ -224,7 +220,7 @@ function tryAll(target: TheftTarget, settings: Settings): Protection {
       .map((way) => ({ way, ...attemptAsCandidate(way, target, settings, thief) }))
       .filter(({ isRejected }) => !isRejected);
   const usual = passing(theftMethodsFor(target.lock));
-  const passed = (usual.length > 0 ? usual : passing([managedFieldsStrippingTheft])).map((each) => ({
+  const passed = (usual.length > 0 ? usual : passing([stampTheft])).map((each) => ({
     ...each,
     ...whyTheftPassed(each, target, settings, thief),
   }));
@@ -259,14 +255,13 @@ function attemptAsCandidate(
   if (result.isRejected || settings.conditions.length === 0) return result;
   const conditions = settings.conditions.filter(
     (condition) =>
-      !conditionDependsOnRequester(condition) &&
-      mayTakeOverAfterExpiry(target, { ...plain, conditions: [condition] }, thief),
+      !dependsOnRequester(condition) && mayTakeExpired(target, { ...plain, conditions: [condition] }, thief),
   );
   return simulateTheft(way, target, { ...plain, conditions }, thief);
 }
 
 /** Only then does a lock's protection depend on the holder's ServiceAccount, which takes a request to find out. */
-export function exemptsAnyServiceAccount({ exempt }: Pick<Settings, 'exempt'>): boolean {
+export function exemptsAnyAccount({ exempt }: Pick<Settings, 'exempt'>): boolean {
   return exempt.usernames.some((username) => username.startsWith('system:serviceaccount:'));
 }
 
@@ -295,23 +290,23 @@ export function likeliestThiefOf(
 }
 
 /** `Switch` is the stand-in. The keys are public API. */
-export const outageProtectionDescriptions = {
+export const outageProtections = {
   Switch: 'the stand-in rejects early takeovers, and an expired lock can be taken',
   Closed: 'a policy fails closed, so the lock does not change hands at all',
   Nothing: 'whoever may write the lock may take it',
 } as const;
 
-export interface ProtectionWhileWebhookIsDown {
-  readonly by: keyof typeof outageProtectionDescriptions;
+export interface OutageProtection {
+  readonly by: keyof typeof outageProtections;
   /** Why an early takeover passes; null if none does. Under the stand-in, it passes only for some users or near the end of the lease. */
   readonly gap: ProtectionGap | null;
 }
 
-export function protectionWhileWebhookIsDown(
+export function protectionWhileDown(
   installation: InstallationState,
   target: TheftTarget,
   settings: Settings | null,
-): ProtectionWhileWebhookIsDown {
+): OutageProtection {
   const gap = (cause: ProtectionGapCause, subjects: readonly string[] = []): ProtectionGap => ({
     cause,
     ways: ['Take'],
@@ -329,7 +324,7 @@ export function protectionWhileWebhookIsDown(
     ...asInstalled,
     candidates: (settings ?? builtInDefaults).candidates,
   });
-  const decision = standInDecisionOnTakeover(target, asInstalled, thief);
+  const decision = standInDecisionOf(target, asInstalled, thief);
   if (decision.outcome === 'Allow') {
     const { cause, subjects } = whyTheftPassed(
       { decisions: [decision], bindings: emptyDecisionFacts.bindings },
@@ -357,12 +352,12 @@ function milderThan(
 }
 
 export function emptyProtectionCounts(): ProtectionCounts {
-  return Object.fromEntries(protectionStatesInOrder.map((state) => [state, 0])) as ProtectionCounts;
+  return Object.fromEntries(protectionOrder.map((state) => [state, 0])) as ProtectionCounts;
 }
 
 /** Such as `12 protected, 1 audit only`. Empty if there are no locks. */
 export function describeProtectionCounts(counts: ProtectionCounts): string {
-  return protectionStatesInOrder
+  return protectionOrder
     .filter((state) => counts[state] > 0)
     .map((state) => `${counts[state]} ${protectionStates[state][0]}`)
     .join(', ');

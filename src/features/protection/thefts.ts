@@ -9,14 +9,14 @@ import { decide } from '../../core/decide.ts';
 import type { Decision } from '../../core/decision.ts';
 import { expiryOf } from '../../core/expiry.ts';
 import { emptyDecisionFacts, type KnownHolderPods } from '../../core/facts.ts';
-import { holderIdentityLengthMax } from '../../core/holder-pod.ts';
+import { identityLengthMax } from '../../core/holder-pod.ts';
 import { garbageCollectorUser, requesterPodOf } from '../../core/identity.ts';
 import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../core/lock-memory.ts';
 import {
   emptyLockRecord,
-  protectedLeaseDurationMaxMs,
+  protectedLeaseMaxMs,
   hasRecordInAnnotation,
-  managedFieldsStampsForRenewalAt,
+  renewalStampsAt,
   type LockRecord,
   type LockRef,
   type LockState,
@@ -25,12 +25,12 @@ import {
   type Requester,
 } from '../../core/lock.ts';
 import type { HolderProcessState } from '../../core/process.ts';
-import { decisionFactsFromLockMemory } from '../../core/recall.ts';
+import { recallFacts } from '../../core/recall.ts';
 import { laterVersion, versionPlus } from '../../core/resource-version.ts';
 import type { Settings } from '../../core/settings.ts';
 import { noSharedLockFacts } from '../../core/shared-facts.ts';
-import { serverTimeOfLastRenewal, lockRecordOf } from '../../core/stamps.ts';
-import { monotonicMs, serverMs, serverTimestampResolutionMs, type Interval } from '../../core/time.ts';
+import { lastRenewalStamp, lockRecordOf } from '../../core/stamps.ts';
+import { monotonicMs, serverMs, stampResolutionMs, type Interval } from '../../core/time.ts';
 
 export interface TheftTarget {
   readonly lock: LockRef;
@@ -65,11 +65,11 @@ const steps = {
 export type TheftMethod = keyof typeof steps;
 
 /** It needs several replicas and some luck, so it is reported only if no other theft passes. */
-export const managedFieldsStrippingTheft: TheftMethod = 'StripStampsAndTake';
+export const stampTheft: TheftMethod = 'StripStampsAndTake';
 
 /** Without the theft that removes managedFields. */
 export function theftMethodsFor({ kind }: LockRef): readonly TheftMethod[] {
-  const ways = (Object.keys(steps) as TheftMethod[]).filter((way) => way !== managedFieldsStrippingTheft);
+  const ways = (Object.keys(steps) as TheftMethod[]).filter((way) => way !== stampTheft);
   return ways.filter((way) => way !== 'StripRecordAndTake' || hasRecordInAnnotation(kind));
 }
 
@@ -114,7 +114,7 @@ export function lacksManagedFields({ memory }: Pick<TheftTarget, 'memory'>): boo
 }
 
 /** The victim is the present holder, or a made-up next one if the lock is not held. */
-export function victimLockRecordOf(target: TheftTarget): LockRecord {
+export function victimRecordOf(target: TheftTarget): LockRecord {
   const record = lockRecordOf(target.memory.stored?.state ?? null) ?? emptyLockRecord;
   if (isTheftTargetHeld(target)) return record;
   const untimed = { ...emptyLockRecord, holder: `next_${uuid}` };
@@ -136,14 +136,14 @@ export function simulateTheft(
 ): TheftAttempt {
   const holderProcess = isTheftTargetHeld(target) ? (target.holderProcess ?? 'running') : 'running';
   const renewed = afterRenewal(target);
-  const claimed = victimLockRecordOf(target);
-  let moment = { ...renewed, atMs: renewed.atMs + serverTimestampResolutionMs };
+  const claimed = victimRecordOf(target);
+  let moment = { ...renewed, atMs: renewed.atMs + stampResolutionMs };
   const decisions: Decision[] = [];
   let bindings: KnownHolderPods | undefined;
   for (const step of steps[way]) {
     let write = writeOf(target, moment, step, claimed, thief);
-    const now = { min: moment.atMs, max: moment.atMs + serverTimestampResolutionMs - 1 };
-    const known = decisionFactsFromLockMemory(moment.memory, write, monotonicMs(moment.atMs), now, null);
+    const now = { min: moment.atMs, max: moment.atMs + stampResolutionMs - 1 };
+    const known = recallFacts(moment.memory, write, monotonicMs(moment.atMs), now, null);
     const facts = { ...known, bindings: { ...known.bindings, holderProcess } };
     let decision = decide(write, facts, settings);
     if (decision.outcome === 'Deny' && write.operation === 'DELETE') {
@@ -166,13 +166,13 @@ export function simulateTheft(
 }
 
 /** Whether the thief could take the lock honestly, long after its lease has expired. */
-export function mayTakeOverAfterExpiry(target: TheftTarget, settings: Settings, thief: Requester): boolean {
+export function mayTakeExpired(target: TheftTarget, settings: Settings, thief: Requester): boolean {
   const { memory, atMs } = afterRenewal(target);
   const write = writeOf(
     target,
-    { memory, atMs: atMs + 2 * protectedLeaseDurationMaxMs },
+    { memory, atMs: atMs + 2 * protectedLeaseMaxMs },
     take,
-    victimLockRecordOf(target),
+    victimRecordOf(target),
     thief,
   );
   return decide(write, emptyDecisionFacts, settings).outcome === 'Allow';
@@ -182,14 +182,10 @@ export function mayTakeOverAfterExpiry(target: TheftTarget, settings: Settings, 
  * The stand-in remembers nothing. It dates the last renewal by its stamp, or by the holder's own renew time if that is earlier and the
  * holder also writes the Lease's metadata (`mayBeRestamped` in src/features/stand-in/expressions.ts).
  */
-export function standInDecisionOnTakeover(
-  target: TheftTarget,
-  settings: Settings,
-  thief: Requester,
-): Decision {
+export function standInDecisionOf(target: TheftTarget, settings: Settings, thief: Requester): Decision {
   const renewedAtMs = nextSecond(target);
   const stampedAtMs = renewedAtMs - holderClockLagMs(target);
-  const victim = victimLockRecordOf(target);
+  const victim = victimRecordOf(target);
   const renew: TheftStep = () => ({
     ...victim,
     acquireTime: null,
@@ -208,13 +204,7 @@ export function standInDecisionOnTakeover(
           at: monotonicMs(0),
           serverNow: null,
         });
-  const write = writeOf(
-    target,
-    { memory, atMs: renewedAtMs + serverTimestampResolutionMs },
-    take,
-    victim,
-    thief,
-  );
+  const write = writeOf(target, { memory, atMs: renewedAtMs + stampResolutionMs }, take, victim, thief);
   return decide(write, emptyDecisionFacts, settings);
 }
 
@@ -222,37 +212,36 @@ export function standInDecisionOnTakeover(
 export function holderClockLagMs(target: TheftTarget): number {
   const state = isTheftTargetHeld(target) ? (target.memory.stored?.state ?? null) : null;
   if (!state?.stamps.entries.some((each) => each.ownsRenewTime && each.ownsMetadata)) return 0;
-  const lagMs =
-    (serverTimeOfLastRenewal(state) ?? -Infinity) - (lockRecordOf(state)?.renewTime?.at ?? Infinity);
-  return Math.max(0, Math.round(lagMs / serverTimestampResolutionMs)) * serverTimestampResolutionMs;
+  const lagMs = (lastRenewalStamp(state) ?? -Infinity) - (lockRecordOf(state)?.renewTime?.at ?? Infinity);
+  return Math.max(0, Math.round(lagMs / stampResolutionMs)) * stampResolutionMs;
 }
 
 /** The write by which the thief would take the lock now, whether it is held, free or missing. */
 export function simulatedTakeoverWrite(target: TheftTarget, thief: Requester): LockWrite {
-  const atMs = nextSecond(target) - serverTimestampResolutionMs;
-  return writeOf(target, { memory: target.memory, atMs }, take, victimLockRecordOf(target), thief);
+  const atMs = nextSecond(target) - stampResolutionMs;
+  return writeOf(target, { memory: target.memory, atMs }, take, victimRecordOf(target), thief);
 }
 
 function nextSecond({ now }: TheftTarget): number {
-  return (Math.floor((now?.max ?? 0) / serverTimestampResolutionMs) + 1) * serverTimestampResolutionMs;
+  return (Math.floor((now?.max ?? 0) / stampResolutionMs) + 1) * stampResolutionMs;
 }
 
 /** Ordinary renewals skip the webhook, so a replica sees this one only through its watch. */
 function afterRenewal(target: TheftTarget): LockMoment {
   const { lock } = target;
   // Replicas do not share the holder's pod if its identity is too long. The thief may then reach one that does not know the pod.
-  const isShared = (target.memory.stored?.holder?.length ?? 0) <= holderIdentityLengthMax;
+  const isShared = (target.memory.stored?.holder?.length ?? 0) <= identityLengthMax;
   const memory = isShared ? target.memory : { ...target.memory, known: noSharedLockFacts };
   const atMs = nextSecond(target);
   const moment = { memory, atMs };
-  const victim = victimLockRecordOf(target);
+  const victim = victimRecordOf(target);
   const renewTime = victim.renewTime && timeAt(atMs);
   const successor = simulatedPodRequester(`system:serviceaccount:${lock.namespace}:next`, 'next');
   // A lease without a renew time may count from its acquire time, so the simulated renewal moves that instead.
   const isLive = expiryOf(memory.stored?.state ?? null, null, target.now, 0).verdict === 'live';
   const acquireTime = renewTime === null ? (isLive ? timeAt(atMs) : null) : victim.acquireTime;
   const write = writeOf(target, moment, () => ({ ...victim, renewTime, acquireTime }), victim, successor);
-  const storedAt = { memory, atMs: atMs + serverTimestampResolutionMs - 1 };
+  const storedAt = { memory, atMs: atMs + stampResolutionMs - 1 };
   if (isTheftTargetHeld(target)) return { memory: afterWrite(storedAt, write, null), atMs };
   const { holder } = victim;
   const taken = {
@@ -309,7 +298,7 @@ function writeOf(
       changed === 'stripped'
         ? { kind: 'none' }
         : { kind: 'record', record: changed === 'unstamped' ? record : changed },
-    stamps: managedFieldsStampsForRenewalAt(
+    stamps: renewalStampsAt(
       changed === 'unstamped' || lacksManagedFields({ memory }) ? null : serverMs(atMs),
     ),
     createdAt: before?.createdAt ?? null,

@@ -2,7 +2,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 
 /** A bounded cache with expiry. Concurrent lookups of a key share one request. */
-export class ApiServerResponseCache<T> {
+export class AnswerCache<T> {
   readonly #max: number;
   readonly #clock: Clock;
   readonly #cached = new Map<string, { readonly value: T; readonly expiresAt: number }>();

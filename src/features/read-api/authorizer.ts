@@ -8,8 +8,8 @@ import type { Resource } from '../../kube-client/paths.ts';
 import { create } from '../../kube-client/requests.ts';
 import { subjectAccessReviews, tokenReviews } from '../../kube-client/resources.ts';
 import { messageOf } from '../../runtime/errors.ts';
-import { ApiServerResponseCache } from './answer-cache.ts';
-import { TokenIssuerKeyCache } from './cluster-keys.ts';
+import { AnswerCache } from './answer-cache.ts';
+import { IssuerKeyCache } from './cluster-keys.ts';
 import type { ReadApiDependencies } from './context.ts';
 import { readApiRbacGroup, type ReadQuery } from './query.ts';
 import { overloadedError, StatusError, unauthorizedError, unavailableError } from './status-error.ts';
@@ -47,17 +47,17 @@ type Options = Pick<ReadApiDependencies, 'client' | 'clock' | 'limits' | 'log' |
 
 export class Authorizer {
   readonly #options: Options;
-  readonly #keys: TokenIssuerKeyCache;
-  readonly #users: ApiServerResponseCache<User | null>;
-  readonly #permissions: ApiServerResponseCache<boolean>;
+  readonly #keys: IssuerKeyCache;
+  readonly #users: AnswerCache<User | null>;
+  readonly #permissions: AnswerCache<boolean>;
   #reviewsInFlight = 0;
   #warnedAt = -Infinity;
 
   constructor(options: Options) {
     this.#options = options;
-    this.#keys = new TokenIssuerKeyCache(options);
-    this.#users = new ApiServerResponseCache(options.limits.cacheEntriesMax, options.clock);
-    this.#permissions = new ApiServerResponseCache(options.limits.cacheEntriesMax, options.clock);
+    this.#keys = new IssuerKeyCache(options);
+    this.#users = new AnswerCache(options.limits.cacheEntriesMax, options.clock);
+    this.#permissions = new AnswerCache(options.limits.cacheEntriesMax, options.clock);
   }
 
   /** Takes the `Authorization` header. @throws StatusError */

@@ -15,7 +15,7 @@ const failedMs = 1_000;
 
 type Options = Pick<ReadApiDependencies, 'client' | 'clock' | 'limits'>;
 
-export class TokenIssuerKeyCache {
+export class IssuerKeyCache {
   readonly #options: Options;
   #keys: IssuerKeys | null = null;
   #fetching: Promise<IssuerKeys> | null = null;

@@ -8,12 +8,12 @@ import { TokenBucket } from '../../runtime/token-bucket.ts';
 import { Authorizer, type AuthenticatedCaller } from './authorizer.ts';
 import type { ReadApiDependencies } from './context.ts';
 import { ContinueTokenCipher } from './continue-tokens.ts';
-import { buildListResponsePage } from './pages.ts';
-import { parseReadQuery, type ReadQuery, type ReadApiResourceName } from './query.ts';
+import { listPageOf } from './pages.ts';
+import { parseReadQuery, type ReadQuery, type ReadApiResource } from './query.ts';
 import { StatusError, tooManyRequestsError, unavailableError } from './status-error.ts';
 import { RejectionStream } from './rejection-stream.ts';
 
-type Resource = ReadApiResourceName | 'other';
+type Resource = ReadApiResource | 'other';
 
 /**
  * LIMIT: the costs against the rate limits. A page of locks scans all known locks. Measured: 20 ms with 100,000 locks, and 1 ms for a page
@@ -24,7 +24,7 @@ const costs: Readonly<Record<Resource, number>> = { rejections: 1, locks: 10, ot
 /** INVARIANT: these response headers forbid caching, and keep web pages of other origins from reading a response. */
 const commonHeaders = { 'Cache-Control': 'no-store', 'X-Content-Type-Options': 'nosniff' };
 
-export class ReadApiRequestHandler {
+export class ReadApiHandler {
   readonly #context: ReadApiDependencies;
   readonly #authorizer: Authorizer;
   readonly #tokens = new ContinueTokenCipher();
@@ -63,7 +63,7 @@ export class ReadApiRequestHandler {
   }
 
   /** Runs the cheap checks that come before authentication. */
-  #checkRequest(response: ServerResponse, resource: Resource): asserts resource is ReadApiResourceName {
+  #checkRequest(response: ServerResponse, resource: Resource): asserts resource is ReadApiResource {
     const { limits, clock } = this.#context;
     const { headers, url = '', method, socket } = response.req;
     if (headers['transfer-encoding'] !== undefined || (headers['content-length'] ?? '0') !== '0') {
@@ -80,7 +80,7 @@ export class ReadApiRequestHandler {
     if (resource === 'other') throw new StatusError(404, 'NotFound', 'there is nothing at this path');
   }
 
-  async #answer(response: ServerResponse, resource: ReadApiResourceName, search: string): Promise<void> {
+  async #answer(response: ServerResponse, resource: ReadApiResource, search: string): Promise<void> {
     const caller = await this.#authenticate(response);
     // INVARIANT: only authenticated requests count against the shared rate limit. Otherwise anybody could exhaust it.
     if (!this.#sharedRate.take(this.#context.clock.monotonicMs(), costs[resource]))
@@ -90,7 +90,7 @@ export class ReadApiRequestHandler {
     if (response.destroyed) return;
     if (query.verb === 'watch') return this.#watch(response, query, caller);
 
-    const list = buildListResponsePage(this.#context, query, this.#tokens);
+    const list = listPageOf(this.#context, query, this.#tokens);
     // A client that stops reading would keep the unsent response in memory.
     response.setTimeout(this.#context.limits.stalledMs, () => response.destroy());
     this.#send(response, resource, 200, list);

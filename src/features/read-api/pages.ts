@@ -25,11 +25,7 @@ const expired = new StatusError(
  * INVARIANT: the caller is already authorized for `query.namespace`, and no items of other namespaces are returned.
  * @throws StatusError
  */
-export function buildListResponsePage(
-  context: Sources,
-  query: ReadQuery,
-  tokens: ContinueTokenCipher,
-): object {
+export function listPageOf(context: Sources, query: ReadQuery, tokens: ContinueTokenCipher): object {
   // The token is not bound to `limit`, because the page size may change between pages.
   const scope = JSON.stringify([query.resource, query.namespace, query.sinceMs]);
   const position = query.continueToken === null ? '' : tokens.decrypt(scope, query.continueToken);

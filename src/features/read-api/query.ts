@@ -6,12 +6,12 @@ import { StatusError } from './status-error.ts';
 export const readApiRbacGroup = 'review.lockwarden.dev';
 export const readApiGroupVersion = `${readApiRbacGroup}/v1`;
 
-export const readApiResourceNames = ['rejections', 'locks'] as const;
+export const readApiResources = ['rejections', 'locks'] as const;
 
-export type ReadApiResourceName = (typeof readApiResourceNames)[number];
+export type ReadApiResource = (typeof readApiResources)[number];
 
 export interface ReadQuery {
-  readonly resource: ReadApiResourceName;
+  readonly resource: ReadApiResource;
   readonly verb: 'list' | 'watch';
   /** Null means all namespaces. */
   readonly namespace: string | null;
@@ -26,10 +26,10 @@ const limitMax = 500;
 const limitDefault = 100;
 
 /** @throws StatusError */
-export function parseReadQuery(resource: ReadApiResourceName, query: string): ReadQuery {
+export function parseReadQuery(resource: ReadApiResource, query: string): ReadQuery {
   const parameters = new URLSearchParams(query);
   const keys = [...parameters.keys()];
-  const known: readonly string[] = queryParametersByResource[resource];
+  const known: readonly string[] = queryParameters[resource];
   if (keys.some((key) => !known.includes(key))) throw badRequest(`the parameters are ${known.join(', ')}`);
   if (new Set(keys).size < keys.length) throw badRequest('a parameter can be given only once');
   const namespace = parameters.get('namespace') ?? '';
@@ -52,7 +52,7 @@ export function parseReadQuery(resource: ReadApiResourceName, query: string): Re
   };
 }
 
-export const queryParametersByResource: Readonly<Record<ReadApiResourceName, readonly string[]>> = {
+export const queryParameters: Readonly<Record<ReadApiResource, readonly string[]>> = {
   rejections: ['namespace', 'limit', 'continue', 'since', 'watch'],
   // No `watch`, because clients can watch the Leases at the API server.
   locks: ['namespace', 'limit', 'continue'],

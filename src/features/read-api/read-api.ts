@@ -5,9 +5,9 @@ import { readApiRoot } from '../../webhook/replica/names.ts';
 import { HttpsListener } from '../../webhook/https/https.ts';
 import { createRouter } from '../../webhook/https/router.ts';
 import type { ReadApiDependencies } from './context.ts';
-import { ReadApiRequestHandler } from './handler.ts';
+import { ReadApiHandler } from './handler.ts';
 import { readApiConnectionLimits, readApiLimits } from './limits.ts';
-import { readApiResourceNames } from './query.ts';
+import { readApiResources } from './query.ts';
 import { StatusError } from './status-error.ts';
 
 interface ReadApiOptions extends Omit<ReadApiDependencies, 'limits'> {
@@ -18,10 +18,10 @@ interface ReadApiOptions extends Omit<ReadApiDependencies, 'limits'> {
 const graceMs = 2_000;
 
 export class ReadApi extends HttpsListener {
-  readonly #handler: ReadApiRequestHandler;
+  readonly #handler: ReadApiHandler;
 
   constructor({ connectionMetrics, ...options }: ReadApiOptions, limits = readApiLimits) {
-    const handler = new ReadApiRequestHandler({ ...options, limits });
+    const handler = new ReadApiHandler({ ...options, limits });
     super({
       handler: routesOf(handler),
       limits: readApiConnectionLimits,
@@ -42,10 +42,10 @@ export class ReadApi extends HttpsListener {
 }
 
 /** Requests with a wrong method or path go to the handler too, because they must count against its rate limits. */
-function routesOf(handler: ReadApiRequestHandler): RequestListener {
+function routesOf(handler: ReadApiHandler): RequestListener {
   return createRouter(
     (router) => {
-      for (const resource of readApiResourceNames)
+      for (const resource of readApiResources)
         router.all(`${readApiRoot}/${resource}`, (_, response) => void handler.serve(response, resource));
     },
     (_, response) => void handler.serve(response, 'other'),

@@ -3,29 +3,29 @@
  * servers' admission policies see, over several rounds of checks. Pure.
  */
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
-import { isQuotedRenewTimeStale } from '../../webhook/registration/stale-view.ts';
-import { frozenLeaseViewsMax, type CachedHeartbeatRenewTime } from '../../webhook/heartbeat/frozen-view.ts';
-import { heartbeatLeaseDurationSeconds } from '../../webhook/heartbeat/heartbeat-record.ts';
+import { isQuoteStale } from '../../webhook/registration/stale-view.ts';
+import { frozenViewsMax, type SeenHeartbeat } from '../../webhook/heartbeat/frozen-view.ts';
+import { heartbeatDurationSeconds } from '../../webhook/heartbeat/heartbeat-record.ts';
 
-interface LeaseCacheProbeRound {
+interface CacheRound {
   /** When the round began, on the monotonic clock. */
   readonly at: number;
   /** The heartbeat's renewTime before this round. A cache with an earlier one is stale. */
   readonly stored: string;
   /** The cached renewTime, for each connection that answered. */
-  readonly seen: readonly CachedHeartbeatRenewTime[];
+  readonly seen: readonly SeenHeartbeat[];
 }
 
 /** An outdated renewTime that some API server has reported. `misses` counts the rounds since any last did. */
 interface Suspect {
-  readonly seen: CachedHeartbeatRenewTime;
+  readonly seen: SeenHeartbeat;
   readonly since: number;
   readonly rounds: number;
   readonly misses: number;
   readonly isFrozen: boolean;
 }
 
-export interface StaleLeaseCacheEvidence {
+export interface CacheEvidence {
   readonly suspects: readonly Suspect[];
   /** The consecutive rounds without a stale cache, apart from known frozen ones. */
   readonly calmRounds: number;
@@ -47,19 +47,14 @@ const silenceMs = 15_000;
 const roundsToConfirm = 3;
 
 /** The caches that the previous leader has noted count as frozen until no API server shows their state any more. */
-export function cacheEvidenceFromPreviousLeader(
-  views: readonly CachedHeartbeatRenewTime[],
-): StaleLeaseCacheEvidence {
+export function inheritedEvidenceOf(views: readonly SeenHeartbeat[]): CacheEvidence {
   const suspects = views.map((seen) => ({ seen, since: 0, rounds: 0, misses: 0, isFrozen: true }));
   return { suspects, calmRounds: 0 };
 }
 
-export function updateStaleLeaseCacheEvidence(
-  before: StaleLeaseCacheEvidence,
-  { at, stored, seen }: LeaseCacheProbeRound,
-): StaleLeaseCacheEvidence {
+export function nextCacheEvidence(before: CacheEvidence, { at, stored, seen }: CacheRound): CacheEvidence {
   if (seen.length === 0) return before;
-  const outdated = new Set(seen.filter((each) => each === null || isQuotedRenewTimeStale(each, stored)));
+  const outdated = new Set(seen.filter((each) => each === null || isQuoteStale(each, stored)));
   const added = [...outdated]
     .filter((each) => !before.suspects.some((suspect) => suspect.seen === each))
     .map((each) => ({ seen: each, since: at, rounds: 0, misses: 0, isFrozen: false }));
@@ -70,14 +65,12 @@ export function updateStaleLeaseCacheEvidence(
   return { suspects, calmRounds: isCalm ? before.calmRounds + 1 : 0 };
 }
 
-export function renewTimesInFrozenLeaseViews({
-  suspects,
-}: StaleLeaseCacheEvidence): readonly CachedHeartbeatRenewTime[] {
-  return suspects.flatMap(({ seen, isFrozen }) => (isFrozen ? [seen] : [])).slice(0, frozenLeaseViewsMax);
+export function frozenViewsIn({ suspects }: CacheEvidence): readonly SeenHeartbeat[] {
+  return suspects.flatMap(({ seen, isFrozen }) => (isFrozen ? [seen] : [])).slice(0, frozenViewsMax);
 }
 
 /** Whether it is settled which caches are frozen, so that the checks can run less often. */
-export function isLeaseCacheEvidenceStable({ suspects, calmRounds }: StaleLeaseCacheEvidence): boolean {
+export function isEvidenceStable({ suspects, calmRounds }: CacheEvidence): boolean {
   return calmRounds >= roundsToForget && suspects.every(({ misses }) => misses === 0);
 }
 
@@ -91,6 +84,6 @@ function seenAgain(suspect: Suspect, at: number, stored: string): Suspect {
   const behindMs = (parseTimestampMs(stored) ?? 0) - (parseTimestampMs(seen ?? '') ?? -Infinity);
   const standsStill = rounds >= roundsToConfirm && at - since >= (seen === null ? silenceMs : standstillMs);
   // With a smaller lag the heartbeat does not look expired, so the stand-in does not wake by mistake.
-  const isFrozen = suspect.isFrozen || (standsStill && behindMs >= heartbeatLeaseDurationSeconds * 1_000);
+  const isFrozen = suspect.isFrozen || (standsStill && behindMs >= heartbeatDurationSeconds * 1_000);
   return { ...suspect, rounds, misses: 0, isFrozen };
 }

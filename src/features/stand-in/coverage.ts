@@ -1,20 +1,20 @@
 /** Works out which Leases of one namespace the stand-in covers, and with which settings. Pure. */
 import type { Settings } from '../../core/settings.ts';
-import { patternsWithTheirOverlaps } from '../../policy/overlaps.ts';
+import { withOverlaps } from '../../policy/overlaps.ts';
 import { matchesEveryName } from '../../policy/pattern.ts';
 import type { Policy } from '../../policy/policy.ts';
-import { toStandInSettings, defaultAndPerNameSettings, type LockNamePatternSettings } from './overrides.ts';
-import { mildestSettingsOf, sortedUnion, type StandInNamespaceCoverage } from './scope.ts';
+import { toStandInSettings, settingsWithOverrides, type PatternSettings } from './overrides.ts';
+import { mildestSettingsOf, sortedUnion, type StandInCoverage } from './scope.ts';
 
 /** The settings of a typical lock name of the pattern; undefined if they do not reject an early takeover. */
-export type EnforcedSettingsForNamePattern = (pattern: string) => Settings | undefined;
+export type SettingsForPattern = (pattern: string) => Settings | undefined;
 
 /** The lock name patterns in the policies of one namespace. */
-interface LockNamePatternsByCoverage {
+interface PatternGroups {
   /** Those for which the policies reject early takeovers. */
   readonly guarded: readonly string[];
   /** The settings of the guarded patterns and of their intersections. */
-  readonly rejecting: readonly LockNamePatternSettings[];
+  readonly rejecting: readonly PatternSettings[];
   /** Those for which the stand-in must reject nothing. */
   readonly excluded: readonly string[];
   /** Those that intersect with too many others to work out their settings. */
@@ -27,10 +27,7 @@ interface LockNamePatternsByCoverage {
  */
 const [overlapsMax, mergesMax] = [512, 8_192];
 
-export function groupLockNamePatternsByCoverage(
-  policies: readonly Policy[],
-  settingsFor: EnforcedSettingsForNamePattern,
-): LockNamePatternsByCoverage {
+export function groupPatterns(policies: readonly Policy[], settingsFor: SettingsForPattern): PatternGroups {
   const lists = policies
     .flatMap(({ spec: { match } }) => [match?.names ?? [], match?.excludeNames ?? []])
     .map((list) => list.filter((pattern) => !matchesEveryName(pattern)));
@@ -39,7 +36,7 @@ export function groupLockNamePatternsByCoverage(
   const guardedLists = lists.map((list) => list.filter((each) => given.get(each) !== undefined));
   const wide = policies.filter(({ spec }) => spec.match?.names?.some((name) => name.includes('*')) ?? true);
   const limits = { overlaps: Math.min(overlapsMax, mergesMax / wide.length), steps: 200_000 };
-  const { patterns, leftOut } = patternsWithTheirOverlaps(guardedLists, limits);
+  const { patterns, leftOut } = withOverlaps(guardedLists, limits);
   const rejecting = ['*', ...patterns].flatMap((pattern) => {
     const settings = given.get(pattern) ?? settingsFor(pattern);
     return settings === undefined ? [] : { pattern, settings };
@@ -62,13 +59,13 @@ export function groupLockNamePatternsByCoverage(
  * Such patterns get the mildest values of both, or are excluded if either lets early takeovers pass
  */
 export function standInCoverageOf(
-  regions: LockNamePatternsByCoverage,
-  extremes: readonly EnforcedSettingsForNamePattern[] = [],
-): StandInNamespaceCoverage | null {
+  regions: PatternGroups,
+  extremes: readonly SettingsForPattern[] = [],
+): StandInCoverage | null {
   const { guarded, rejecting, excluded, unresolved } = regions;
   if (guarded.length === 0) return null;
   const names = guarded.includes('*') ? null : guarded;
-  const settings = defaultAndPerNameSettings(guarded, rejecting);
+  const settings = settingsWithOverrides(guarded, rejecting);
   const mildest = unresolved.length === 0 ? [] : extremes.flatMap((settingsFor) => settingsFor('*') ?? []);
   if (mildest.length === 0 || mildest.length < extremes.length)
     return { names, excludeNames: sortedUnion([excluded, unresolved]), ...settings };

@@ -7,22 +7,22 @@
  * or the lease's age is unknown: the lease may have expired long ago, and the webhook may be there to decide.
  * SOURCE: a list of timestamps has `min`: https://kubernetes.io/docs/reference/using-api/cel/ (Kubernetes list library)
  */
-import { protectedLeaseDurationMaxMs } from '../../core/lock.ts';
+import { protectedLeaseMaxMs } from '../../core/lock.ts';
 import { all, any, isUpdateCel, not } from '../../webhook/registration/cel.ts';
 import {
   newLeaseCel,
   oldLeaseCel,
   isMicroTimeCel,
   isWholeSecondTimeCel,
-  hasManagedFieldsTimeCel,
+  hasEntryTimeCel,
   keepsSpecFieldCel,
-  managedFieldsEntryOwnsCel,
+  entryOwnsCel,
   paramLeaseCel,
-  isSameFieldManagerCel,
-  type FieldOwnershipCelBuilder,
+  isSameManagerCel,
+  type OwnershipCel,
 } from '../../webhook/registration/lease-cel.ts';
 import { clockSkewAnnotationKey, clockSkewAnnotationPattern } from '../../webhook/heartbeat/server-report.ts';
-import { enforcesRuleCel, isLockCoveredCel, takeoverToleranceMsCel } from './tables.ts';
+import { enforcesRuleCel, isLockCoveredCel, toleranceMsCel } from './tables.ts';
 
 /** An old Lease that the stand-in can protect. */
 const isPromise = all(
@@ -69,8 +69,8 @@ const renewTimeStays = keepsSpecFieldCel('renewTime');
  */
 const mayFalsify = any(renewTimeStays, floods, not(newLeaseCel.hasDuration), not(newLeaseCel.hasRenewTime));
 
-function stampsOf(entries: string, ownsField: FieldOwnershipCelBuilder): string {
-  return `${entries}.filter(m, ${all(ownsField('m'), hasManagedFieldsTimeCel('m'))}).map(m, timestamp(m.time))`;
+function stampsOf(entries: string, ownsField: OwnershipCel): string {
+  return `${entries}.filter(m, ${all(ownsField('m'), hasEntryTimeCel('m'))}).map(m, timestamp(m.time))`;
 }
 
 /** LIMIT: a stamp further in the future is ignored. A cluster with more clock skew has bigger problems. */
@@ -101,7 +101,7 @@ const setsValue = any(
  * A list with the stamp of the one entry that owns a changed field; empty if there are several. Only the API server can have written that
  * stamp.
  */
-function soleStampOf(ownsField: FieldOwnershipCelBuilder): string {
+function soleStampOf(ownsField: OwnershipCel): string {
   return `${newLeaseCel.entries}.exists_one(m, ${ownsField('m')}) ? ${stampsOf(newLeaseCel.entries, ownsField)} : []`;
 }
 
@@ -115,14 +115,14 @@ const latestStamp = `${all('size(variables.touchedAt) > 0', setsValue)} ? [varia
  * The renew time's stamp may come from a later write by the holder's field manager, which mostly sets labels, annotations or owner
  * references. So if that manager owns any metadata, the Lease's own renew time is used when it is earlier.
  */
-const mayBeRestamped = `${oldLeaseCel.entries}.exists(m, ${all(managedFieldsEntryOwnsCel.renewTime('m'), "'f:metadata' in m.?fieldsV1.orValue({})")})`;
+const mayBeRestamped = `${oldLeaseCel.entries}.exists(m, ${all(entryOwnsCel.renewTime('m'), "'f:metadata' in m.?fieldsV1.orValue({})")})`;
 
 /** The times of this write and of the last renewal. Each is a list of one timestamp, or empty if unknown. */
 const timeVariables = {
   takes: isTakeover,
   shortens: isShortening,
-  touchedAt: `variables.touched.filter(m, ${hasManagedFieldsTimeCel('m')}).map(m, timestamp(m.time))`,
-  now: `variables.takes ? (${soleStampOf(managedFieldsEntryOwnsCel.holder)}) : variables.shortens ? (${soleStampOf(managedFieldsEntryOwnsCel.duration)}) : (${latestStamp})`,
+  touchedAt: `variables.touched.filter(m, ${hasEntryTimeCel('m')}).map(m, timestamp(m.time))`,
+  now: `variables.takes ? (${soleStampOf(entryOwnsCel.holder)}) : variables.shortens ? (${soleStampOf(entryOwnsCel.duration)}) : (${latestStamp})`,
   isJudged: 'size(variables.now) == 1',
   // A stamp in the future was forged, and is ignored.
   stamps: `variables.isJudged ? variables.before.filter(t, t <= variables.now[0] + ${aheadMax}) : []`,
@@ -140,7 +140,7 @@ function notBeforeCreation(stamp: string): string {
 }
 
 /** How long after its renewal a lease is protected. */
-const guarded = `duration(string([int(${oldLeaseCel.duration}), ${protectedLeaseDurationMaxMs / 1000}].min()) + 's')`;
+const guarded = `duration(string([int(${oldLeaseCel.duration}), ${protectedLeaseMaxMs / 1000}].min()) + 's')`;
 
 /**
  * The write certainly comes before the expiry. As in the webhook, the lease's greatest possible age must not exceed its duration minus the
@@ -166,10 +166,10 @@ const isByAnother = not(
     not('variables.isSmall'),
     `request.userInfo.?extra[?'authentication.kubernetes.io/pod-name'].orValue([]).exists(pod, ${oldLeaseCel.holder}.contains(pod))`,
     `${oldLeaseCel.entries}.exists(o, ${all(
-      managedFieldsEntryOwnsCel.renewTime('o'),
-      `${newLeaseCel.entries}.exists(m, ${all(managedFieldsEntryOwnsCel.duration('m'), 'm.?manager == o.?manager')})`,
+      entryOwnsCel.renewTime('o'),
+      `${newLeaseCel.entries}.exists(m, ${all(entryOwnsCel.duration('m'), 'm.?manager == o.?manager')})`,
     )})`,
-    `${newLeaseCel.entries}.exists(m, ${all(managedFieldsEntryOwnsCel.duration('m'), managedFieldsEntryOwnsCel.renewTime('m'), "m.?operation.orValue('') == 'Apply'")})`,
+    `${newLeaseCel.entries}.exists(m, ${all(entryOwnsCel.duration('m'), entryOwnsCel.renewTime('m'), "m.?operation.orValue('') == 'Apply'")})`,
   ),
 );
 
@@ -192,13 +192,13 @@ function isInactiveAt(now: string): string {
  * policy while the webhook works. Otherwise it would convert both objects again for validations, messages and annotations.
  */
 const mayBeEarly = any(
-  all(isTakeover, not(isInactiveAtStampOf(managedFieldsEntryOwnsCel.holder))),
-  all(isShortening, not(isInactiveAtStampOf(managedFieldsEntryOwnsCel.duration))),
+  all(isTakeover, not(isInactiveAtStampOf(entryOwnsCel.holder))),
+  all(isShortening, not(isInactiveAtStampOf(entryOwnsCel.duration))),
 );
 
 /** Tries the stamp of each entry that owns the field, in one pass. */
-function isInactiveAtStampOf(ownsField: FieldOwnershipCelBuilder): string {
-  return `${newLeaseCel.entries}.exists(m, ${all(ownsField('m'), hasManagedFieldsTimeCel('m'), isInactiveAt('timestamp(m.time)'))})`;
+function isInactiveAtStampOf(ownsField: OwnershipCel): string {
+  return `${newLeaseCel.entries}.exists(m, ${all(ownsField('m'), hasEntryTimeCel('m'), isInactiveAt('timestamp(m.time)'))})`;
 }
 
 const stripsTiming = all(keepsHolder, not(all(newLeaseCel.hasRenewTime, newLeaseCel.hasDuration)));
@@ -212,7 +212,7 @@ const isByApiServer = "m.?manager.orValue('') in ['ancient-changes', 'before-fir
 /** The entries that this write added or gave a new time. An honest write has only the requester's. */
 const touched = `${newLeaseCel.entries}.filter(m, ${all(
   not(isByApiServer),
-  not(`${oldLeaseCel.entries}.exists(o, ${all(isSameFieldManagerCel, 'o.?time == m.?time')})`),
+  not(`${oldLeaseCel.entries}.exists(o, ${all(isSameManagerCel, 'o.?time == m.?time')})`),
 )})`;
 
 /** The write keeps the renew time, and adds or forges entries beside the one that the API server wrote. */
@@ -223,8 +223,8 @@ const plants = all(renewTimeStays, not('variables.takes'), 'size(variables.touch
  */
 const backdates = `variables.after.min() < (variables.before + variables.now).min() - (${tolerance} + ${stampResolution})`;
 
-const wasOwner = `${oldLeaseCel.entries}.exists(o, ${all(isSameFieldManagerCel, managedFieldsEntryOwnsCel.renewTime('o'))})`;
-const keepsOwner = `${newLeaseCel.entries}.exists(m, ${all(managedFieldsEntryOwnsCel.renewTime('m'), any(isByApiServer, wasOwner))})`;
+const wasOwner = `${oldLeaseCel.entries}.exists(o, ${all(isSameManagerCel, entryOwnsCel.renewTime('o'))})`;
+const keepsOwner = `${newLeaseCel.entries}.exists(m, ${all(entryOwnsCel.renewTime('m'), any(isByApiServer, wasOwner))})`;
 
 /** The write keeps the renew time, but removes its stamp, back-dates it, or moves the field to an entry that did not own it. */
 const falsifies = all(
@@ -242,7 +242,7 @@ const creationTime = "oldObject.?metadata.?creationTimestamp.orValue('')";
  * uses any result, while a single one short-circuits early for a renewal. Whether the lock is covered is not checked here: a match
  * condition cannot use variables, and most writes stop here anyway.
  */
-export const standInMatchConditionCel = all(
+export const standInMatchCel = all(
   all(isUpdateCel, not(isPlainRenewal), isPromise),
   any(mayFalsify, mayBeEarly),
 );
@@ -255,12 +255,12 @@ export const standInMatchConditionCel = all(
  */
 export const standInCelVariables = {
   isCovered: isLockCoveredCel,
-  toleranceMs: takeoverToleranceMsCel,
+  toleranceMs: toleranceMsCel,
   clockSkew,
   isSmall: all(oldLeaseCel.hasFewEntries, newLeaseCel.hasFewEntries),
   touched: `variables.isSmall ? ${touched} : []`,
-  before: stampsOf(oldLeaseCel.entries, managedFieldsEntryOwnsCel.renewTime),
-  after: `variables.isSmall ? ${stampsOf(newLeaseCel.entries, managedFieldsEntryOwnsCel.renewTime)} : []`,
+  before: stampsOf(oldLeaseCel.entries, entryOwnsCel.renewTime),
+  after: `variables.isSmall ? ${stampsOf(newLeaseCel.entries, entryOwnsCel.renewTime)} : []`,
   created: `(${isWholeSecondTimeCel(creationTime)}) ? [timestamp(${creationTime})] : []`,
   ...timeVariables,
   isGuarded: all(isEarly, not(isInactiveAt('variables.now[0]'))),

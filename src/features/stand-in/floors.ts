@@ -5,47 +5,38 @@
  * policy get their namespace excluded. In both cases the team's patterns are ignored, and each of its policies is applied to all of its
  * locks, as far as the floor allows. That is less exact, but rejects nothing that the webhook would allow.
  */
-import { floorEnforcementForRule } from '../../policy/floor.ts';
-import { dropSubsumedPatterns, patternsWithTheirOverlaps } from '../../policy/overlaps.ts';
-import { isPatternSubsetOf, placeholderNameForPattern } from '../../policy/pattern.ts';
+import { floorEnforcementOf } from '../../policy/floor.ts';
+import { dropSubsumedPatterns, withOverlaps } from '../../policy/overlaps.ts';
+import { isPatternSubsetOf, placeholderNameFor } from '../../policy/pattern.ts';
 import type { Policy } from '../../policy/policy.ts';
-import {
-  standInCoverageOf,
-  groupLockNamePatternsByCoverage,
-  type EnforcedSettingsForNamePattern,
-} from './coverage.ts';
-import { mergeIntoMildestPolicy } from './mildest-policy.ts';
-import { toStandInSettings, defaultAndPerNameSettings } from './overrides.ts';
-import {
-  standInSettingsForLockName,
-  sortedUnion,
-  type StandInNamespaceCoverage,
-  type StandInSettings,
-} from './scope.ts';
+import { standInCoverageOf, groupPatterns, type SettingsForPattern } from './coverage.ts';
+import { mildestPolicyOf } from './mildest-policy.ts';
+import { toStandInSettings, settingsWithOverrides } from './overrides.ts';
+import { settingsForName, sortedUnion, type StandInCoverage, type StandInSettings } from './scope.ts';
 
 export const isClusterPolicy = ({ ref }: Policy): boolean => ref.kind === 'ClusterLockPolicy';
 
 /** The stand-in can only reject, so milder floors do not concern it. */
 function hasRejectingFloor({ spec: { floor } }: Policy): boolean {
-  return floor !== undefined && floorEnforcementForRule(floor, 'PrematureTakeover') === 'Deny';
+  return floor !== undefined && floorEnforcementOf(floor, 'PrematureTakeover') === 'Deny';
 }
 
 /**
  * The coverage if the name patterns of the namespace's LockPolicies are ignored. Null if it has no LockPolicy, or no lock that a floor
  * keeps protected.
  */
-export function standInCoverageAtFloor(
+export function coverageAtFloor(
   policies: readonly Policy[],
-  settingsAmong: (policies: readonly Policy[]) => EnforcedSettingsForNamePattern,
-): StandInNamespaceCoverage | null {
+  settingsAmong: (policies: readonly Policy[]) => SettingsForPattern,
+): StandInCoverage | null {
   const [cluster, team] = [
     policies.filter(isClusterPolicy),
     policies.filter((each) => !isClusterPolicy(each)),
   ];
   const floors = cluster.filter(hasRejectingFloor);
   if (team.length === 0 || floors.length === 0) return null;
-  const inherited = groupLockNamePatternsByCoverage(cluster, settingsAmong(cluster));
-  const relaxedFor = settingsAmong([...cluster, ...mergeIntoMildestPolicy(team)]);
+  const inherited = groupPatterns(cluster, settingsAmong(cluster));
+  const relaxedFor = settingsAmong([...cluster, ...mildestPolicyOf(team)]);
   const { held = [], outside = [] } = Object.groupBy(inherited.rejecting, ({ pattern }) =>
     isUnder(floors, pattern) ? 'held' : 'outside',
   );
@@ -68,7 +59,7 @@ export function standInCoverageAtFloor(
   return {
     names: dropSubsumedPatterns(held.map(({ pattern }) => pattern)).toSorted(),
     excludeNames: sortedUnion([inherited.excluded, inherited.unresolved, dropSubsumedPatterns(lost)]),
-    ...defaultAndPerNameSettings(inherited.guarded, [...held, ...relaxed]),
+    ...settingsWithOverrides(inherited.guarded, [...held, ...relaxed]),
   };
 }
 
@@ -76,9 +67,9 @@ export function standInCoverageAtFloor(
 const namesMax = 1_024;
 
 /** Whether `coverage` may be milder, for some lock under a floor, than `atFloor`, which is known to respect the floors. */
-export function coverageFallsBelowFloor(
-  coverage: StandInNamespaceCoverage | null,
-  atFloor: StandInNamespaceCoverage,
+export function fallsBelowFloor(
+  coverage: StandInCoverage | null,
+  atFloor: StandInCoverage,
   policies: readonly Policy[],
 ): boolean {
   if (coverage === null) return true;
@@ -86,23 +77,20 @@ export function coverageFallsBelowFloor(
   const exceptions = [...coverage.excludeNames, ...overriddenIn(coverage)];
   const named = floors.flatMap(({ spec }) => spec.match?.names ?? '*');
   const lists = [named, atFloor.names ?? [], overriddenIn(atFloor), exceptions];
-  const { patterns, leftOut } = patternsWithTheirOverlaps(lists, { overlaps: namesMax, steps: 200_000 });
+  const { patterns, leftOut } = withOverlaps(lists, { overlaps: namesMax, steps: 200_000 });
   const held = patterns.filter((pattern) => isUnder(floors, pattern));
   if (leftOut.length > 0 || held.length > namesMax) return true;
-  return held.map(placeholderNameForPattern).some((name) => {
-    const [least, actual] = [
-      standInSettingsForLockName(atFloor, name),
-      standInSettingsForLockName(coverage, name),
-    ];
+  return held.map(placeholderNameFor).some((name) => {
+    const [least, actual] = [settingsForName(atFloor, name), settingsForName(coverage, name)];
     return least !== null && (actual === null || isMilder(actual, least));
   });
 }
 
 function isUnder(floors: readonly Policy[], pattern: string): boolean {
-  return floors.some(({ scope }) => scope.nameRank(placeholderNameForPattern(pattern)) !== null);
+  return floors.some(({ scope }) => scope.nameRank(placeholderNameFor(pattern)) !== null);
 }
 
-function overriddenIn({ overrides = [] }: StandInNamespaceCoverage): readonly string[] {
+function overriddenIn({ overrides = [] }: StandInCoverage): readonly string[] {
   return overrides.flatMap(({ names }) => names);
 }
 

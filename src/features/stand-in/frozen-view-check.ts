@@ -5,25 +5,25 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { LeaderTask } from '../../election/leader-task.ts';
 import type { Term } from '../../election/term.ts';
-import type { CachedHeartbeatRenewTime } from '../../webhook/heartbeat/frozen-view.ts';
-import { isHeartbeatLeaseUnexpired } from '../../webhook/heartbeat/heartbeat-record.ts';
-import type { HeartbeatLeaseRenewer } from '../../webhook/heartbeat/heartbeat.ts';
+import type { SeenHeartbeat } from '../../webhook/heartbeat/frozen-view.ts';
+import { isHeartbeatLive } from '../../webhook/heartbeat/heartbeat-record.ts';
+import type { HeartbeatRenewer } from '../../webhook/heartbeat/heartbeat.ts';
 import type { StandInReconciler } from './reconciler.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import { Loop } from '../../runtime/loop.ts';
-import { fetchHeartbeatsSeenByApiServers } from '../../webhook/canary/canary-path.ts';
+import { fetchSeenHeartbeats } from '../../webhook/canary/canary-path.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../../webhook/replica/context.ts';
 import type { ApiServerProber } from '../../webhook/canary/prober.ts';
 import {
-  updateStaleLeaseCacheEvidence,
-  renewTimesInFrozenLeaseViews,
-  cacheEvidenceFromPreviousLeader,
-  isLeaseCacheEvidenceStable,
-  type StaleLeaseCacheEvidence,
+  nextCacheEvidence,
+  frozenViewsIn,
+  inheritedEvidenceOf,
+  isEvidenceStable,
+  type CacheEvidence,
 } from './cache-evidence.ts';
 
 interface Options extends PickDependencies<CommonDependencyKeys | 'nowMs', 'namespace'> {
-  readonly heartbeat: Pick<HeartbeatLeaseRenewer, 'record' | 'frozenViews' | 'foundFrozen'>;
+  readonly heartbeat: Pick<HeartbeatRenewer, 'record' | 'frozenViews' | 'foundFrozen'>;
   readonly standInKeeper: Pick<StandInReconciler, 'answersQuestion' | 'wake'>;
   readonly canary: Pick<ApiServerProber, 'addresses'>;
 }
@@ -41,13 +41,13 @@ const connections = { usual: 4, quiet: 2 };
 const remedy =
   'restart the API servers; until then, the stand-in protects nothing at such a server, and fences there go by outdated Leases';
 
-export class FrozenLeaseViewDetector implements LeaderTask {
+export class FrozenViewDetector implements LeaderTask {
   readonly #options: Options;
   /** Null unless this replica leads and the stand-in, which answers the checks, is installed. */
-  #sightings: StaleLeaseCacheEvidence | null = null;
+  #sightings: CacheEvidence | null = null;
   #dueAt = -Infinity;
   /** What the heartbeat had noted at the last look. */
-  #noted: readonly CachedHeartbeatRenewTime[] = [];
+  #noted: readonly SeenHeartbeat[] = [];
 
   constructor(options: Options) {
     this.#options = options;
@@ -55,7 +55,7 @@ export class FrozenLeaseViewDetector implements LeaderTask {
 
   /** Null unless this replica is checking. */
   get isFrozen(): boolean | null {
-    return this.#sightings && renewTimesInFrozenLeaseViews(this.#sightings).length > 0;
+    return this.#sightings && frozenViewsIn(this.#sightings).length > 0;
   }
 
   async run(term: Term): Promise<void> {
@@ -79,17 +79,17 @@ export class FrozenLeaseViewDetector implements LeaderTask {
       this.#forget();
       return tickMs;
     }
-    const before = (this.#sightings ??= cacheEvidenceFromPreviousLeader(this.#noted));
+    const before = (this.#sightings ??= inheritedEvidenceOf(this.#noted));
     const at = clock.monotonicMs();
     // While the heartbeat is not renewed, a frozen cache shows the same renewTime as a healthy one.
-    if (at < this.#dueAt || !isHeartbeatLeaseUnexpired(record, nowMs())) return tickMs;
-    const isQuiet = isLeaseCacheEvidenceStable(before) && before.suspects.length === 0;
+    if (at < this.#dueAt || !isHeartbeatLive(record, nowMs())) return tickMs;
+    const isQuiet = isEvidenceStable(before) && before.suspects.length === 0;
     const seen = await this.#ask(isQuiet ? connections.quiet : connections.usual, signal);
-    const after = updateStaleLeaseCacheEvidence(before, { at, stored: record.renewTime, seen });
+    const after = nextCacheEvidence(before, { at, stored: record.renewTime, seen });
     this.#sightings = after;
-    this.#log(renewTimesInFrozenLeaseViews(before), renewTimesInFrozenLeaseViews(after));
-    heartbeat.foundFrozen(renewTimesInFrozenLeaseViews(after));
-    this.#dueAt = at + (isLeaseCacheEvidenceStable(after) ? gapMs.settled : gapMs.inDoubt);
+    this.#log(frozenViewsIn(before), frozenViewsIn(after));
+    heartbeat.foundFrozen(frozenViewsIn(after));
+    this.#dueAt = at + (isEvidenceStable(after) ? gapMs.settled : gapMs.inDoubt);
     return tickMs;
   }
 
@@ -98,13 +98,13 @@ export class FrozenLeaseViewDetector implements LeaderTask {
     this.#options.heartbeat.foundFrozen(null);
   }
 
-  #ask(balanced: number, signal: AbortSignal): Promise<readonly CachedHeartbeatRenewTime[]> {
+  #ask(balanced: number, signal: AbortSignal): Promise<readonly SeenHeartbeat[]> {
     const { client, clock, config, canary } = this.#options;
     const addresses = [...canary.addresses, ...Array.from({ length: balanced }, () => null)];
-    return fetchHeartbeatsSeenByApiServers(client, addresses, { clock, namespace: config.namespace, signal });
+    return fetchSeenHeartbeats(client, addresses, { clock, namespace: config.namespace, signal });
   }
 
-  #log(before: readonly CachedHeartbeatRenewTime[], after: readonly CachedHeartbeatRenewTime[]): void {
+  #log(before: readonly SeenHeartbeat[], after: readonly SeenHeartbeat[]): void {
     const { logger } = this.#options;
     if (after.some((each) => !before.includes(each)))
       logger.warn({ seenHeartbeats: after, remedy }, 'an API server has a frozen view of Leases');

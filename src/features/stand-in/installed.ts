@@ -10,13 +10,13 @@ import {
   type AdmissionObject,
 } from '../../webhook/registration/admission-paths.ts';
 import { parseJson } from '../../core/locks/json.ts';
-import { standInAdmissionPolicyNames } from '../../webhook/replica/names.ts';
+import { standInPolicyNames } from '../../webhook/replica/names.ts';
 import { noOpStandInObjects } from './policies.ts';
-import type { StandInNamespaceCoverage, StandInScope, StandInSettings } from './scope.ts';
+import type { StandInCoverage, StandInScope, StandInSettings } from './scope.ts';
 
 /** In the no-op form that the manifests install. */
-export const standInTheftPolicyAndBinding = noOpStandInObjects.filter(
-  (object) => object.metadata?.name === standInAdmissionPolicyNames.locks,
+export const standInTheftObjects = noOpStandInObjects.filter(
+  (object) => object.metadata?.name === standInPolicyNames.locks,
 );
 
 const texts = z.array(z.string());
@@ -24,7 +24,7 @@ const texts = z.array(z.string());
 /**
  * Null if the objects reject nothing, or are not understood.
  *
- * @param objects as stored, for each of `standInTheftPolicyAndBinding`; null for one that does not exist
+ * @param objects as stored, for each of `standInTheftObjects`; null for one that does not exist
  */
 export function installedStandInScope(objects: readonly (AdmissionObject | null)[]): StandInScope | null {
   const found = objects.filter((each) => each !== null);
@@ -32,7 +32,7 @@ export function installedStandInScope(objects: readonly (AdmissionObject | null)
   const rejects =
     (policy.validations ?? []).length > 0 &&
     (binding.validationActions ?? []).includes('Deny') &&
-    binding.policyName === standInAdmissionPolicyNames.locks &&
+    binding.policyName === standInPolicyNames.locks &&
     (binding.paramRef?.name ?? '') !== '';
   if (!rejects) return null;
   const numbers = tableOf(policy, 'number', z.number());
@@ -40,7 +40,7 @@ export function installedStandInScope(objects: readonly (AdmissionObject | null)
   const overrides = tableOf(policy, 'overrides', z.array(texts));
   const settings = tableOf(policy, 'settings', z.array(texts));
 
-  const coverageOf = (number: number): StandInNamespaceCoverage | null => {
+  const coverageOf = (number: number): StandInCoverage | null => {
     const [index = '', included = '', excluded = ''] = names.get(String(number)) ?? [];
     if (!settings.has(index)) return null;
     return {

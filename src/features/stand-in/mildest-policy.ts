@@ -3,7 +3,7 @@
  * Pure.
  */
 import { policyFieldsWithTrait, type PolicyFieldWithTrait } from '../../policy/field-traits.ts';
-import type { ValuesSetByOnePolicy, Policy } from '../../policy/policy.ts';
+import type { PolicyLayer, Policy } from '../../policy/policy.ts';
 import { PolicyLockMatcher } from '../../policy/scope.ts';
 import { mergeExemptions } from './scope.ts';
 
@@ -21,7 +21,7 @@ export function policyAffectsStandIn({ spec, layer }: Policy): boolean {
 }
 
 /** The result has no floor, covers all locks, and relaxes each value as far as any of the policies does. Empty if there are none. */
-export function mergeIntoMildestPolicy(policies: readonly Policy[]): readonly Policy[] {
+export function mildestPolicyOf(policies: readonly Policy[]): readonly Policy[] {
   const layer = mildestLayer(policies);
   return policies
     .slice(0, 1)
@@ -29,11 +29,11 @@ export function mergeIntoMildestPolicy(policies: readonly Policy[]): readonly Po
 }
 
 /** The stand-in can only reject, so `Warn` also stands for `Audit`. */
-function mildestLayer(policies: readonly Policy[]): ValuesSetByOnePolicy {
-  const valuesOf = <F extends keyof ValuesSetByOnePolicy>(field: F) =>
+function mildestLayer(policies: readonly Policy[]): PolicyLayer {
+  const valuesOf = <F extends keyof PolicyLayer>(field: F) =>
     policies.map(({ layer }) => layer[field]).filter((value) => value != null);
   const [tolerances, exempt] = [valuesOf('tolerance'), valuesOf('exempt')];
-  const layer: ValuesSetByOnePolicy = {
+  const layer: PolicyLayer = {
     // Any `profile` will do: in a LockPolicy, each discards the per-rule enforcement that ClusterLockPolicies set.
     profile: valuesOf('profile')[0],
     tolerance: tolerances.length > 0 ? Math.max(...tolerances) : undefined,

@@ -2,9 +2,9 @@
 import type { ViolationReason } from '../../core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../core/settings.ts';
 import { patternSpecificity, compilePattern, patternsOverlap } from '../../policy/pattern.ts';
-import { mildestSettingsOf, type LockNameSettingsOverride, type StandInSettings } from './scope.ts';
+import { mildestSettingsOf, type StandInOverride, type StandInSettings } from './scope.ts';
 
-export interface LockNamePatternSettings {
+export interface PatternSettings {
   readonly pattern: string;
   readonly settings: Settings;
 }
@@ -21,10 +21,10 @@ interface StandInPattern {
  * `regions` has the exact settings of the patterns and their intersections, so each pattern gets the mildest settings of the regions for
  * which the stand-in would use it.
  */
-export function defaultAndPerNameSettings(
+export function settingsWithOverrides(
   patterns: readonly string[],
-  regions: readonly LockNamePatternSettings[],
-): StandInSettings & { readonly overrides?: readonly LockNameSettingsOverride[] } {
+  regions: readonly PatternSettings[],
+): StandInSettings & { readonly overrides?: readonly StandInOverride[] } {
   const entries = narrowestFirst(patterns, regions);
   const usual = entries.at(-1)?.settings ?? toStandInSettings(builtInDefaults);
   const overrides: { names: string[]; settings: StandInSettings }[] = [];
@@ -44,7 +44,7 @@ export function defaultAndPerNameSettings(
 
 function narrowestFirst(
   patterns: readonly string[],
-  regions: readonly LockNamePatternSettings[],
+  regions: readonly PatternSettings[],
 ): readonly StandInPattern[] {
   const intern = interner();
   const entries = patterns

@@ -1,7 +1,7 @@
 import { messageOf } from '../../runtime/errors.ts';
 import type { Logger } from '../../runtime/ports.ts';
 import type { Replica } from '../../webhook/feature.ts';
-import { FrozenLeaseViewDetector } from './frozen-view-check.ts';
+import { FrozenViewDetector } from './frozen-view-check.ts';
 import { StandInReconciler } from './reconciler.ts';
 
 export function addStandIn(replica: Replica): StandInReconciler {
@@ -14,7 +14,7 @@ export function addStandIn(replica: Replica): StandInReconciler {
     'Whether the admission policies of an API server see Leases that no longer change. Only the leader reports it.',
   );
   if (heartbeat !== null) {
-    const views = lead(new FrozenLeaseViewDetector({ ...context, heartbeat, standInKeeper, canary }));
+    const views = lead(new FrozenViewDetector({ ...context, heartbeat, standInKeeper, canary }));
     frozen.follow(() => (views.isFrozen === null ? null : Number(views.isFrozen)));
   }
   return standInKeeper;

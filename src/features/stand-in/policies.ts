@@ -17,8 +17,8 @@ import type {
 } from '../../kube-client/objects.ts';
 import { withSuspensionCheck } from '../../webhook/registration/suspension.ts';
 import type { SpecClauseId } from '../../core/decision.ts';
-import { controlPlaneDeleterUsers } from '../../core/identity.ts';
-import { violationReasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
+import { controlPlaneDeleters } from '../../core/identity.ts';
+import { reasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
 import {
   admissionBinding,
   admissionPolicy,
@@ -30,7 +30,7 @@ import {
 import {
   all,
   any,
-  isRequestForNameCel,
+  hasNameCel,
   isUpdateCel,
   celList,
   celString,
@@ -38,17 +38,17 @@ import {
   celVariablesOf,
 } from '../../webhook/registration/cel.ts';
 import { printableNameCel } from '../../webhook/registration/lease-cel.ts';
-import { standInMatchConditionCel, leaseSecondsLeftCel, standInCelVariables } from './expressions.ts';
+import { standInMatchCel, leaseSecondsLeftCel, standInCelVariables } from './expressions.ts';
 import {
-  cachedHeartbeatQueryValidation,
-  isCachedHeartbeatQueryCel,
-  unlessLeaseViewFrozenCel,
-  type CachedHeartbeatRenewTime,
+  heartbeatAnswerCel,
+  isHeartbeatQuestionCel,
+  unlessFrozenCel,
+  type SeenHeartbeat,
 } from '../../webhook/heartbeat/frozen-view.ts';
-import { scopeLookupCelVariables } from './tables.ts';
+import { scopeCelVariables } from './tables.ts';
 import type { StandInScope } from './scope.ts';
 import { heartbeatLeaseName } from '../../webhook/heartbeat/heartbeat-record.ts';
-import { standInAdmissionPolicyNames } from '../../webhook/replica/names.ts';
+import { standInPolicyNames } from '../../webhook/replica/names.ts';
 
 interface StandInOptions {
   readonly scope: StandInScope;
@@ -56,7 +56,7 @@ interface StandInOptions {
   /** lockwarden's own user. Only it may write the heartbeat. */
   readonly username: string;
   /** The heartbeat's renew times at which some cache is frozen. The stand-in rejects nothing at an API server that sees one of them. */
-  readonly frozenViews?: readonly CachedHeartbeatRenewTime[];
+  readonly frozenViews?: readonly SeenHeartbeat[];
 }
 
 /**
@@ -98,7 +98,7 @@ export function standInObjects(options: StandInOptions): readonly AdmissionObjec
  */
 function answering(policy: AdmissionPolicy, ownNamespace: string): AdmissionPolicy {
   const { spec = {} } = policy;
-  const answer = cachedHeartbeatQueryValidation(ownNamespace);
+  const answer = heartbeatAnswerCel(ownNamespace);
   const variables = [...(spec.variables ?? []), ...celVariablesOf(answer.variables)];
   const validations = [...(spec.validations ?? []), answer.validation];
   return { ...policy, spec: { ...spec, variables, validations } };
@@ -120,8 +120,8 @@ export function objectsValidateNothing(objects: readonly AdmissionObject[]): boo
 }
 
 function objectsWith(contents: Contents): readonly [AdmissionPolicy, ...AdmissionObject[]] {
-  const locks = admissionMetadataOf('switch', standInAdmissionPolicyNames.locks);
-  const heartbeat = admissionMetadataOf('switch', standInAdmissionPolicyNames.heartbeat);
+  const locks = admissionMetadataOf('switch', standInPolicyNames.locks);
+  const heartbeat = admissionMetadataOf('switch', standInPolicyNames.heartbeat);
   // A deletecollection is admitted once per object, without a request name, so DELETE cannot use `resourceNames`.
   const heartbeatRules = [
     { ...leases('CREATE', 'UPDATE'), resourceNames: [heartbeatLeaseName] },
@@ -136,12 +136,12 @@ function objectsWith(contents: Contents): readonly [AdmissionPolicy, ...Admissio
     }),
     admissionPolicy(heartbeat, { ...inertSpec(heartbeatRules), ...contents.heartbeat }),
     admissionBinding(locks, {
-      policyName: standInAdmissionPolicyNames.locks,
+      policyName: standInPolicyNames.locks,
       validationActions,
       ...contents.locksBinding,
     }),
     admissionBinding(heartbeat, {
-      policyName: standInAdmissionPolicyNames.heartbeat,
+      policyName: standInPolicyNames.heartbeat,
       validationActions,
       ...contents.heartbeatBinding,
     }),
@@ -157,11 +157,11 @@ function inertSpec(resourceRules: readonly ResourceRule[]): AdmissionPolicySpec 
 }
 
 function lockPolicy({ scope, ownNamespace, frozenViews = [] }: StandInOptions): AdmissionPolicySpec {
-  const forOthers = all(standInMatchConditionCel, ...unlessLeaseViewFrozenCel(frozenViews));
-  const expression = `request.namespace == ${celString(ownNamespace)} ? (${isCachedHeartbeatQueryCel}) : (${forOthers})`;
+  const forOthers = all(standInMatchCel, ...unlessFrozenCel(frozenViews));
+  const expression = `request.namespace == ${celString(ownNamespace)} ? (${isHeartbeatQuestionCel}) : (${forOthers})`;
   return {
     matchConditions: [{ name: 'may-be-refused', expression }],
-    variables: [...scopeLookupCelVariables(scope), ...celVariablesOf(standInCelVariables)],
+    variables: [...scopeCelVariables(scope), ...celVariablesOf(standInCelVariables)],
     validations: [
       keepsEvidence('strips', 'U7', 'StrippedTiming'),
       keepsEvidence('floods', 'U19', 'EvidenceTampered'),
@@ -171,7 +171,7 @@ function lockPolicy({ scope, ownNamespace, frozenViews = [] }: StandInOptions): 
         expression: not('variables.isRefused'),
         reason: 'Forbidden',
         message: "lockwarden is down, and the holder's lease has not expired",
-        messageExpression: `'lockwarden is down: ' + ${messageStart} + (variables.takes ? ${celString(violationReasonDescriptions.PrematureTakeover)} : ${celString(violationReasonDescriptions.ForeignRelease)}) + '; held by ' + ${printableNameCel('oldObject.spec.holderIdentity')} + '; free in at most ' + ${leaseSecondsLeftCel} + ' s; ' + (variables.takes ? ${messageEnd('U15 PrematureTakeover')} : ${messageEnd('U6 ForeignRelease')})`,
+        messageExpression: `'lockwarden is down: ' + ${messageStart} + (variables.takes ? ${celString(reasonDescriptions.PrematureTakeover)} : ${celString(reasonDescriptions.ForeignRelease)}) + '; held by ' + ${printableNameCel('oldObject.spec.holderIdentity')} + '; free in at most ' + ${leaseSecondsLeftCel} + ' s; ' + (variables.takes ? ${messageEnd('U15 PrematureTakeover')} : ${messageEnd('U6 ForeignRelease')})`,
       },
     ],
   };
@@ -186,8 +186,8 @@ function keepsEvidence(
   return {
     expression: not(all('variables.guardsEvidence', `variables.${variable}`)),
     reason: 'Forbidden',
-    message: violationReasonDescriptions[reason],
-    messageExpression: `${messageStart} + ${celString(`${violationReasonDescriptions[reason]}; `)} + ${messageEnd(`${clause} ${reason}`)}`,
+    message: reasonDescriptions[reason],
+    messageExpression: `${messageStart} + ${celString(`${reasonDescriptions[reason]}; `)} + ${messageEnd(`${clause} ${reason}`)}`,
   };
 }
 
@@ -219,14 +219,14 @@ const onlyLabels = all(
 
 function heartbeatPolicy(username: string): AdmissionPolicySpec {
   const isOwn = `request.userInfo.username == ${celString(username)}`;
-  const isSystem = `request.userInfo.username in ${celList(controlPlaneDeleterUsers)}`;
+  const isSystem = `request.userInfo.username in ${celList(controlPlaneDeleters)}`;
   return {
-    matchConditions: [{ name: 'the-guard-lease', expression: isRequestForNameCel(heartbeatLeaseName) }],
+    matchConditions: [{ name: 'the-guard-lease', expression: hasNameCel(heartbeatLeaseName) }],
     validations: [
       {
         expression: any(isOwn, all("request.operation == 'DELETE'", isSystem), onlyLabels),
         reason: 'Forbidden',
-        message: `${heartbeatLeaseName} says whether lockwarden is asked, and is for lockwarden alone; to remove lockwarden, delete the binding ${standInAdmissionPolicyNames.heartbeat} first`,
+        message: `${heartbeatLeaseName} says whether lockwarden is asked, and is for lockwarden alone; to remove lockwarden, delete the binding ${standInPolicyNames.heartbeat} first`,
       },
     ],
   };

@@ -8,30 +8,27 @@ import type { Term } from '../../election/term.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { defaultRequestTimeoutMs, type KubeClient } from '../../kube-client/client.ts';
-import { isKubeErrorOfKind, isPathNotServedError, KubeError } from '../../kube-client/errors.ts';
+import { isKubeError, isNotServed, KubeError } from '../../kube-client/errors.ts';
 import { ObjectReconciler } from '../../kube-client/object-reconciler.ts';
 import { Loop } from '../../runtime/loop.ts';
 import { untilAborted, type Logger, type Sleep } from '../../runtime/ports.ts';
 import { readOwnUsername } from '../../kube-client/own-user.ts';
 import { handlerForAnyChange, Watch } from '../../kube-client/watch.ts';
-import { driftedSpecFieldPaths } from '../../webhook/registration/webhook-drift.ts';
-import { leaderOnlyWriteOptions, type LeaderTask } from '../../election/leader-task.ts';
-import { leaseWatchAnchorObjects } from '../../webhook/registration/anchors.ts';
+import { specDrift } from '../../webhook/registration/webhook-drift.ts';
+import { leaderWriteOptions, type LeaderTask } from '../../election/leader-task.ts';
+import { anchorObjects } from '../../webhook/registration/anchors.ts';
 import {
   kindSlashNameOf,
   isAdmissionPolicy,
   admissionObjectPlaceOf,
   type AdmissionObject,
 } from '../../webhook/registration/admission-paths.ts';
-import {
-  answersCachedHeartbeatQuery,
-  type CachedHeartbeatRenewTime,
-} from '../../webhook/heartbeat/frozen-view.ts';
-import { installedStandInScope, standInTheftPolicyAndBinding } from './installed.ts';
+import { answersHeartbeatQuestion, type SeenHeartbeat } from '../../webhook/heartbeat/frozen-view.ts';
+import { installedStandInScope, standInTheftObjects } from './installed.ts';
 import { noOpStandInObjects, objectsValidateNothing, standInObjects } from './policies.ts';
 import type { StandInScope } from './scope.ts';
-import { standInScopeFromPolicies } from './scope-of-policies.ts';
-import { RateLimitedPolicyComputation } from '../../policy/derived.ts';
+import { standInScopeOf } from './scope-of-policies.ts';
+import { DerivedFromPolicies } from '../../policy/derived.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 
 interface StandInReconcilerOptions {
@@ -45,7 +42,7 @@ interface StandInReconcilerOptions {
   readonly controls: { readonly isTurnedOff: boolean };
   /** lockwarden's own user. If null, the reconciler looks it up and stores it here. */
   readonly identity: { username: string | null };
-  readonly heartbeat?: { readonly frozenViews: readonly CachedHeartbeatRenewTime[] } | null;
+  readonly heartbeat?: { readonly frozenViews: readonly SeenHeartbeat[] } | null;
   readonly client: KubeClient;
   readonly clock: Clock;
   readonly sleep: Sleep;
@@ -62,7 +59,7 @@ const slowRetryMs = 60_000;
 
 export class StandInReconciler implements LeaderTask {
   readonly #options: StandInReconcilerOptions;
-  readonly #scope: RateLimitedPolicyComputation<StandInScope>;
+  readonly #scope: DerivedFromPolicies<StandInScope>;
   readonly #kept = new Map<string, ObjectReconciler<AdmissionObject>>();
   #built: {
     readonly scope: StandInScope;
@@ -86,8 +83,8 @@ export class StandInReconciler implements LeaderTask {
 
   constructor(options: StandInReconcilerOptions, store: PolicyStore) {
     this.#options = options;
-    this.#scope = new RateLimitedPolicyComputation(store, options.clock, () =>
-      standInScopeFromPolicies(store, options.config.namespace),
+    this.#scope = new DerivedFromPolicies(store, options.clock, () =>
+      standInScopeOf(store, options.config.namespace),
     );
   }
 
@@ -145,7 +142,7 @@ export class StandInReconciler implements LeaderTask {
       onError: (error, retryInMs) => this.#failed(error, retryInMs),
       retryAfterMs: (error) => {
         // A policy change cannot fix a missing permission or API, so it triggers no retry.
-        if (isPathNotServedError(error) || isKubeErrorOfKind(error, 'forbidden')) return slowRetryMs;
+        if (isNotServed(error) || isKubeError(error, 'forbidden')) return slowRetryMs;
         return error instanceof KubeError ? error.retryAfterMs : 0;
       },
       sleep: this.#options.sleep,
@@ -177,7 +174,7 @@ export class StandInReconciler implements LeaderTask {
     } catch (error) {
       this.#installed = null;
       // Logged and not thrown, so that there is no backoff: the next change of a policy may fix the objects, and is written at once.
-      if (!isKubeErrorOfKind(error, 'invalid')) throw error;
+      if (!isKubeError(error, 'invalid')) throw error;
       this.#warn('switch not written', { reason: messageOf(error) });
       return slowRetryMs;
     }
@@ -189,7 +186,7 @@ export class StandInReconciler implements LeaderTask {
     this.#mayHaveChanged = false;
     try {
       this.#installed = await this.#readInstalled(term);
-      this.#watch(standInTheftPolicyAndBinding);
+      this.#watch(standInTheftObjects);
       return resyncMs;
     } catch (error) {
       this.#installed = null;
@@ -200,10 +197,10 @@ export class StandInReconciler implements LeaderTask {
 
   async #readInstalled({ signal }: Term): Promise<StandInScope | null> {
     const objects = await Promise.all(
-      standInTheftPolicyAndBinding.map((object) => this.#keptFor(object).read(signal)),
+      standInTheftObjects.map((object) => this.#keptFor(object).read(signal)),
     );
     this.#answers = objects.some(
-      (each) => each !== null && isAdmissionPolicy(each) && answersCachedHeartbeatQuery(each),
+      (each) => each !== null && isAdmissionPolicy(each) && answersHeartbeatQuestion(each),
     );
     return installedStandInScope(objects);
   }
@@ -230,7 +227,7 @@ export class StandInReconciler implements LeaderTask {
   async #keepAll(desired: readonly AdmissionObject[], term: Term): Promise<number> {
     const { isStandalone, logger } = this.#options;
     const inert = objectsValidateNothing(desired);
-    const conditions = { ...leaderOnlyWriteOptions(term), mayCreate: isStandalone && !inert };
+    const conditions = { ...leaderWriteOptions(term), mayCreate: isStandalone && !inert };
     const written: string[] = [];
     const missing: string[] = [];
     let waitMs = Infinity;
@@ -255,13 +252,13 @@ export class StandInReconciler implements LeaderTask {
    * stand-in, or later admission policies could see stale Leases.
    */
   async #createAnchors(term: Term): Promise<void> {
-    const conditions = { ...leaderOnlyWriteOptions(term), mayCreate: true };
-    for (const object of [...leaseWatchAnchorObjects('Validating'), ...leaseWatchAnchorObjects('Mutating')]) {
+    const conditions = { ...leaderWriteOptions(term), mayCreate: true };
+    for (const object of [...anchorObjects('Validating'), ...anchorObjects('Mutating')]) {
       try {
         await this.#keptFor(object).keep(object, conditions);
       } catch (error) {
         // Kubernetes before 1.36 has no MutatingAdmissionPolicies.
-        if (!isPathNotServedError(error)) throw error;
+        if (!isNotServed(error)) throw error;
       }
     }
   }
@@ -275,7 +272,7 @@ export class StandInReconciler implements LeaderTask {
       client,
       clock,
       place: admissionObjectPlaceOf(object),
-      drift: driftedSpecFieldPaths,
+      drift: specDrift,
     });
     this.#kept.set(key, kept);
     return kept;
@@ -304,8 +301,8 @@ export class StandInReconciler implements LeaderTask {
 
   #failed(error: unknown, retryInMs: number): void {
     const reason = messageOf(error);
-    if (isPathNotServedError(error)) this.#warn('switch not available', { reason: unservedReason });
-    else if (isKubeErrorOfKind(error, 'forbidden')) this.#warn('switch not written', { reason });
+    if (isNotServed(error)) this.#warn('switch not available', { reason: unservedReason });
+    else if (isKubeError(error, 'forbidden')) this.#warn('switch not written', { reason });
     else this.#options.logger.warn({ reason, retryInMs }, 'switch not written');
   }
 

@@ -4,24 +4,20 @@
  * that the webhook would allow.
  */
 import {
-  isExcludedOrOwnNamespace,
+  isExcludedOrOwn,
   istioPreemptibleLocks,
   isExcludedNamespace,
   excludedNamespaces,
 } from '../../policy/built-in.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
-import { placeholderNameForPattern } from '../../policy/pattern.ts';
+import { placeholderNameFor } from '../../policy/pattern.ts';
 import type { Policy } from '../../policy/policy.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import {
-  standInCoverageOf,
-  groupLockNamePatternsByCoverage,
-  type EnforcedSettingsForNamePattern,
-} from './coverage.ts';
-import { standInCoverageAtFloor, coverageFallsBelowFloor, isClusterPolicy } from './floors.ts';
-import { policyAffectsStandIn, mergeIntoMildestPolicy } from './mildest-policy.ts';
-import { sortedUnion, type StandInNamespaceCoverage, type StandInScope } from './scope.ts';
-import { fitScopeToObjectSizeLimit } from './tables.ts';
+import { standInCoverageOf, groupPatterns, type SettingsForPattern } from './coverage.ts';
+import { coverageAtFloor, fallsBelowFloor, isClusterPolicy } from './floors.ts';
+import { policyAffectsStandIn, mildestPolicyOf } from './mildest-policy.ts';
+import { sortedUnion, type StandInCoverage, type StandInScope } from './scope.ts';
+import { fitScope } from './tables.ts';
 
 /** Namespaces with built-in rules are listed even if the replica has not seen them. */
 const builtIn = [...excludedNamespaces, istioPreemptibleLocks.namespace];
@@ -30,7 +26,7 @@ const builtIn = [...excludedNamespaces, istioPreemptibleLocks.namespace];
 const unseen = '-';
 
 interface KeyedCoverage {
-  readonly coverage: StandInNamespaceCoverage | null;
+  readonly coverage: StandInCoverage | null;
   readonly key: string;
   /**
    * A simpler coverage that ignores the patterns of LockPolicies but respects the floors, in case the exact one does not fit into the
@@ -66,7 +62,7 @@ function coveragesIn(store: PolicyStore): Coverages {
   };
 }
 
-function keyed(wanted: StandInNamespaceCoverage | null, namespace: string): KeyedCoverage {
+function keyed(wanted: StandInCoverage | null, namespace: string): KeyedCoverage {
   const byPriority = namespace === istioPreemptibleLocks.namespace ? [istioPreemptibleLocks.pattern] : [];
   const coverage = wanted && { ...wanted, excludeNames: sortedUnion([wanted.excludeNames, byPriority]) };
   return { coverage, key: JSON.stringify(coverage) };
@@ -91,49 +87,42 @@ function coverageWithFloors(
   namespace: string,
   policies: readonly Policy[],
 ): KeyedCoverage {
-  const settingsAmong = (among: readonly Policy[]): EnforcedSettingsForNamePattern => {
+  const settingsAmong = (among: readonly Policy[]): SettingsForPattern => {
     const shared = new Map<string, EffectivePolicy>();
     return (pattern) => {
       // The real locks are not known here.
-      const lock = { kind: 'Lease', namespace, name: placeholderNameForPattern(pattern) } as const;
+      const lock = { kind: 'Lease', namespace, name: placeholderNameFor(pattern) } as const;
       const settings = store.resolveAmong(lock, among, shared)?.settings;
       return settings?.enforcement.PrematureTakeover === 'Deny' ? settings : undefined;
     };
   };
-  const extremes = [[], mergeIntoMildestPolicy(policies)].map(settingsAmong);
+  const extremes = [[], mildestPolicyOf(policies)].map(settingsAmong);
   const exact = keyed(
-    standInCoverageOf(groupLockNamePatternsByCoverage(policies, settingsAmong(policies)), extremes),
+    standInCoverageOf(groupPatterns(policies, settingsAmong(policies)), extremes),
     namespace,
   );
-  const atFloor = keyed(standInCoverageAtFloor(policies, settingsAmong), namespace);
+  const atFloor = keyed(coverageAtFloor(policies, settingsAmong), namespace);
   if (atFloor.coverage === null) return exact;
-  return coverageFallsBelowFloor(exact.coverage, atFloor.coverage, policies)
-    ? atFloor
-    : { ...exact, atFloor };
+  return fallsBelowFloor(exact.coverage, atFloor.coverage, policies) ? atFloor : { ...exact, atFloor };
 }
 
 /** The result is reduced until it fits into one admission policy. */
-export function standInScopeFromPolicies(store: PolicyStore, ownNamespace: string): StandInScope {
+export function standInScopeOf(store: PolicyStore, ownNamespace: string): StandInScope {
   const coverageIn = coveragesIn(store);
   const wanted = scopeOf(store, ownNamespace, coverageIn);
-  const fitted = fitScopeToObjectSizeLimit(wanted);
+  const fitted = fitScope(wanted);
   const intact = new Set(fitted.classes.map(({ coverage }) => coverage));
   const cut = new Set(
     wanted.classes.flatMap(({ coverage, namespaces }) => (intact.has(coverage) ? [] : namespaces)),
   );
   const reducedIn = (namespace: string) => (cut.has(namespace) ? coverageIn(namespace).atFloor : undefined);
   if (![...cut].some((namespace) => reducedIn(namespace) !== undefined)) return fitted;
-  return fitScopeToObjectSizeLimit(
-    scopeOf(store, ownNamespace, (namespace) => reducedIn(namespace) ?? coverageIn(namespace)),
-  );
+  return fitScope(scopeOf(store, ownNamespace, (namespace) => reducedIn(namespace) ?? coverageIn(namespace)));
 }
 
 function scopeOf(store: PolicyStore, ownNamespace: string, coverageIn: Coverages): StandInScope {
   const { coverage: others, key: otherKey } = coverageIn(unseen);
-  const classes = new Map<
-    string,
-    { readonly coverage: StandInNamespaceCoverage; readonly namespaces: string[] }
-  >();
+  const classes = new Map<string, { readonly coverage: StandInCoverage; readonly namespaces: string[] }>();
   const unguarded = new Set([ownNamespace]);
   for (const namespace of new Set([...builtIn, ...[...store.namespaces].sort()])) {
     if (namespace === ownNamespace) continue;
@@ -147,9 +136,7 @@ function scopeOf(store: PolicyStore, ownNamespace: string, coverageIn: Coverages
   }
   return {
     // If unlisted namespaces are not covered anyway, only lockwarden's own and those excluded by default stay listed.
-    unguarded: [...unguarded]
-      .filter((name) => others !== null || isExcludedOrOwnNamespace(name, ownNamespace))
-      .sort(),
+    unguarded: [...unguarded].filter((name) => others !== null || isExcludedOrOwn(name, ownNamespace)).sort(),
     others,
     classes: [...classes].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, each]) => each),
     leftOut: [],

@@ -14,21 +14,21 @@ export interface StandInSettings {
   readonly stamps: boolean;
 }
 
-export interface LockNameSettingsOverride {
+export interface StandInOverride {
   readonly names: readonly string[];
   readonly settings: StandInSettings;
 }
 
-export interface StandInNamespaceCoverage extends StandInSettings {
+export interface StandInCoverage extends StandInSettings {
   /** Patterns with `*`. Null covers all names. */
   readonly names: readonly string[] | null;
   readonly excludeNames: readonly string[];
   /** Replace the namespace's default settings for some lock names. The first match applies. */
-  readonly overrides?: readonly LockNameSettingsOverride[];
+  readonly overrides?: readonly StandInOverride[];
 }
 
-interface NamespacesWithSameCoverage {
-  readonly coverage: StandInNamespaceCoverage;
+interface CoverageGroup {
+  readonly coverage: StandInCoverage;
   readonly namespaces: readonly string[];
 }
 
@@ -37,8 +37,8 @@ export interface StandInScope {
   /** The excluded namespaces. */
   readonly unguarded: readonly string[];
   /** For all unlisted namespaces except those of OpenShift. Null if they are not covered. */
-  readonly others: StandInNamespaceCoverage | null;
-  readonly classes: readonly NamespacesWithSameCoverage[];
+  readonly others: StandInCoverage | null;
+  readonly classes: readonly CoverageGroup[];
   /**
    * The namespaces whose policies do not fit into the admission policy. The empty string stands for all unlisted ones; it is also the
    * namespace of cluster-wide policies.
@@ -49,7 +49,7 @@ export interface StandInScope {
 }
 
 /** Thousands of locks are looked up among thousands of namespaces. */
-const cache = new WeakMap<StandInScope, ReadonlyMap<string, StandInNamespaceCoverage | null>>();
+const cache = new WeakMap<StandInScope, ReadonlyMap<string, StandInCoverage | null>>();
 
 /** Null if the stand-in does not cover the lock. */
 export function standInSettingsFor(scope: StandInScope, lock: LockRef): StandInSettings | null {
@@ -59,13 +59,10 @@ export function standInSettingsFor(scope: StandInScope, lock: LockRef): StandInS
   const own = byNamespace.get(lock.namespace);
   const unlisted = lock.namespace.startsWith(openShiftNamespacePrefix) ? null : scope.others;
   const coverage = own === undefined ? unlisted : own;
-  return coverage && standInSettingsForLockName(coverage, lock.name);
+  return coverage && settingsForName(coverage, lock.name);
 }
 
-export function standInSettingsForLockName(
-  coverage: StandInNamespaceCoverage,
-  name: string,
-): StandInSettings | null {
+export function settingsForName(coverage: StandInCoverage, name: string): StandInSettings | null {
   const matches = (pattern: string): boolean => matchesPattern(pattern, name);
   if (unenforcedLockNames.some(matches) || coverage.excludeNames.some(matches)) return null;
   if (coverage.names?.some(matches) === false) return null;
@@ -98,12 +95,9 @@ export function sortedUnion(lists: readonly (readonly string[])[]): readonly str
 function coverageByNamespace({
   unguarded,
   classes,
-}: StandInScope): ReadonlyMap<string, StandInNamespaceCoverage | null> {
+}: StandInScope): ReadonlyMap<string, StandInCoverage | null> {
   const own = classes.flatMap(({ coverage, namespaces }) =>
     namespaces.map((name) => [name, coverage] as const),
   );
-  return new Map<string, StandInNamespaceCoverage | null>([
-    ...own,
-    ...unguarded.map((name) => [name, null] as const),
-  ]);
+  return new Map<string, StandInCoverage | null>([...own, ...unguarded.map((name) => [name, null] as const)]);
 }

@@ -7,14 +7,14 @@
  * INVARIANT: `installed.ts` reads these maps back, also those of earlier lockwarden versions.
  */
 import { apiServerUser } from '../../core/identity.ts';
-import { longhornServiceAccountName } from '../../core/succession.ts';
+import { longhornAccount } from '../../core/succession.ts';
 import { oldLeaseCel } from '../../webhook/registration/lease-cel.ts';
 import { unenforcedLockNames, openShiftNamespacePrefix } from '../../policy/built-in.ts';
 import { all, celList, celString, not, type Variable } from '../../webhook/registration/cel.ts';
 import {
   mildestSettingsOf,
-  type StandInNamespaceCoverage,
-  type LockNameSettingsOverride,
+  type StandInCoverage,
+  type StandInOverride,
   type StandInScope,
   type StandInSettings,
 } from './scope.ts';
@@ -31,11 +31,7 @@ const tablesMax = 1_200_000;
  * Reduces a scope until it fits into one admission policy. The namespaces with the largest settings go first, so that one tenant's policies
  * cannot push out those of others. Their locks all get the mildest of their settings; if that is not enough, they are excluded.
  */
-export function fitScopeToObjectSizeLimit({
-  unguarded,
-  others: wanted,
-  classes,
-}: StandInScope): StandInScope {
+export function fitScope({ unguarded, others: wanted, classes }: StandInScope): StandInScope {
   const listingSize = sizeOfNamespaces([...unguarded, ...classes.flatMap(({ namespaces }) => namespaces)]);
   const room = new Room(tablesMax - listingSize);
   // If unlisted namespaces are covered, space is reserved for naming every listed one: a namespace that does not fit must be listed as
@@ -77,7 +73,7 @@ class Room {
    * Reserves space for a coverage, or else for a smaller form in which all locks get its mildest settings. Returns the form that fits, or
    * null.
    */
-  admit(coverage: StandInNamespaceCoverage, extraSize: number): StandInNamespaceCoverage | null {
+  admit(coverage: StandInCoverage, extraSize: number): StandInCoverage | null {
     const [names, settings] = entriesOf(coverage);
     const added = [...new Set(settings)].filter((each) => !this.#storedSettings.has(each));
     const needed = sizeOf([...names, ...added]) + keySize * settings.length + extraSize;
@@ -95,9 +91,7 @@ class Room {
   }
 }
 
-function entriesOf(
-  coverage: StandInNamespaceCoverage,
-): [names: readonly string[], settings: readonly string[]] {
+function entriesOf(coverage: StandInCoverage): [names: readonly string[], settings: readonly string[]] {
   const { overrides = [] } = coverage;
   const names = [namesOf(coverage, 0), ...(overrides.length > 0 ? [overridesOf(overrides, () => 0)] : [])];
   return [names, [coverage, ...overrides.map(({ settings }) => settings)].map(settingsOf)];
@@ -107,7 +101,7 @@ function entriesOf(
  * `variables.names` gets the name patterns of the request's namespace (empty if that is not covered), and `variables.settings` the lock's
  * settings.
  */
-export function scopeLookupCelVariables({ unguarded, others, classes }: StandInScope): readonly Variable[] {
+export function scopeCelVariables({ unguarded, others, classes }: StandInScope): readonly Variable[] {
   const numbers = [
     ...unguarded.map((name) => entryOf(name)),
     ...classes.flatMap(({ namespaces }, index) => namespaces.map((name) => entryOf(name, index + 1))),
@@ -141,7 +135,7 @@ export function scopeLookupCelVariables({ unguarded, others, classes }: StandInS
   ];
 }
 
-export const takeoverToleranceMsCel = 'variables.isCovered ? int(variables.settings[0][0]) : 0';
+export const toleranceMsCel = 'variables.isCovered ? int(variables.settings[0][0]) : 0';
 
 const user = 'request.userInfo';
 const isNamedIn = (patterns: string): string => `request.name.matches('^(' + ${patterns} + ')$')`;
@@ -151,7 +145,7 @@ const isNamedIn = (patterns: string): string => `request.name.matches('^(' + ${p
  * can be recognised only by a holder of the form `HOST_UUID`.
  */
 const isLonghornShare = all(
-  `${user}.?username.orValue('') == 'system:serviceaccount:' + request.namespace + ${celString(`:${longhornServiceAccountName}`)}`,
+  `${user}.?username.orValue('') == 'system:serviceaccount:' + request.namespace + ${celString(`:${longhornAccount}`)}`,
   not(`${oldLeaseCel.holder}.matches('_[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$')`),
 );
 
@@ -172,13 +166,13 @@ export function enforcesRuleCel(rule: 'shortening' | 'stamps'): string {
 }
 
 /** A CEL list: the index of the default settings, a regular expression for the covered names, and one for the excluded names. */
-function namesOf({ names, excludeNames }: StandInNamespaceCoverage, settings: number): string {
+function namesOf({ names, excludeNames }: StandInCoverage, settings: number): string {
   return celList([String(settings), names === null ? '.*' : patternOf(names), patternOf(excludeNames)]);
 }
 
 /** A CEL list of pairs: the index of the settings, and a regular expression for their lock names. */
 function overridesOf(
-  overrides: readonly LockNameSettingsOverride[],
+  overrides: readonly StandInOverride[],
   indexOf: (settings: StandInSettings) => number,
 ): string {
   return `[${overrides.map(({ names, settings }) => celList([String(indexOf(settings)), patternOf(names)])).join(', ')}]`;

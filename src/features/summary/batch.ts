@@ -1,10 +1,10 @@
 /** Merges one replica's unsaved observations into the summary. Pure. */
-import { mergeOverlappingPeriods, clipPeriodsToBounds, type TimePeriod } from './coverage.ts';
-import { idleSummarySaveIntervalMs, type ReplicaProcessRun, type ReplicaActivitySummary } from './summary.ts';
-import { mergeActivitySummaryRows, type ActivitySummaryRows } from './rows.ts';
+import { mergePeriods, clipPeriods, type TimePeriod } from './coverage.ts';
+import { idleSaveIntervalMs, type ReplicaRun, type ActivitySummary } from './summary.ts';
+import { mergeSummaryRows, type SummaryRows } from './rows.ts';
 
-export interface UnsavedActivitySummaryBatch extends ActivitySummaryRows {
-  readonly run: ReplicaProcessRun;
+export interface SummaryBatch extends SummaryRows {
+  readonly run: ReplicaRun;
   readonly watched: readonly TimePeriod[];
   readonly suspended?: readonly TimePeriod[];
   /** When each other replica first and last published its state since this one last wrote the summary. */
@@ -24,15 +24,12 @@ const periodsMax = 500;
 const leavingMs = 10_000;
 
 /** Null if the summary already has the batch, because only the response to an earlier write was lost. */
-export function mergeBatchIntoActivitySummary(
-  summary: ReplicaActivitySummary,
-  batch: UnsavedActivitySummaryBatch,
-): ReplicaActivitySummary | null {
+export function mergeBatch(summary: ActivitySummary, batch: SummaryBatch): ActivitySummary | null {
   const known = summary.runs.find(({ id }) => id === batch.run.id);
   if (known !== undefined && known.batch >= batch.run.batch) return null;
   const own = { ...known, ...batch.run, fromMs: known?.fromMs ?? batch.run.fromMs };
   // Other replicas may have listed this run without its id, before it first wrote the summary.
-  const isOwn = (run: ReplicaProcessRun): boolean =>
+  const isOwn = (run: ReplicaRun): boolean =>
     run === known || (run.id === '' && run.replica === own.replica && run.fromMs >= own.fromMs - leavingMs);
   const runs = [...batch.peers]
     .reduce(withPeer, [...summary.runs.filter((run) => !isOwn(run)), own])
@@ -42,24 +39,21 @@ export function mergeBatchIntoActivitySummary(
   // to that run's end.
   const oldestMs = own.savedMs - keptMs;
   const forgotten = runs[runsMax];
-  const fromMs = Math.max(
-    oldestMs,
-    forgotten === undefined ? 0 : forgotten.aliveMs + 2 * idleSummarySaveIntervalMs,
-  );
-  const watched = clipPeriodsToBounds(
+  const fromMs = Math.max(oldestMs, forgotten === undefined ? 0 : forgotten.aliveMs + 2 * idleSaveIntervalMs);
+  const watched = clipPeriods(
     { fromMs, toMs: Infinity },
-    mergeOverlappingPeriods([...summary.watched, ...batch.watched]),
+    mergePeriods([...summary.watched, ...batch.watched]),
   );
-  const suspended = clipPeriodsToBounds({ fromMs, toMs: Infinity }, [
+  const suspended = clipPeriods({ fromMs, toMs: Infinity }, [
     ...(summary.suspended ?? []),
     ...(batch.suspended ?? []),
   ]);
   return {
     ...summary,
-    ...mergeActivitySummaryRows([summary, batch], oldestMs),
+    ...mergeSummaryRows([summary, batch], oldestMs),
     watched: watched.slice(-periodsMax),
     suspended: suspended.length > 0 ? suspended.slice(-periodsMax) : undefined,
-    runs: runs.slice(0, runsMax).filter(({ aliveMs }) => aliveMs + 2 * idleSummarySaveIntervalMs >= oldestMs),
+    runs: runs.slice(0, runsMax).filter(({ aliveMs }) => aliveMs + 2 * idleSaveIntervalMs >= oldestMs),
   };
 }
 
@@ -68,9 +62,9 @@ export function mergeBatchIntoActivitySummary(
  * its records exist only in its log.
  */
 function withPeer(
-  runs: readonly ReplicaProcessRun[],
+  runs: readonly ReplicaRun[],
   [replica, { fromMs, toMs }]: [string, TimePeriod],
-): readonly ReplicaProcessRun[] {
+): readonly ReplicaRun[] {
   const last = runs
     .filter((run) => run.replica === replica && run.fromMs <= toMs + leavingMs)
     .sort((a, b) => a.fromMs - b.fromMs)

@@ -21,36 +21,35 @@ const causes = {
   Unreadable: 'a line of the log may be a rejection, and cannot be read',
 } as const;
 
-export interface PeriodMissingFromReport extends TimePeriod {
+export interface CoverageGap extends TimePeriod {
   readonly cause: keyof typeof causes;
 }
 
 /** A report's period. INVARIANT: both lists are sorted, do not overlap, and together make up the period. */
-export interface ReportTimeCoverage extends TimePeriod {
+export interface TimeCoverage extends TimePeriod {
   readonly seen: readonly TimePeriod[];
-  readonly gaps: readonly PeriodMissingFromReport[];
+  readonly gaps: readonly CoverageGap[];
 }
 
 /**
  * `seen` may overlap and come in any order. A period in `lost` is a gap even where `seen` includes it, because each replica records only
  * the requests that it handled itself.
  */
-export function computeReportTimeCoverage(
+export function timeCoverageOf(
   asked: TimePeriod,
   seen: readonly TimePeriod[],
-  lost: readonly PeriodMissingFromReport[] = [],
-): ReportTimeCoverage {
-  const unseen: PeriodMissingFromReport[] = subtractPeriods([asked], seen).map((period) => ({
+  lost: readonly CoverageGap[] = [],
+): TimeCoverage {
+  const unseen: CoverageGap[] = subtractPeriods([asked], seen).map((period) => ({
     ...period,
     cause: 'NoRecord',
   }));
-  const gaps: PeriodMissingFromReport[] = [];
+  const gaps: CoverageGap[] = [];
   // A check in CI tolerates a short time without records, so unreadable lines and bypasses must not be labelled as merely that.
-  const lostBy = (cause: PeriodMissingFromReport['cause']) => lost.filter((gap) => gap.cause === cause);
+  const lostBy = (cause: CoverageGap['cause']) => lost.filter((gap) => gap.cause === cause);
   const inOrder = [...lostBy('Unreadable'), ...lostBy('Bypassed'), ...unseen, ...lost];
   for (const [cause, periods] of Map.groupBy(inOrder, (gap) => gap.cause))
-    for (const period of subtractPeriods(clipPeriodsToBounds(asked, periods), gaps))
-      gaps.push({ ...period, cause });
+    for (const period of subtractPeriods(clipPeriods(asked, periods), gaps)) gaps.push({ ...period, cause });
   gaps.sort((a, b) => a.fromMs - b.fromMs);
   return { fromMs: asked.fromMs, toMs: asked.toMs, seen: subtractPeriods([asked], gaps), gaps };
 }
@@ -59,19 +58,19 @@ export function computeReportTimeCoverage(
  * LIMIT: ten seconds, because other writes may have bypassed the webhook too since the last probe. Reports must mark the period as not
  * seen.
  */
-export function unverifiedPeriodBeforeBypass(atMs: number): TimePeriod {
+export function periodBeforeBypass(atMs: number): TimePeriod {
   return { fromMs: Math.max(0, atMs - 10_000), toMs: atMs };
 }
 
 /** Null if there are none. A report without `--since` covers this span. */
-export function smallestPeriodContainingAll(periods: readonly TimePeriod[]): TimePeriod | null {
-  const all = mergeOverlappingPeriods(periods);
+export function spanningPeriodOf(periods: readonly TimePeriod[]): TimePeriod | null {
+  const all = mergePeriods(periods);
   const [first, last] = [all[0], all.at(-1)];
   return first === undefined || last === undefined ? null : { fromMs: first.fromMs, toMs: last.toMs };
 }
 
 /** Sorts them, and also merges those that only touch. */
-export function mergeOverlappingPeriods(periods: readonly TimePeriod[]): readonly TimePeriod[] {
+export function mergePeriods(periods: readonly TimePeriod[]): readonly TimePeriod[] {
   const result: { fromMs: number; toMs: number }[] = [];
   for (const { fromMs, toMs } of periods.toSorted((a, b) => a.fromMs - b.fromMs)) {
     const last = result.at(-1);
@@ -81,11 +80,8 @@ export function mergeOverlappingPeriods(periods: readonly TimePeriod[]): readonl
   return result;
 }
 
-export function clipPeriodsToBounds(
-  bounds: TimePeriod,
-  periods: readonly TimePeriod[],
-): readonly TimePeriod[] {
-  return mergeOverlappingPeriods(periods)
+export function clipPeriods(bounds: TimePeriod, periods: readonly TimePeriod[]): readonly TimePeriod[] {
+  return mergePeriods(periods)
     .map(({ fromMs, toMs }) => ({
       fromMs: Math.max(fromMs, bounds.fromMs),
       toMs: Math.min(toMs, bounds.toMs),
@@ -97,10 +93,10 @@ export function subtractPeriods(
   periods: readonly TimePeriod[],
   holes: readonly TimePeriod[],
 ): readonly TimePeriod[] {
-  return mergeOverlappingPeriods(periods).flatMap((period) => {
+  return mergePeriods(periods).flatMap((period) => {
     const rest: TimePeriod[] = [];
     let { fromMs } = period;
-    for (const hole of clipPeriodsToBounds(period, holes)) {
+    for (const hole of clipPeriods(period, holes)) {
       if (fromMs < hole.fromMs) rest.push({ fromMs, toMs: hole.fromMs });
       fromMs = hole.toMs;
     }
@@ -108,34 +104,34 @@ export function subtractPeriods(
   });
 }
 
-export function totalLengthOfPeriodsMs(periods: readonly TimePeriod[]): number {
+export function totalLengthMs(periods: readonly TimePeriod[]): number {
   return periods.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0);
 }
 
 /** A check in CI may pass only if this holds. */
-export function isWholePeriodCovered({ seen, gaps }: ReportTimeCoverage): boolean {
+export function isFullyCovered({ seen, gaps }: TimeCoverage): boolean {
   return gaps.length === 0 && seen.length > 0;
 }
 
 type Times = Readonly<Record<'from' | 'to', string>>;
 
 /** The key `coverage` in JSON output. Times are RFC 3339. */
-interface ReportTimeCoverageJson extends Times {
+interface CoverageJson extends Times {
   readonly complete: boolean;
   readonly seenMs: number;
   readonly seen: readonly Times[];
-  readonly gaps: readonly (Times & Pick<ReportTimeCoverage['gaps'][number], 'cause'>)[];
+  readonly gaps: readonly (Times & Pick<TimeCoverage['gaps'][number], 'cause'>)[];
 }
 
-export function reportTimeCoverageAsJson(coverage: ReportTimeCoverage): ReportTimeCoverageJson {
+export function coverageAsJson(coverage: TimeCoverage): CoverageJson {
   const times = ({ fromMs, toMs }: TimePeriod) => ({
     from: new Date(fromMs).toISOString(),
     to: new Date(toMs).toISOString(),
   });
   return {
     ...times(coverage),
-    complete: isWholePeriodCovered(coverage),
-    seenMs: Math.round(totalLengthOfPeriodsMs(coverage.seen)),
+    complete: isFullyCovered(coverage),
+    seenMs: Math.round(totalLengthMs(coverage.seen)),
     seen: coverage.seen.map(times),
     gaps: coverage.gaps.map((gap) => ({ ...times(gap), cause: gap.cause })),
   };
@@ -145,15 +141,13 @@ export function reportTimeCoverageAsJson(coverage: ReportTimeCoverage): ReportTi
 const gapsShown = 3;
 
 /** One sentence, and an indented line for each of the longest gaps. */
-export function describeReportTimeCoverage(coverage: ReportTimeCoverage): readonly string[] {
+export function describeCoverage(coverage: TimeCoverage): readonly string[] {
   const { fromMs, toMs, seen, gaps } = coverage;
   const period = `the ${duration([coverage])} from ${formatRfc3339Seconds(fromMs)} to ${formatRfc3339Seconds(toMs)}`;
   if (seen.length === 0)
     return [fromMs < toMs ? `Seen: nothing of ${period}.` : 'Seen: no period, only single records.'];
   if (gaps.length === 0) return [`Seen: all of ${period}.`];
-  const longest = gaps
-    .toSorted((a, b) => totalLengthOfPeriodsMs([b]) - totalLengthOfPeriodsMs([a]))
-    .slice(0, gapsShown);
+  const longest = gaps.toSorted((a, b) => totalLengthMs([b]) - totalLengthMs([a])).slice(0, gapsShown);
   const rest = gaps.filter((gap) => !longest.includes(gap));
   return [
     `Seen: ${duration(seen)} of ${period}. Not seen:`,
@@ -166,5 +160,5 @@ export function describeReportTimeCoverage(coverage: ReportTimeCoverage): readon
 
 /** At least a second, because `0s` would read as no time at all. */
 function duration(periods: readonly TimePeriod[]): string {
-  return formatTimeSpan(Math.max(1_000, totalLengthOfPeriodsMs(periods)));
+  return formatTimeSpan(Math.max(1_000, totalLengthMs(periods)));
 }

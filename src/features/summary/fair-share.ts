@@ -1,16 +1,16 @@
 /** Trims the summary's rows to a byte limit, so that a flood from one tenant displaces only its own rows. Pure. */
 
-interface ActivitySummaryRowOwner {
+interface RowOwner {
   readonly namespace: string;
   readonly lock: string;
   readonly lastMs: number;
 }
 
 /** Namespaces share the space equally, and so do the locks within a namespace. Each lock keeps its newest rows. */
-export function trimRowsFairlyToByteLimit<Row>(
+export function trimFairly<Row>(
   rows: readonly Row[],
   bytesMax: number,
-  ownerOf: (row: Row) => ActivitySummaryRowOwner,
+  ownerOf: (row: Row) => RowOwner,
 ): Record<'kept' | 'dropped', Row[]> {
   const sized = rows
     .map((row) => ({ row, ...ownerOf(row), bytes: Buffer.byteLength(JSON.stringify(row)) + 1 }))

@@ -1,12 +1,9 @@
 import type { Replica } from '../../webhook/feature.ts';
-import { ActivitySummaryConfigMapWriter } from './writer.ts';
+import { SummaryWriter } from './writer.ts';
 
-export function addSummary(replica: Replica): ActivitySummaryConfigMapWriter {
+export function addSummary(replica: Replica): SummaryWriter {
   const { context, canary, roster } = replica;
-  const summary = replica.add(
-    'background',
-    new ActivitySummaryConfigMapWriter({ ...context, canary, roster }),
-  );
+  const summary = replica.add('background', new SummaryWriter({ ...context, canary, roster }));
   replica.onRecord(summary);
   return summary;
 }

@@ -1,21 +1,13 @@
 /** Merges the summary's rows (violations, holder changes and lost leaders) within their size limits. Pure. */
 import { parseLockRef } from '../../core/lock.ts';
-import { smallestPeriodContainingAll, mergeOverlappingPeriods, type TimePeriod } from './coverage.ts';
-import {
-  periodOfWriteCounts,
-  violationRowKeyOf,
-  type ReplicaActivitySummary,
-  type WriteCountsOverTime,
-} from './summary.ts';
-import { trimRowsFairlyToByteLimit } from './fair-share.ts';
-import { mergeTimeBucketedCounts } from './tally.ts';
+import { spanningPeriodOf, mergePeriods, type TimePeriod } from './coverage.ts';
+import { tallyPeriodOf, violationRowKeyOf, type ActivitySummary, type WriteTally } from './summary.ts';
+import { trimFairly } from './fair-share.ts';
+import { mergeTallies } from './tally.ts';
 
-export type ActivitySummaryRows = Pick<
-  ReplicaActivitySummary,
-  'violations' | 'changes' | 'incidents' | 'dropped'
->;
-type Incident = ActivitySummaryRows['incidents'][number];
-type Dropped = ActivitySummaryRows['dropped'][number];
+export type SummaryRows = Pick<ActivitySummary, 'violations' | 'changes' | 'incidents' | 'dropped'>;
+type Incident = SummaryRows['incidents'][number];
+type Dropped = SummaryRows['dropped'][number];
 
 /**
  * LIMIT: a ConfigMap can hold 1 MiB. These fit about 400 violations, 150 lost leaders and the holder changes of 300 namespaces. The other
@@ -35,32 +27,29 @@ const droppedMax = 200;
 const bypassPeriodsMax = 50;
 
 /** Forgets rows that ended before `horizonMs`. If a newer row does not fit, its namespace and period are noted in `dropped`. */
-export function mergeActivitySummaryRows(
-  parts: readonly ActivitySummaryRows[],
-  horizonMs = 0,
-): ActivitySummaryRows {
-  const all = <Key extends keyof ActivitySummaryRows>(key: Key) =>
-    parts.flatMap<ActivitySummaryRows[Key][number]>((part) => part[key]);
-  const violations = trimRowsFairlyToByteLimit(
+export function mergeSummaryRows(parts: readonly SummaryRows[], horizonMs = 0): SummaryRows {
+  const all = <Key extends keyof SummaryRows>(key: Key) =>
+    parts.flatMap<SummaryRows[Key][number]>((part) => part[key]);
+  const violations = trimFairly(
     addUp(all('violations'), ({ record }) => violationRowKeyOf(record), horizonMs),
     bytesMax.violations,
     ({ record, tally }) => ({
       namespace: record.namespace,
       lock: record.name,
-      lastMs: periodOfWriteCounts(tally).toMs,
+      lastMs: tallyPeriodOf(tally).toMs,
     }),
   );
   // Dropped counts of changes need no note, because readers report them as lower bounds anyway.
-  const changes = trimRowsFairlyToByteLimit(
+  const changes = trimFairly(
     addUp(all('changes'), ({ namespace }) => namespace, horizonMs),
     bytesMax.changes,
-    ({ namespace, tally }) => ({ namespace, lock: '', lastMs: periodOfWriteCounts(tally).toMs }),
+    ({ namespace, tally }) => ({ namespace, lock: '', lastMs: tallyPeriodOf(tally).toMs }),
   );
   const incidents = lastIncidents(all('incidents').filter(({ atMs }) => atMs >= horizonMs));
   const dropped = [
     ...all('dropped').filter(({ toMs }) => toMs >= horizonMs),
     ...violations.dropped.map(({ record, tally }) =>
-      lossOf('violations', record.namespace, periodOfWriteCounts(tally)),
+      lossOf('violations', record.namespace, tallyPeriodOf(tally)),
     ),
     ...incidents.dropped.map(({ lock, atMs }) =>
       lossOf('incidents', parseLockRef(lock).namespace, { fromMs: atMs, toMs: atMs }),
@@ -74,14 +63,14 @@ export function mergeActivitySummaryRows(
   };
 }
 
-function addUp<Row extends { tally: WriteCountsOverTime }>(
+function addUp<Row extends { tally: WriteTally }>(
   rows: readonly Row[],
   keyOf: (row: Row) => string,
   horizonMs: number,
 ): readonly Row[] {
   return [...Map.groupBy(rows, keyOf).values()]
     .map((group) =>
-      group.reduce((first, next) => ({ ...first, tally: mergeTimeBucketedCounts(first.tally, next.tally) })),
+      group.reduce((first, next) => ({ ...first, tally: mergeTallies(first.tally, next.tally) })),
     )
     .map((row) => ({ ...row, tally: row.tally.filter(([, toMs]) => toMs >= horizonMs) }))
     .filter(({ tally }) => tally.length > 0);
@@ -90,7 +79,7 @@ function addUp<Row extends { tally: WriteCountsOverTime }>(
 function lastIncidents(incidents: readonly Incident[]): Record<'kept' | 'dropped', Incident[]> {
   const groups = Map.groupBy(incidents, ({ lock, isOrderly }) => `${lock} ${isOrderly}`);
   const ofLocks = [...groups.values()].map(withoutRepeats);
-  const { kept, dropped } = trimRowsFairlyToByteLimit(
+  const { kept, dropped } = trimFairly(
     ofLocks.flatMap((each) => each.slice(-incidentsPerLock)),
     bytesMax.incidents,
     ({ lock, atMs }) => ({ namespace: parseLockRef(lock).namespace, lock, lastMs: atMs }),
@@ -127,14 +116,14 @@ function joinDropped(dropped: readonly Dropped[]): Dropped[] {
   return [...groups.values()].flatMap((group) =>
     group[0]?.of === 'bypasses'
       ? joinBypasses(group)
-      : group.reduce((a, b) => ({ ...a, ...smallestPeriodContainingAll([a, b]) })),
+      : group.reduce((a, b) => ({ ...a, ...spanningPeriodOf([a, b]) })),
   );
 }
 
 /** Merges only the periods that overlap or are old, because lockwarden did see the writes between the others. */
 function joinBypasses(bypasses: readonly TimePeriod[]): Dropped[] {
-  const periods = mergeOverlappingPeriods(bypasses);
-  const older = smallestPeriodContainingAll(periods.slice(0, -bypassPeriodsMax));
+  const periods = mergePeriods(bypasses);
+  const older = spanningPeriodOf(periods.slice(0, -bypassPeriodsMax));
   const kept = older === null ? periods : [older, ...periods.slice(-bypassPeriodsMax)];
   return kept.map((period) => ({ of: 'bypasses', namespace: '', ...period }));
 }

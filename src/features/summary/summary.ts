@@ -8,20 +8,20 @@
  */
 import { z } from 'zod';
 import type { ConfigMap } from '../../kube-client/objects.ts';
-import type { ObjectApiLocation } from '../../kube-client/paths.ts';
+import type { ObjectLocation } from '../../kube-client/paths.ts';
 import { configMaps } from '../../kube-client/resources.ts';
 import { parseJson, type JsonObject } from '../../core/locks/json.ts';
 import type { TimePeriod } from './coverage.ts';
 import { summaryConfigMapName } from '../../webhook/replica/names.ts';
 
-export const summaryConfigMapDataKey = 'summary.json';
+export const summaryDataKey = 'summary.json';
 
-export function summaryConfigMapRef(namespace: string): ObjectApiLocation<ConfigMap> {
+export function summaryConfigMapRef(namespace: string): ObjectLocation<ConfigMap> {
   return { ...configMaps, namespace, name: summaryConfigMapName };
 }
 
 /** LIMIT: a replica saves this often even if it has nothing new, which extends the period that is known to have been watched. */
-export const idleSummarySaveIntervalMs = 300_000;
+export const idleSaveIntervalMs = 300_000;
 
 /** LIMIT: up to the year 9999, so that each time can be printed as a date. */
 const ms = z.number().min(0).max(253_402_300_799_000);
@@ -90,22 +90,22 @@ const summarySchema = z.looseObject({
   dropped: z.array(z.looseObject({ of: z.string(), namespace: z.string(), ...period })),
 });
 
-export type ReplicaActivitySummary = z.infer<typeof summarySchema>;
-export type ReplicaProcessRun = ReplicaActivitySummary['runs'][number];
-export type WriteCountsOverTime = z.infer<typeof tally>;
-export type WriteCountInPeriod = WriteCountsOverTime[number];
+export type ActivitySummary = z.infer<typeof summarySchema>;
+export type ReplicaRun = ActivitySummary['runs'][number];
+export type WriteTally = z.infer<typeof tally>;
+export type TallyBucket = WriteTally[number];
 
-export function periodOfWriteCounts(parts: WriteCountsOverTime): TimePeriod {
+export function tallyPeriodOf(parts: WriteTally): TimePeriod {
   return { fromMs: parts[0]?.[0] ?? 0, toMs: parts.at(-1)?.[1] ?? 0 };
 }
 
-export function emptyReplicaActivitySummary(): ReplicaActivitySummary {
+export function emptySummary(): ActivitySummary {
   return { watched: [], runs: [], violations: [], changes: [], incidents: [], dropped: [] };
 }
 
 /** Null if any part is damaged, because a summary that has lost its violations must not suggest that there were none. */
-export function parseReplicaActivitySummary(configMap: ConfigMap): ReplicaActivitySummary | null {
-  return summarySchema.safeParse(parseJson(configMap.data?.[summaryConfigMapDataKey] ?? '')).data ?? null;
+export function parseSummary(configMap: ConfigMap): ActivitySummary | null {
+  return summarySchema.safeParse(parseJson(configMap.data?.[summaryDataKey] ?? '')).data ?? null;
 }
 
 /** Equal if the same writer broke the same rules on the same lock, with the same outcome. */

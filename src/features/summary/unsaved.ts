@@ -1,17 +1,17 @@
 /** Buffers, in bounded memory, what a replica has seen since it last wrote the summary. Callers pass in all times. */
-import { unverifiedPeriodBeforeBypass, mergeOverlappingPeriods, type TimePeriod } from './coverage.ts';
+import { periodBeforeBypass, mergePeriods, type TimePeriod } from './coverage.ts';
 import type { RejectionRecord } from '../../webhook/log/record-schema.ts';
-import { emptyReplicaActivitySummary, violationRowKeyOf } from './summary.ts';
-import type { UnsavedActivitySummaryBatch } from './batch.ts';
-import { mergeActivitySummaryRows, type ActivitySummaryRows } from './rows.ts';
-import { mergeTimeBucketedCounts } from './tally.ts';
+import { emptySummary, violationRowKeyOf } from './summary.ts';
+import type { SummaryBatch } from './batch.ts';
+import { mergeSummaryRows, type SummaryRows } from './rows.ts';
+import { mergeTallies } from './tally.ts';
 
 /** LIMIT: the buffer is compacted after this many new rows. Sorting them takes a few milliseconds, and they take 3 MiB at most. */
 const freshMax = 500;
 /** LIMIT: no more than the summary can store. */
 const [periodsMax, peersMax] = [500, 200];
 
-type Incident = ActivitySummaryRows['incidents'][number];
+type Incident = SummaryRows['incidents'][number];
 
 /** The fields of a lost lock that the summary reads. It stores all others too. */
 export interface ObservedLoss {
@@ -19,15 +19,15 @@ export interface ObservedLoss {
   readonly facts: readonly unknown[];
 }
 
-export class UnsavedActivitySummaryBuffer {
+export class SummaryBuffer {
   /** Whether there is a violation, a lost leader or a bypass, which should be saved soon. */
   hasNews = false;
   /** The period that the records cover, in Unix milliseconds. */
   #fromMs: number;
   #toMs: number;
-  #rows: ActivitySummaryRows = emptyReplicaActivitySummary();
-  readonly #violations = new Map<string, ActivitySummaryRows['violations'][number]>();
-  readonly #changes = new Map<string, ActivitySummaryRows['changes'][number]>();
+  #rows: SummaryRows = emptySummary();
+  readonly #violations = new Map<string, SummaryRows['violations'][number]>();
+  readonly #changes = new Map<string, SummaryRows['changes'][number]>();
   readonly #incidents: Incident[] = [];
   readonly #watched: { fromMs: number; toMs: number }[] = [];
   #suspended: readonly TimePeriod[] = [];
@@ -44,14 +44,14 @@ export class UnsavedActivitySummaryBuffer {
     this.#toMs = Math.max(this.#toMs, atMs);
     const key = violationRowKeyOf(record);
     const row = this.#violations.get(key) ?? { record, tally: [] };
-    this.#violations.set(key, { ...row, tally: mergeTimeBucketedCounts(row.tally, [[atMs, atMs, 1]]) });
+    this.#violations.set(key, { ...row, tally: mergeTallies(row.tally, [[atMs, atMs, 1]]) });
     this.hasNews = true;
     this.#limit();
   }
 
   addChange(namespace: string, atMs: number): void {
     this.#toMs = Math.max(this.#toMs, atMs);
-    const tally = mergeTimeBucketedCounts(this.#changes.get(namespace)?.tally ?? [], [[atMs, atMs, 1]]);
+    const tally = mergeTallies(this.#changes.get(namespace)?.tally ?? [], [[atMs, atMs, 1]]);
     this.#changes.set(namespace, { namespace, tally });
     this.#limit();
   }
@@ -66,8 +66,8 @@ export class UnsavedActivitySummaryBuffer {
   }
 
   addBypass(atMs: number): void {
-    const dropped = [{ of: 'bypasses', namespace: '', ...unverifiedPeriodBeforeBypass(atMs) }];
-    this.#rows = mergeActivitySummaryRows([this.#rows, { ...emptyReplicaActivitySummary(), dropped }]);
+    const dropped = [{ of: 'bypasses', namespace: '', ...periodBeforeBypass(atMs) }];
+    this.#rows = mergeSummaryRows([this.#rows, { ...emptySummary(), dropped }]);
     this.hasNews = true;
   }
 
@@ -78,7 +78,7 @@ export class UnsavedActivitySummaryBuffer {
   }
 
   addSuspended(period: TimePeriod): void {
-    this.#suspended = mergeOverlappingPeriods([...this.#suspended, period]).slice(-periodsMax);
+    this.#suspended = mergePeriods([...this.#suspended, period]).slice(-periodsMax);
   }
 
   addPeer(replica: string, atMs: number): void {
@@ -91,7 +91,7 @@ export class UnsavedActivitySummaryBuffer {
    * Returns a batch that ends at `nowMs`. INVARIANT: each write in it lies within `period`, so that readers can tell which log lines the
    * summary already includes.
    */
-  close(nowMs: number): Omit<UnsavedActivitySummaryBatch, 'run'> & { readonly period: TimePeriod } {
+  close(nowMs: number): Omit<SummaryBatch, 'run'> & { readonly period: TimePeriod } {
     this.#compact();
     const period = { fromMs: this.#fromMs, toMs: Math.max(this.#toMs, nowMs) };
     return { ...this.#rows, watched: this.#watched, suspended: this.#suspended, peers: this.#peers, period };
@@ -108,7 +108,7 @@ export class UnsavedActivitySummaryBuffer {
       incidents: this.#incidents.splice(0),
       dropped: [],
     };
-    this.#rows = mergeActivitySummaryRows([this.#rows, fresh]);
+    this.#rows = mergeSummaryRows([this.#rows, fresh]);
     this.#violations.clear();
     this.#changes.clear();
   }

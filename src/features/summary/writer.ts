@@ -2,7 +2,7 @@
  * Saves what this replica has seen in the summary: soon after something notable, otherwise every few minutes, and at shutdown. Each write
  * is conditional on the resourceVersion, so replicas need no leader for this, and never overwrite each other's rows.
  */
-import { isKubeErrorOfKind } from '../../kube-client/errors.ts';
+import { isKubeError } from '../../kube-client/errors.ts';
 import type { ConfigMap } from '../../kube-client/objects.ts';
 import { sendObjectRequest, get } from '../../kube-client/requests.ts';
 import { Loop } from '../../runtime/loop.ts';
@@ -15,15 +15,15 @@ import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
 import type { ReplicaReport } from '../../webhook/replica/presence.ts';
 import { summaryConfigMapName } from '../../webhook/replica/names.ts';
 import {
-  emptyReplicaActivitySummary,
-  parseReplicaActivitySummary,
-  idleSummarySaveIntervalMs,
-  summaryConfigMapDataKey,
+  emptySummary,
+  parseSummary,
+  idleSaveIntervalMs,
+  summaryDataKey,
   summaryConfigMapRef,
 } from './summary.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../../webhook/replica/context.ts';
-import { mergeBatchIntoActivitySummary, type UnsavedActivitySummaryBatch } from './batch.ts';
-import { UnsavedActivitySummaryBuffer, type ObservedLoss } from './unsaved.ts';
+import { mergeBatch, type SummaryBatch } from './batch.ts';
+import { SummaryBuffer, type ObservedLoss } from './unsaved.ts';
 
 interface Options extends PickDependencies<
   CommonDependencyKeys | 'controls' | 'nowMs' | 'readiness',
@@ -46,16 +46,16 @@ const lastSaveMs = 3_000;
 
 const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'summary' };
 
-export class ActivitySummaryConfigMapWriter {
+export class SummaryWriter {
   readonly #options: Options;
   readonly #loop: Loop;
   readonly #earlySaves = new TokenBucket(earlySaves);
   readonly #stopping = new AbortController();
   /** The id of this run. Empty until `start` is called. */
   #id = '';
-  #unsaved: UnsavedActivitySummaryBuffer;
+  #unsaved: SummaryBuffer;
   /** The batch whose write is not confirmed. It is sent again unchanged, so that a duplicate can be recognized by its number. */
-  #sent: UnsavedActivitySummaryBatch | null = null;
+  #sent: SummaryBatch | null = null;
   #batches = 0;
   /** The last tick, if this replica was ready and called then. Otherwise null. */
   #watching: { readonly at: MonotonicMs; readonly serverMs: number } | null = null;
@@ -63,9 +63,9 @@ export class ActivitySummaryConfigMapWriter {
 
   constructor(options: Options) {
     this.#options = options;
-    this.#unsaved = new UnsavedActivitySummaryBuffer(this.#nowMs);
+    this.#unsaved = new SummaryBuffer(this.#nowMs);
     this.#loop = new Loop({
-      check: (signal) => this.#save(false, signal).then(() => idleSummarySaveIntervalMs),
+      check: (signal) => this.#save(false, signal).then(() => idleSaveIntervalMs),
       onError: (error) => this.#failed(error),
       retryMs,
       sleep: options.sleep,
@@ -74,7 +74,7 @@ export class ActivitySummaryConfigMapWriter {
 
   /** Call this once the API server's time is known, and before any admission request is answered. */
   start(): void {
-    this.#unsaved = new UnsavedActivitySummaryBuffer(this.#nowMs);
+    this.#unsaved = new SummaryBuffer(this.#nowMs);
     this.#id = `${this.#options.config.replicaName}@${this.#nowMs}`;
     this.#loop.start();
     void repeatUntilAborted(() => this.#tick(), tickMs, this.#options.sleep, this.#stopping.signal);
@@ -137,7 +137,7 @@ export class ActivitySummaryConfigMapWriter {
 
   /** First repeats the previous write, if that is unconfirmed. @throws KubeError */
   async #save(hasEnded: boolean, signal: AbortSignal): Promise<void> {
-    const store = (batch: UnsavedActivitySummaryBatch): Promise<void> =>
+    const store = (batch: SummaryBatch): Promise<void> =>
       retryOnConflict(() => this.#store(batch, signal), isRaced);
     if (this.#sent !== null) await store(this.#sent);
     this.#sent = this.#nextBatch(hasEnded);
@@ -145,11 +145,11 @@ export class ActivitySummaryConfigMapWriter {
     this.#sent = null;
   }
 
-  #nextBatch(hasEnded: boolean): UnsavedActivitySummaryBatch {
+  #nextBatch(hasEnded: boolean): SummaryBatch {
     const { replicaName: replica, logLevel } = this.#options.config;
     this.#observe();
     const { period, ...seen } = this.#unsaved.close(this.#watching?.serverMs ?? this.#nowMs);
-    this.#unsaved = new UnsavedActivitySummaryBuffer(period.toMs);
+    this.#unsaved = new SummaryBuffer(period.toMs);
     this.#wasWatchingAtSave = this.#watching !== null;
     this.#batches += 1;
     const isLogging = logLevel === 'info' || logLevel === 'debug';
@@ -158,17 +158,14 @@ export class ActivitySummaryConfigMapWriter {
     return { ...seen, run: { id: this.#id, replica, batch: this.#batches, ...times, ...state } };
   }
 
-  async #store(batch: UnsavedActivitySummaryBatch, signal: AbortSignal): Promise<void> {
+  async #store(batch: SummaryBatch, signal: AbortSignal): Promise<void> {
     const { client, config } = this.#options;
     const place = summaryConfigMapRef(config.namespace);
     const stored = await get(client, place, { signal });
     const object: ConfigMap = stored ?? { metadata: { name: summaryConfigMapName, labels } };
-    const summary = mergeBatchIntoActivitySummary(
-      parseReplicaActivitySummary(object) ?? emptyReplicaActivitySummary(),
-      batch,
-    );
+    const summary = mergeBatch(parseSummary(object) ?? emptySummary(), batch);
     if (summary === null) return;
-    const body = { ...object, data: { ...object.data, [summaryConfigMapDataKey]: JSON.stringify(summary) } };
+    const body = { ...object, data: { ...object.data, [summaryDataKey]: JSON.stringify(summary) } };
     await sendObjectRequest(client, place, { method: stored === null ? 'POST' : 'PUT', body, signal });
   }
 
@@ -178,5 +175,5 @@ export class ActivitySummaryConfigMapWriter {
 }
 
 function isRaced(error: unknown): boolean {
-  return isKubeErrorOfKind(error, 'conflict') || isKubeErrorOfKind(error, 'already-exists');
+  return isKubeError(error, 'conflict') || isKubeError(error, 'already-exists');
 }

@@ -9,7 +9,7 @@ import {
 } from './expressions.ts';
 
 /** The rejection message, or null if the request is allowed. Assumes that the policy's resource rules match. */
-export function admissionPolicyRejection({ spec = {} }: AdmissionPolicy, input: JsonObject): string | null {
+export function celRejectionOf({ spec = {} }: AdmissionPolicy, input: JsonObject): string | null {
   const variables: Record<string, unknown> = {};
   const scope = { ...jsonToCelVariables(input), variables };
   if (!meetsMatchConditions(spec, scope)) return null;

@@ -38,7 +38,7 @@ export const celEnvironment = new Environment({
   );
 
 /** The `authorizer` call that checks for a suspension. Offline there is no authorizer, so the variable `isSuspended` replaces it. */
-export const celSuspensionCheckPattern = /\[authorizer\.[^\]]*\]\.exists\(d, .*?contains\('[^']*'\)\)/gu;
+export const suspensionCheckPattern = /\[authorizer\.[^\]]*\]\.exists\(d, .*?contains\('[^']*'\)\)/gu;
 
 const programs = new Map<string, (variables: JsonObject) => unknown>();
 
@@ -46,7 +46,7 @@ const programs = new Map<string, (variables: JsonObject) => unknown>();
 export function evaluateCel(expression: string, variables: JsonObject): unknown {
   const program =
     programs.get(expression) ??
-    celEnvironment.parse(expression.replace(celSuspensionCheckPattern, 'isSuspended'));
+    celEnvironment.parse(expression.replace(suspensionCheckPattern, 'isSuspended'));
   programs.set(expression, program);
   return program({ isSuspended: false, ...variables });
 }

@@ -3,7 +3,7 @@ import type { Webhook } from '../../kube-client/objects.ts';
 import { annotationLockKinds, specLockKinds } from '../../core/lock.ts';
 import type { JsonObject } from '../../core/locks/json.ts';
 import { desiredWebhookConfiguration } from '../../webhook/registration/webhook-configuration.ts';
-import { groupNamespacesByWebhookSettings, nonElectionLeasesWithoutPolicy } from '../../policy/classes.ts';
+import { classifyNamespaces, ignoredLeases } from '../../policy/classes.ts';
 import { selectorMatches, type Labels } from '../../policy/selector.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { jsonToCelVariables, meetsMatchConditions } from './expressions.ts';
@@ -14,17 +14,17 @@ export function webhooksForPolicies(store: PolicyStore, ownNamespace: string): r
     address: { kind: 'service', namespace: ownNamespace, name: 'lockwarden', port: 443, path: '/validate' },
     caBundle: '',
     ownNamespace,
-    leases: { renewals: 'skip', ...groupNamespacesByWebhookSettings(store, specLockKinds, ownNamespace) },
+    leases: { renewals: 'skip', ...classifyNamespaces(store, specLockKinds, ownNamespace) },
     records: {
       renewals: 'skip',
-      ...groupNamespacesByWebhookSettings(store, annotationLockKinds, ownNamespace),
+      ...classifyNamespaces(store, annotationLockKinds, ownNamespace),
     },
-    notLocks: nonElectionLeasesWithoutPolicy(store),
+    notLocks: ignoredLeases(store),
   }).webhooks;
 }
 
 /** The `request` of an AdmissionReview. Only CEL match conditions read the undeclared fields. */
-export type SimulatedAdmissionRequest = JsonObject & {
+export type SimulatedRequest = JsonObject & {
   readonly operation: string;
   readonly resource: JsonObject & { readonly group: string; readonly resource: string };
 };
@@ -32,7 +32,7 @@ export type SimulatedAdmissionRequest = JsonObject & {
 /** `labels` are those of the request's namespace. */
 export function matchingWebhooks(
   webhooks: readonly Webhook[],
-  review: SimulatedAdmissionRequest,
+  review: SimulatedRequest,
   labels: Labels,
 ): Webhook[] {
   const { object, oldObject, ...request } = review;

@@ -2,7 +2,7 @@
  * The only place that validates the fields of an audit event. It never throws, because a log may contain anything.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/apis/audit/v1/types.go
  */
-import { requesterUserExtraKeys, type LockAdmissionRequest } from '../../core/locks/write.ts';
+import { requesterExtraKeys, type LockAdmissionRequest } from '../../core/locks/write.ts';
 import {
   asText,
   asStringList,
@@ -16,7 +16,7 @@ import type { LockObjectFields } from '../../core/locks/fields.ts';
 type User = LockAdmissionRequest['userInfo'];
 
 /** The fields that decide whether a command needs the event. */
-export interface ValidatedAuditRequest {
+export interface AuditRequest {
   readonly verb: string;
   readonly user: User;
   readonly objectRef: Readonly<
@@ -27,7 +27,7 @@ export interface ValidatedAuditRequest {
 }
 
 /** A string field that is missing or has the wrong type is empty. */
-export interface AuditEvent extends ValidatedAuditRequest {
+export interface AuditEvent extends AuditRequest {
   readonly level: string;
   readonly auditID: string;
   readonly stage: string;
@@ -35,26 +35,19 @@ export interface AuditEvent extends ValidatedAuditRequest {
   readonly impersonatedUser: User | null;
   readonly sourceIPs: readonly string[];
   readonly userAgent: string;
-  readonly requestObject: AuditRequestOrResponseBody | null;
-  readonly responseObject: AuditRequestOrResponseBody | null;
+  readonly requestObject: AuditBody | null;
+  readonly responseObject: AuditBody | null;
   readonly requestReceivedTimestamp: string;
   readonly stageTimestamp: string;
   readonly annotations: JsonObject;
 }
 
 /** Any object, a list, a patch, DeleteOptions or a Status. `readLock` validates locks later. */
-export type AuditRequestOrResponseBody = Unchecked<
-  LockObjectFields & Record<'items' | 'dryRun' | 'message', unknown>
->;
+export type AuditBody = Unchecked<LockObjectFields & Record<'items' | 'dryRun' | 'message', unknown>>;
 
-export type UnvalidatedAuditEvent = Unchecked<AuditEvent & Record<'kind' | 'apiVersion', string>>;
+export type RawAuditEvent = Unchecked<AuditEvent & Record<'kind' | 'apiVersion', string>>;
 
-export function validateAuditRequestFields({
-  verb,
-  user,
-  objectRef,
-  responseStatus,
-}: UnvalidatedAuditEvent): ValidatedAuditRequest {
+export function checkAuditRequest({ verb, user, objectRef, responseStatus }: RawAuditEvent): AuditRequest {
   const code = responseStatus?.code;
   return {
     verb: asText(verb),
@@ -73,10 +66,7 @@ export function validateAuditRequestFields({
   };
 }
 
-export function validateAuditEventFields(
-  event: UnvalidatedAuditEvent,
-  request = validateAuditRequestFields(event),
-): AuditEvent {
+export function checkAuditEvent(event: RawAuditEvent, request = checkAuditRequest(event)): AuditEvent {
   const { impersonatedUser, requestObject, responseObject } = event;
   return {
     level: asText(event.level),
@@ -101,6 +91,6 @@ export function validateAuditEventFields(
 function checkedUser({ username, groups, extra }: Unchecked<User>): User {
   const given = fieldsOf(extra);
   const lists: Record<string, readonly string[]> = {};
-  for (const key of requesterUserExtraKeys) if (key in given) lists[key] = asStringList(given[key]);
+  for (const key of requesterExtraKeys) if (key in given) lists[key] = asStringList(given[key]);
   return { username: asText(username), groups: asStringList(groups), extra: lists };
 }

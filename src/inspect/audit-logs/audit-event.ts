@@ -9,7 +9,7 @@ import type { AuditRequestFields } from './audit-line.ts';
 import { memoizeLast } from '../locks/last-result.ts';
 import type { AuditedRequest, ObservedLockWrite } from '../locks/seen-write.ts';
 import { metadataOf } from '../../core/locks/fields.ts';
-import type { AuditRequestOrResponseBody, AuditEvent, UnvalidatedAuditEvent } from './audit-check.ts';
+import type { AuditBody, AuditEvent, RawAuditEvent } from './audit-check.ts';
 
 /**
  * Why an audit event has no write to a lock that could be checked.
@@ -18,11 +18,11 @@ import type { AuditRequestOrResponseBody, AuditEvent, UnvalidatedAuditEvent } fr
  * - `unfinished`: the event is from a stage before ResponseComplete, which has its own event.
  * - `conflict`, `refusedByLockwarden`, `refusedByOthers`: the write failed.
  */
-type AuditEventSkipReason =
+type SkipReason =
   'notEvents' | 'other' | 'unfinished' | 'conflict' | 'refusedByLockwarden' | 'refusedByOthers';
 
 /** The audit level is too low, or the event was truncated. */
-interface WriteLoggedWithoutContent {
+interface UnseenWrite {
   readonly shows: 'nothing';
   /** For example `leases at Metadata`. */
   readonly loggedAs: string;
@@ -30,20 +30,20 @@ interface WriteLoggedWithoutContent {
   readonly lock: LockRef | null;
 }
 
-export type AuditLoggedLockWrite = ObservedLockWrite | WriteLoggedWithoutContent;
+export type AuditedWrite = ObservedLockWrite | UnseenWrite;
 
 type Content = Pick<ObservedLockWrite, 'shows' | 'object'>;
 
 const verbs: readonly string[] = ['create', 'update', 'patch', 'delete', 'deletecollection'];
 
 /** The items of an EventList may omit `kind` and `apiVersion`. */
-export function isAuditEvent({ kind, apiVersion, auditID, stage }: UnvalidatedAuditEvent): boolean {
+export function isAuditEvent({ kind, apiVersion, auditID, stage }: RawAuditEvent): boolean {
   if (kind === undefined) return auditID !== '' && asText(stage) !== '';
   return kind === 'Event' && asText(apiVersion).startsWith('audit.k8s.io/');
 }
 
-export function isAuditEventOfLockWrite(event: AuditEvent): boolean {
-  return lockKindOfAuditEvent(event) !== null && isWriteVerb(event.verb);
+export function isLockWriteEvent(event: AuditEvent): boolean {
+  return auditedKindOf(event) !== null && isWriteVerb(event.verb);
 }
 
 export function isWriteVerb(verb: string): boolean {
@@ -51,15 +51,15 @@ export function isWriteVerb(verb: string): boolean {
 }
 
 /** The API server leaves the objects out of an event that is too large. */
-export function isAuditEventTruncated(event: AuditEvent): boolean {
+export function isTruncated(event: AuditEvent): boolean {
   return event.annotations['audit.k8s.io/truncated'] === 'true';
 }
 
 /** The event must be in the API server's own format. */
-export const extractLockWritesFromAuditEvent = memoizeLast(writesOf);
+export const auditedWritesOf = memoizeLast(writesOf);
 
-function writesOf(event: AuditEvent): readonly AuditLoggedLockWrite[] | AuditEventSkipReason {
-  const kind = lockKindOfAuditEvent(event);
+function writesOf(event: AuditEvent): readonly AuditedWrite[] | SkipReason {
+  const kind = auditedKindOf(event);
   const { verb, stage, responseStatus, requestReceivedTimestamp, stageTimestamp } = event;
   if (kind === null || !verbs.includes(verb)) return 'other';
   if (stage !== 'ResponseComplete') return 'unfinished';
@@ -80,18 +80,18 @@ function writesOf(event: AuditEvent): readonly AuditLoggedLockWrite[] | AuditEve
   });
 }
 
-export function lockKindOfAuditEvent({ objectRef }: AuditEvent): LockKind | null {
-  return lockKindOfObjectRef(objectRef);
+export function auditedKindOf({ objectRef }: AuditEvent): LockKind | null {
+  return targetKindOf(objectRef);
 }
 
-export function lockKindOfObjectRef(
+export function targetKindOf(
   target: Pick<AuditRequestFields, 'apiGroup' | 'resource' | 'subresource'>,
 ): LockKind | null {
   const kind = kindOfResource(target.resource);
   return kind === null || target.subresource !== '' ? null : lockKindOf({ group: target.apiGroup, kind });
 }
 
-function failureOf(event: AuditEvent, status: number): AuditEventSkipReason {
+function failureOf(event: AuditEvent, status: number): SkipReason {
   if (status === 409 || status === 404) return 'conflict';
   const isOwn = /admission webhook "[^"]*lockwarden\.dev" denied/.test(event.responseStatus.message);
   return isOwn ? 'refusedByLockwarden' : 'refusedByOthers';
@@ -100,7 +100,7 @@ function failureOf(event: AuditEvent, status: number): AuditEventSkipReason {
 /** Without a usable object, describes the audit level instead. */
 function contentsOf(event: AuditEvent, kind: LockKind, isCreate: boolean): readonly Content[] | string {
   const { level } = event;
-  if (isAuditEventTruncated(event)) return 'truncated';
+  if (isTruncated(event)) return 'truncated';
   if (level === 'Request') return fromRequest(event, kind, isCreate) ?? level;
   if (level !== 'RequestResponse') return level;
   return fromResponse(event, kind) ?? fromRequest(event, kind, isCreate) ?? `${level} without the object`;
@@ -126,7 +126,7 @@ function fromResponse(event: AuditEvent, kind: LockKind): readonly Content[] | n
 }
 
 /** A log shipper may have removed or renamed the keys of the spec. */
-function hasLeaseSpec({ spec }: AuditRequestOrResponseBody): boolean {
+function hasLeaseSpec({ spec }: AuditBody): boolean {
   return (
     isObject(spec) &&
     Object.keys(spec).every((key) => key === 'strategy' || /^[a-z]+[A-Z][A-Za-z]*$/.test(key))
@@ -143,7 +143,7 @@ function fromRequest(event: AuditEvent, kind: LockKind, isCreate: boolean): read
   return hasDirectives(object) ? null : [{ shows: 'patch', object }];
 }
 
-function unseenWrite(event: AuditEvent, kind: LockKind, level: string): WriteLoggedWithoutContent {
+function unseenWrite(event: AuditEvent, kind: LockKind, level: string): UnseenWrite {
   const lock = lockOf(event, kind, null);
   const affectsLock = (event.verb !== 'create' || lock.name !== '') && !isDryRun(event);
   const loggedAs = `${event.objectRef.resource} at ${level}`;
@@ -170,7 +170,7 @@ function hasDirectives(value: unknown): boolean {
 }
 
 /** A DELETE only marks an object that has finalizers. */
-function isTerminating({ metadata }: AuditRequestOrResponseBody): boolean {
+function isTerminating({ metadata }: AuditBody): boolean {
   return asText(metadata?.deletionTimestamp) !== '' && asList(metadata?.finalizers).length > 0;
 }
 

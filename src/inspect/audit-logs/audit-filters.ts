@@ -1,10 +1,10 @@
 /** Selects the audit events that each command needs. Most lines are discarded without parsing their JSON. */
 import { lockKindPatterns } from '../../core/kind-names.ts';
 import { workloadKindOfResource } from '../../features/diagnosis/abandoned.ts';
-import { mayBeLeaderOnlyWrite } from '../../features/diagnosis/work/overlaps.ts';
-import { isWriteVerb, lockKindOfObjectRef } from './audit-event.ts';
+import { mayBeLeaderWork } from '../../features/diagnosis/work/overlaps.ts';
+import { isWriteVerb, targetKindOf } from './audit-event.ts';
 import type { AuditRequestFields } from './audit-line.ts';
-import type { ValidatedAuditRequest } from './audit-check.ts';
+import type { AuditRequest } from './audit-check.ts';
 
 export interface AuditEventFilter {
   /** False positives are allowed, but a matching event in any export format must return true. */
@@ -12,12 +12,7 @@ export interface AuditEventFilter {
   readonly matches: (request: AuditRequestFields) => boolean;
 }
 
-export function filterFieldsOfAuditRequest({
-  verb,
-  user,
-  objectRef,
-  responseStatus,
-}: ValidatedAuditRequest): AuditRequestFields {
+export function filterFieldsOf({ verb, user, objectRef, responseStatus }: AuditRequest): AuditRequestFields {
   const { apiGroup, resource, subresource } = objectRef;
   return { verb, username: user.username, apiGroup, resource, subresource, code: responseStatus.code ?? NaN };
 }
@@ -28,12 +23,12 @@ const lockResource = new RegExp(`"(?:${lockKindPatterns.resource})`);
 const podRemoval = /"(?:delete|eviction)/;
 
 /** Writes to locks, failed reads of locks, and deletions and evictions of pods. */
-export const lockWriteAndPodDeletionFilter: AuditEventFilter = {
+export const lockEventFilter: AuditEventFilter = {
   mayMatch: (line) => lockResource.test(line) || (line.includes('"pods') && podRemoval.test(line)),
   matches: (request) => {
     const { verb, resource, subresource, code } = request;
     if (resource === 'pods') return verb.startsWith('delete') || subresource === 'eviction';
-    return lockKindOfObjectRef(request) !== null && (isWriteVerb(verb) || code >= 400);
+    return targetKindOf(request) !== null && (isWriteVerb(verb) || code >= 400);
   },
 };
 
@@ -44,15 +39,15 @@ const serviceAccounts = 'system:serviceaccount:';
  * Adds the writes to workloads, and those of ServiceAccounts that may be a leader's work. They are slow to process, so only `diagnose` uses
  * this.
  */
-export const lockAndControllerWriteFilter: AuditEventFilter = {
+export const diagnosisFilter: AuditEventFilter = {
   mayMatch: (line) =>
-    lockWriteAndPodDeletionFilter.mayMatch(line) ||
+    lockEventFilter.mayMatch(line) ||
     (write.test(line) && (line.includes(serviceAccounts) || line.includes('"apps'))),
   matches: (request) => {
     const { verb, username, apiGroup, resource } = request;
-    const isWork = username.startsWith(serviceAccounts) && mayBeLeaderOnlyWrite(request);
+    const isWork = username.startsWith(serviceAccounts) && mayBeLeaderWork(request);
     const isWorkload = apiGroup === 'apps' && workloadKindOfResource(resource) !== null;
-    return lockWriteAndPodDeletionFilter.matches(request) || (isWriteVerb(verb) && (isWork || isWorkload));
+    return lockEventFilter.matches(request) || (isWriteVerb(verb) && (isWork || isWorkload));
   },
 };
 

@@ -1,6 +1,6 @@
 /** Converts audit events from the export formats of cloud providers and log tools to `audit.k8s.io/v1`. It never throws. */
 import { csvCellsOf } from '../../text/input/csv.ts';
-import { parseNumberOrNumericText } from '../../text/input/spellings.ts';
+import { parseLooseNumber } from '../../text/input/spellings.ts';
 import {
   asList,
   asText,
@@ -11,10 +11,10 @@ import {
   type Unchecked,
 } from '../../core/locks/json.ts';
 import { isAuditEvent } from './audit-event.ts';
-import type { AuditRequestOrResponseBody, AuditEvent, UnvalidatedAuditEvent } from './audit-check.ts';
+import type { AuditBody, AuditEvent, RawAuditEvent } from './audit-check.ts';
 
 /** Takes a single event, or the rows of a query result. Null if it is neither. */
-export function auditEventsFromExportedJson(value: JsonObject): readonly UnvalidatedAuditEvent[] | null {
+export function exportedEventsOf(value: JsonObject): readonly RawAuditEvent[] | null {
   if (isAuditEvent(value)) return [value];
   const event = fromRow(value) ?? fromGoogle(value) ?? fromRecording(value);
   return event === null ? fromTable(value) : [event];
@@ -59,13 +59,13 @@ function namesEvents(columns: readonly string[]): boolean {
 }
 
 /** Converts a row of a table such as Azure's AKSAudit. */
-function fromRow(row: UnvalidatedAuditEvent): UnvalidatedAuditEvent | null {
+function fromRow(row: RawAuditEvent): RawAuditEvent | null {
   if (row.kind !== undefined || !namesEvents(Object.keys(row))) return null;
   const cells = Object.entries(row).map(([column, cell]) => [fieldOf(column) ?? column, cell] as const);
   return Object.fromEntries(cells);
 }
 
-function rowOf(columns: readonly string[], cells: readonly unknown[]): UnvalidatedAuditEvent {
+function rowOf(columns: readonly string[], cells: readonly unknown[]): RawAuditEvent {
   return Object.fromEntries(columns.map((column, index) => [fieldOf(column) ?? column, cells[index]]));
 }
 
@@ -73,19 +73,17 @@ function rowOf(columns: readonly string[], cells: readonly unknown[]): Unvalidat
  * Converts a query result of Azure Monitor.
  * SOURCE: https://learn.microsoft.com/azure/azure-monitor/logs/api/response-format
  */
-function fromTable(
-  table: Unchecked<Record<'columns' | 'rows', unknown>>,
-): readonly UnvalidatedAuditEvent[] | null {
+function fromTable(table: Unchecked<Record<'columns' | 'rows', unknown>>): readonly RawAuditEvent[] | null {
   const columns = asList(table.columns).map((column) => stringFieldsOf(column, ['name']).name);
   if (!namesEvents(columns)) return null;
   return asList(table.rows).map((cells) => rowOf(columns, asList(cells)));
 }
 
 /** Returns null if the line has another number of cells than the header. */
-export type CsvAuditRowParser = (line: string) => UnvalidatedAuditEvent | null;
+export type CsvRowParser = (line: string) => RawAuditEvent | null;
 
 /** Null if the line is not the header of a table of audit events. */
-export function csvAuditRowParserForHeader(header: string): CsvAuditRowParser | null {
+export function csvRowParser(header: string): CsvRowParser | null {
   if (!/audit.?id/i.test(header)) return null;
   const separator = [',', ';', '\t'].find((each) => namesEvents(csvCellsOf(header, each)));
   if (separator === undefined) return null;
@@ -97,7 +95,7 @@ export function csvAuditRowParserForHeader(header: string): CsvAuditRowParser | 
 }
 
 /** Marks events from Google Cloud Logging, so that reports can say what GKE's logs lack. */
-export const apiVersionOfGkeAuditEvents = 'google.cloud.audit';
+export const gkeApiVersion = 'google.cloud.audit';
 
 /**
  * Google Cloud Logging records gRPC codes instead of HTTP statuses.
@@ -123,21 +121,21 @@ interface GoogleEntry {
     readonly status: { readonly code: number; readonly message: string };
     readonly authenticationInfo: { readonly principalEmail: string };
     readonly requestMetadata: { readonly callerIp: string; readonly callerSuppliedUserAgent: string };
-    readonly request: AuditRequestOrResponseBody;
-    readonly response: AuditRequestOrResponseBody;
+    readonly request: AuditBody;
+    readonly response: AuditBody;
   };
 }
 
-function fromGoogle(entry: Unchecked<GoogleEntry>): UnvalidatedAuditEvent | null {
+function fromGoogle(entry: Unchecked<GoogleEntry>): RawAuditEvent | null {
   const payload = entry.protoPayload;
   if (payload?.serviceName !== 'k8s.io') return null;
   const [, group, namespace, resource, name, subresource] =
     googleResource.exec(asText(payload.resourceName)) ?? [];
   const verb = asText(payload.methodName).split('.').at(-1);
-  const status = statusByGrpcCode[parseNumberOrNumericText(payload.status?.code) ?? 0] ?? 500;
+  const status = statusByGrpcCode[parseLooseNumber(payload.status?.code) ?? 0] ?? 500;
   const isUnfinished = entry.operation?.first === true && entry.operation.last !== true;
   return {
-    apiVersion: apiVersionOfGkeAuditEvents,
+    apiVersion: gkeApiVersion,
     auditID: asText(entry.operation?.id) || asText(entry.insertId),
     stage: isUnfinished ? 'ResponseStarted' : 'ResponseComplete',
     verb,
@@ -158,9 +156,9 @@ function fromGoogle(entry: Unchecked<GoogleEntry>): UnvalidatedAuditEvent | null
 /** One API request in the compact format of the test fixtures, which record the traffic of real leader-election clients. */
 type Recording = Pick<AuditEvent, 'objectRef'> &
   Record<'at' | 'done' | 'uri' | 'code', unknown> &
-  Record<'request' | 'response', AuditRequestOrResponseBody>;
+  Record<'request' | 'response', AuditBody>;
 
-function fromRecording(value: Unchecked<Recording>): UnvalidatedAuditEvent | null {
+function fromRecording(value: Unchecked<Recording>): RawAuditEvent | null {
   const { objectRef, uri, code, request, response, ...rest } = value;
   const [arrived, done] = [asText(value.at), asText(value.done)];
   if ('kind' in value || arrived === '' || done === '' || !isObject(objectRef)) return null;

@@ -6,30 +6,25 @@ import { asText } from '../../core/locks/json.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { podNameKey, podUidKey } from '../../core/locks/write.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
-import { isNodeOrApiServerLease } from '../../features/diagnosis/elections.ts';
+import { isSystemLease } from '../../features/diagnosis/elections.ts';
 import {
-  classifyNonHolderFieldManager,
-  type ClientInAuditLog,
+  classifyManager,
+  type AuditedClient,
   type PodBoundToToken,
   type LockWriteEvent,
 } from '../../features/history/event.ts';
-import {
-  applyWriteToLeadershipHistory,
-  emptyLeadershipHistory,
-  termsOfPossibleLeaders,
-  type LockLeadershipHistory,
-} from '../../features/history/history.ts';
+import { nextHistory, emptyHistory, leadingTerms, type TermHistory } from '../../features/history/history.ts';
 import type { LeadershipTerm } from '../../features/history/term.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import type { AuditEvent } from './audit-check.ts';
-import { extractLockWritesFromAuditEvent, type AuditLoggedLockWrite } from './audit-event.ts';
-import { lockStateAfterWrite, type KnownLockState } from '../locks/seen-write.ts';
+import { auditedWritesOf, type AuditedWrite } from './audit-event.ts';
+import { stateAfterWrite, type KnownLockState } from '../locks/seen-write.ts';
 
-interface LockHistoryFromAuditLog {
+interface FollowedLock {
   readonly lock: LockRef;
   /** `lease/NAMESPACE/NAME` */
   readonly key: string;
-  history: LockLeadershipHistory;
+  history: TermHistory;
   /** The latest terms that have ended, oldest first. */
   past: readonly LeadershipTerm[];
   /** Needed because the log may show only the changes of a patch. */
@@ -37,8 +32,8 @@ interface LockHistoryFromAuditLog {
 }
 
 /** The history already includes the write. */
-interface AuditedWriteWithLockHistory {
-  readonly followed: LockHistoryFromAuditLog;
+interface HistoryStep {
+  readonly followed: FollowedLock;
   readonly write: LockWriteEvent;
 }
 
@@ -47,53 +42,53 @@ const [locksMax, pastMax] = [20_000, 32];
 /** LIMIT: a longer write counts as slow, because a healthy API server needs a few milliseconds. */
 const promptMs = 100;
 
-export class AuditLogLockHistories {
-  readonly #locks = new Map<string, LockHistoryFromAuditLog>();
-  #last: { readonly event: AuditEvent; readonly steps: readonly AuditedWriteWithLockHistory[] } | null = null;
+export class AuditHistories {
+  readonly #locks = new Map<string, FollowedLock>();
+  #last: { readonly event: AuditEvent; readonly steps: readonly HistoryStep[] } | null = null;
 
-  get(key: string): LockHistoryFromAuditLog | undefined {
+  get(key: string): FollowedLock | undefined {
     return this.#locks.get(key);
   }
 
-  all(): Iterable<LockHistoryFromAuditLog> {
+  all(): Iterable<FollowedLock> {
     return this.#locks.values();
   }
 
   /** Oldest first, including the current term. */
   termsOf(key: string): readonly LeadershipTerm[] {
-    const { past = [], history = emptyLeadershipHistory } = this.#locks.get(key) ?? {};
-    return [...past, ...termsOfPossibleLeaders(history)];
+    const { past = [], history = emptyHistory } = this.#locks.get(key) ?? {};
+    return [...past, ...leadingTerms(history)];
   }
 
   /** An event that is passed twice in a row is added once, because several callers share these histories. */
-  read(event: AuditEvent): readonly AuditedWriteWithLockHistory[] {
+  read(event: AuditEvent): readonly HistoryStep[] {
     if (event === this.#last?.event) return this.#last.steps;
-    const writes = extractLockWritesFromAuditEvent(event);
+    const writes = auditedWritesOf(event);
     const added = typeof writes === 'string' ? [] : writes.map((each) => this.#add(event, each));
     const steps = added.filter((step) => step !== null);
     this.#last = { event, steps };
     return steps;
   }
 
-  #add(event: AuditEvent, logged: AuditLoggedLockWrite): AuditedWriteWithLockHistory | null {
+  #add(event: AuditEvent, logged: AuditedWrite): HistoryStep | null {
     const { lock } = logged;
-    if (lock === null || lock.name === '' || isNodeOrApiServerLease(lock)) return null;
+    if (lock === null || lock.name === '' || isSystemLease(lock)) return null;
     if (logged.shows !== 'nothing' && logged.request?.dryRun === true) return null;
     const key = describeLock(lock);
     const followed = this.#locks.get(key) ?? {
       lock,
       key,
-      history: emptyLeadershipHistory,
+      history: emptyHistory,
       past: [],
       state: null,
     };
-    const state = logged.shows === 'nothing' ? null : lockStateAfterWrite(logged, followed.state);
+    const state = logged.shows === 'nothing' ? null : stateAfterWrite(logged, followed.state);
     // Only the leader annotation shows that a ConfigMap or Endpoints object is a lock.
     if (lock.kind !== 'Lease' && !this.#locks.has(key) && lockRecordOf(state?.state ?? null) === null)
       return null;
     const write = writeEventOf(event, logged, followed.state, state);
     followed.state = state;
-    followed.history = applyWriteToLeadershipHistory(followed.history, write);
+    followed.history = nextHistory(followed.history, write);
     for (const { from } of followed.history.changes)
       if (from.endedMs !== Infinity) followed.past = [...followed.past, from].slice(-pastMax);
     setInLruMap(this.#locks, followed.key, followed, locksMax);
@@ -103,15 +98,15 @@ export class AuditLogLockHistories {
 
 function writeEventOf(
   event: AuditEvent,
-  logged: AuditLoggedLockWrite,
+  logged: AuditedWrite,
   before: KnownLockState | null,
   after: KnownLockState | null,
 ): LockWriteEvent {
   const { verb } = event;
   const isShown = logged.shows !== 'nothing';
-  const client = clientOfAuditEvent(event);
+  const client = auditedClientOf(event);
   // lockwarden patches a lock only to release it, so the effect is known even without the object.
-  const isRelease = verb === 'patch' && classifyNonHolderFieldManager(client.agent) === 'lockwarden';
+  const isRelease = verb === 'patch' && classifyManager(client.agent) === 'lockwarden';
   const record =
     after === null && !isRelease ? null : (lockRecordOf(after?.state ?? null) ?? emptyLockRecord);
   const basedOn = isShown ? (logged.request?.basedOn ?? '') : '';
@@ -138,12 +133,12 @@ function writeEventOf(
  * Estimates the write's managedFields timestamp, which replicas take as its time. The API server sets it after the API Priority and
  * Fairness queue and before admission, so a slow write is stored much later.
  */
-function storedMs(event: AuditEvent, logged: AuditLoggedLockWrite): number {
+function storedMs(event: AuditEvent, logged: AuditedWrite): number {
   const isShown = logged.shows !== 'nothing';
   const arrivedMs = isShown ? logged.arrivedAt : (parseTimestampMs(event.requestReceivedTimestamp) ?? 0);
   const doneMs = isShown ? logged.storedAt : (parseTimestampMs(event.stageTimestamp) ?? arrivedMs);
   return Math.floor(
-    doneMs - arrivedMs < promptMs ? doneMs : arrivedMs + apiServerLatencyOfStageMs(event, 'apf-queue-wait'),
+    doneMs - arrivedMs < promptMs ? doneMs : arrivedMs + stageLatencyMs(event, 'apf-queue-wait'),
   );
 }
 
@@ -151,19 +146,14 @@ function storedMs(event: AuditEvent, logged: AuditLoggedLockWrite): number {
  * The time that a slow request has spent in one stage, such as etcd. Values below a second, which Go writes in other units, count as zero.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/endpoints/request/webhook_duration.go
  */
-export function apiServerLatencyOfStageMs({ annotations }: AuditEvent, stage: string): number {
+export function stageLatencyMs({ annotations }: AuditEvent, stage: string): number {
   const written = asText(annotations[`apiserver.latency.k8s.io/${stage}`]);
   const [, minutes = 0, seconds = 0] = /^(?:(\d+)m)?([\d.]+)s$/.exec(written) ?? [];
   return 60_000 * Number(minutes) + 1_000 * Number(seconds) || 0;
 }
 
 /** A controller that impersonates a tenant is reported as its own ServiceAccount and pod, which only `user` names. */
-export function clientOfAuditEvent({
-  impersonatedUser,
-  user,
-  sourceIPs,
-  userAgent,
-}: AuditEvent): ClientInAuditLog {
+export function auditedClientOf({ impersonatedUser, user, sourceIPs, userAgent }: AuditEvent): AuditedClient {
   const [asked, own] = [impersonatedUser && tokenPodOf(impersonatedUser), tokenPodOf(user)];
   const actor = asked === null && own !== null ? user : (impersonatedUser ?? user);
   return {

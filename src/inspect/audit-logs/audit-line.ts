@@ -6,7 +6,7 @@
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 
 /** Enough to filter and sort an event. An absent field is empty. */
-export interface AuditLineKeyFields extends AuditRequestFields {
+export interface AuditLineOutline extends AuditRequestFields {
   readonly level: string;
   readonly requestReceivedTimestamp: string;
   readonly stageTimestamp: string;
@@ -32,7 +32,7 @@ const times =
 const anotherEvent = /auditID\\*"/g;
 
 /** Null unless the line is exactly one whole event about an object, without a status message. The caller must parse all other lines. */
-export function scanAuditLineKeyFields(line: string): AuditLineKeyFields | null {
+export function scanAuditLine(line: string): AuditLineOutline | null {
   const head = matchAt(start, line, 0);
   if (head === null || hasAnotherEvent(line, start.lastIndex)) return null;
   // Not `"objectRef":{`, because a search is fastest if it begins with a rare character.

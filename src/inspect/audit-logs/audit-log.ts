@@ -2,17 +2,13 @@
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
-import { displayNameOfInputFile, streamLogAsUtf8, unreadableFileError } from '../../text/input/files.ts';
-import { splitLogIntoLinesOrObjects } from '../../text/input/log-pieces.ts';
+import { inputFileName, streamLogAsUtf8, unreadableFileError } from '../../text/input/files.ts';
+import { splitLog } from '../../text/input/log-pieces.ts';
 import { isWriteVerb } from './audit-event.ts';
-import { filterFieldsOfAuditRequest, type AuditEventFilter } from './audit-filters.ts';
-import {
-  emitAuditEventsInStorageOrder,
-  UnparsedAuditLine,
-  type AuditEventOrUnparsedLine,
-} from './audit-order.ts';
-import { AuditLogFileReader, AuditLogReadStatistics } from './audit-reader.ts';
-import { maxLinesOutOfTimeOrder, type FilePathAndSize } from './audit-scan.ts';
+import { filterFieldsOf, type AuditEventFilter } from './audit-filters.ts';
+import { sortAuditEvents, UnparsedAuditLine, type AuditEntry } from './audit-order.ts';
+import { AuditFileReader, AuditLogCounts } from './audit-reader.ts';
+import { measureDisorder, type SizedFile } from './audit-scan.ts';
 import type { AuditEvent } from './audit-check.ts';
 
 /** LIMIT: about 500 events. Smaller reads are slower, and larger ones gain nothing. */
@@ -41,14 +37,14 @@ export async function readAuditLogs(
   source: AuditLogSource,
   filter: AuditEventFilter,
   onEvent: (event: AuditEvent) => void,
-  counts = new AuditLogReadStatistics(),
-): Promise<AuditLogReadStatistics> {
+  counts = new AuditLogCounts(),
+): Promise<AuditLogCounts> {
   const work = await Work.begin(source);
-  const late = new AuditLogFileReader(counts, filter);
+  const late = new AuditFileReader(counts, filter);
   try {
-    const reach = await maxLinesOutOfTimeOrder(work.files);
+    const reach = await measureDisorder(work.files);
     work.isStreamed = reach !== null;
-    await emitAuditEventsInStorageOrder(entriesOf(source, work, counts, filter), reach, {
+    await sortAuditEvents(entriesOf(source, work, counts, filter), reach, {
       parse: (text, lineNumber) => late.eventsInLine(text, lineNumber),
       onRepeated: () => (counts.skipped.repeated += 1),
       onEvent: (event) => {
@@ -63,25 +59,25 @@ export async function readAuditLogs(
 }
 
 export function unusableLogError(files: readonly string[], why: string): LockwardenError {
-  const names = files.map((file) => `\`${displayNameOfInputFile(file)}\``).join(', ');
+  const names = files.map((file) => `\`${inputFileName(file)}\``).join(', ');
   return new LockwardenError('StorageFailed', `the audit log ${names} cannot be used: ${why}`);
 }
 
 async function* entriesOf(
   { files, stdin, onMetadataOnly }: AuditLogSource,
   work: Work,
-  counts: AuditLogReadStatistics,
+  counts: AuditLogCounts,
   filter: AuditEventFilter,
-): AsyncGenerator<readonly AuditEventOrUnparsedLine[], void, void> {
+): AsyncGenerator<readonly AuditEntry[], void, void> {
   const { wrongFiles } = counts;
   const levels: string[] = [];
   for (const { path: file, size } of work.files) {
-    const reader = new AuditLogFileReader(counts, filter);
+    const reader = new AuditFileReader(counts, filter);
     // Lines that were added after the order was measured may be in any order.
     const end = work.isStreamed ? size - 1 : Infinity;
     const chunks = file === '-' ? stdin() : createReadStream(file, { highWaterMark, end });
-    for await (const pieces of splitLogIntoLinesOrObjects(streamLogAsUtf8(file, work.counted(chunks)))) {
-      const entries: AuditEventOrUnparsedLine[] = [];
+    for await (const pieces of splitLog(streamLogAsUtf8(file, work.counted(chunks)))) {
+      const entries: AuditEntry[] = [];
       for (const piece of pieces) for (const entry of reader.entriesIn(piece)) entries.push(entry);
       work.found += entries.length;
       if (levels.length < sampleSize) {
@@ -92,16 +88,14 @@ async function* entriesOf(
     }
     const { whyNothing } = reader.format;
     if (whyNothing !== null)
-      wrongFiles.push(`\`${displayNameOfInputFile(file)}\` holds no audit events: ${whyNothing}`);
+      wrongFiles.push(`\`${inputFileName(file)}\` holds no audit events: ${whyNothing}`);
   }
   if (wrongFiles.length === files.length) throw new LockwardenError('StorageFailed', wrongFiles.join('; '));
 }
 
-function levelOfLeaseWrite(entry: AuditEventOrUnparsedLine): readonly string[] {
+function levelOfLeaseWrite(entry: AuditEntry): readonly string[] {
   const { resource, verb, level } =
-    entry instanceof UnparsedAuditLine
-      ? entry.outline
-      : { ...filterFieldsOfAuditRequest(entry), level: entry.level };
+    entry instanceof UnparsedAuditLine ? entry.outline : { ...filterFieldsOf(entry), level: entry.level };
   return resource === 'leases' && isWriteVerb(verb) ? [level] : [];
 }
 
@@ -110,14 +104,14 @@ function levelOfLeaseWrite(entry: AuditEventOrUnparsedLine): readonly string[] {
  * checked.
  */
 class Work {
-  readonly files: readonly FilePathAndSize[];
+  readonly files: readonly SizedFile[];
   isStreamed = false;
   found = 0;
   checked = 0;
   #bytes = 0;
   readonly #bytesTotal: number;
 
-  private constructor(files: readonly FilePathAndSize[]) {
+  private constructor(files: readonly SizedFile[]) {
     this.files = files;
     this.#bytesTotal = files.reduce((sum, { size }) => sum + size, 0);
   }

@@ -4,12 +4,12 @@ import { sortLines, sortNearlySorted } from '../../text/input/sort-lines.ts';
 import { asList, asText, isObject } from '../../core/locks/json.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { readResourceVersion } from '../../core/locks/version.ts';
-import { isAuditEventTruncated, lockKindOfAuditEvent } from './audit-event.ts';
-import type { AuditLineKeyFields } from './audit-line.ts';
+import { isTruncated, auditedKindOf } from './audit-event.ts';
+import type { AuditLineOutline } from './audit-line.ts';
 import { auditLevels } from './audit-repair.ts';
 import { podNameKey } from '../../core/locks/write.ts';
 import { metadataOf } from '../../core/locks/fields.ts';
-import type { AuditRequestOrResponseBody, AuditEvent } from './audit-check.ts';
+import type { AuditBody, AuditEvent } from './audit-check.ts';
 
 /**
  * LIMIT: the log time for which events are held back for reordering. It exceeds both the skew between API servers and the delay between a
@@ -23,10 +23,10 @@ const ringLength = windowEventsMax + 1;
 /** A line with one event about a Lease. To save time, it is parsed only after sorting. */
 export class UnparsedAuditLine {
   readonly text: string;
-  readonly outline: AuditLineKeyFields;
+  readonly outline: AuditLineOutline;
   readonly lineNumber: number;
 
-  constructor(text: string, outline: AuditLineKeyFields, lineNumber: number) {
+  constructor(text: string, outline: AuditLineOutline, lineNumber: number) {
     this.text = text;
     this.outline = outline;
     this.lineNumber = lineNumber;
@@ -34,9 +34,9 @@ export class UnparsedAuditLine {
 }
 
 /** A parsed event's timestamps must be in the API server's format, so that they sort as strings. */
-export type AuditEventOrUnparsedLine = AuditEvent | UnparsedAuditLine;
+export type AuditEntry = AuditEvent | UnparsedAuditLine;
 
-interface SortedAuditEventCallbacks {
+interface SortCallbacks {
   readonly parse: (text: string, lineNumber: number) => readonly AuditEvent[];
   readonly onEvent: (event: AuditEvent) => void;
   readonly onRepeated: () => void;
@@ -47,10 +47,10 @@ interface SortedAuditEventCallbacks {
  *
  * @throws LockwardenError if the sort needs a temporary file and cannot use one
  */
-export async function emitAuditEventsInStorageOrder(
-  batches: AsyncIterable<readonly AuditEventOrUnparsedLine[]>,
+export async function sortAuditEvents(
+  batches: AsyncIterable<readonly AuditEntry[]>,
   reach: number | null,
-  { parse, onEvent, onRepeated }: SortedAuditEventCallbacks,
+  { parse, onEvent, onRepeated }: SortCallbacks,
 ): Promise<void> {
   const window = new VersionWindow(onEvent);
   const seen = new Copies();
@@ -104,7 +104,7 @@ class Copies {
 
 /** One digit, which is lower for more detailed levels. */
 function rankOf(event: AuditEvent): number {
-  return rankOfLevel(isAuditEventTruncated(event) ? 'Metadata' : event.level);
+  return rankOfLevel(isTruncated(event) ? 'Metadata' : event.level);
 }
 
 function rankOfLevel(level: string): number {
@@ -115,9 +115,7 @@ function rankOfLevel(level: string): number {
  * Encodes events as sortable lines: `TIMES RANK POSITION#NUMBER{JSON}`. NUMBER is the line number in the log, and is present only if the
  * JSON has not been parsed yet.
  */
-async function* linesOf(
-  batches: AsyncIterable<readonly AuditEventOrUnparsedLine[]>,
-): AsyncGenerator<readonly string[]> {
+async function* linesOf(batches: AsyncIterable<readonly AuditEntry[]>): AsyncGenerator<readonly string[]> {
   let position = 0;
   for await (const entries of batches)
     yield entries.map((entry) => {
@@ -129,21 +127,21 @@ async function* linesOf(
       }
       const times = `${entry.stageTimestamp}${entry.requestReceivedTimestamp}`;
       const { requestObject, responseObject } = entry;
-      const reduced = lockKindOfAuditEvent(entry) === null ? withoutContent : withoutData;
+      const reduced = auditedKindOf(entry) === null ? withoutContent : withoutData;
       const bodies = { requestObject: reduced(requestObject), responseObject: reduced(responseObject) };
       return `${times} ${rankOf(entry)}${place}#${JSON.stringify({ ...entry, ...bodies })}`;
     });
 }
 
 /** A ConfigMap's data is large and may be confidential, and sorting may write it to a temporary file. */
-function withoutData(object: AuditRequestOrResponseBody | null): AuditRequestOrResponseBody | null {
+function withoutData(object: AuditBody | null): AuditBody | null {
   if (object === null) return null;
   const items = 'items' in object ? asList(object.items).filter(isObject).map(withoutData) : undefined;
   return { ...object, data: undefined, binaryData: undefined, items };
 }
 
 /** An object that is no lock may be a Secret, and sorting may write it to a temporary file. */
-function withoutContent(object: AuditRequestOrResponseBody | null): AuditRequestOrResponseBody | null {
+function withoutContent(object: AuditBody | null): AuditBody | null {
   if (object === null) return null;
   const { name, resourceVersion } = metadataOf(object);
   return { metadata: { name, resourceVersion }, dryRun: object.dryRun };

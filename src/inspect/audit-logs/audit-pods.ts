@@ -7,19 +7,19 @@ import { asText } from '../../core/locks/json.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { podNameKey } from '../../core/locks/write.ts';
 import { fenceRejectionSuffix } from '../../features/fences/expressions.ts';
-import { isNodeOrApiServerLease } from '../../features/diagnosis/elections.ts';
+import { isSystemLease } from '../../features/diagnosis/elections.ts';
 import {
-  leadershipTermOfPodIfElection,
-  podElectionRoleAtRequest,
-  type PodRequestInAuditLog,
-  type LeadershipTermOfPod,
+  podTermOf,
+  electionRoleAt,
+  type PodRequest,
+  type PodTerm,
   type PodElectionRole,
 } from '../../features/diagnosis/work/role.ts';
 import type { LeadershipTerm } from '../../features/history/term.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import type { AuditEvent } from './audit-check.ts';
-import { isDryRun, isWriteVerb, lockKindOfAuditEvent } from './audit-event.ts';
-import { clientOfAuditEvent, AuditLogLockHistories } from './audit-history.ts';
+import { isDryRun, isWriteVerb, auditedKindOf } from './audit-event.ts';
+import { auditedClientOf, AuditHistories } from './audit-history.ts';
 
 /** LIMIT: the log time for which a request is held back. The slowest common leaders renew twice in it, which shows who held the lock. */
 const lookAheadMs = 60_000;
@@ -28,20 +28,20 @@ const waitingMax = 20_000;
 /** LIMIT: as many pods and users as `replay` tracks locks. Each keeps only the locks that it wrote last. */
 const [writersMax, locksMax] = [20_000, 32];
 
-export class AuditLogPodRequestReader {
-  readonly #onRequest: (request: PodRequestInAuditLog, role: () => PodElectionRole) => void;
-  readonly #history: AuditLogLockHistories;
+export class PodRequestReader {
+  readonly #onRequest: (request: PodRequest, role: () => PodElectionRole) => void;
+  readonly #history: AuditHistories;
   /** The locks that each writer has written, both by pod ID and by user name. */
   readonly #locks = new Map<string, Map<string, true>>();
   /** Callers keep these objects with many requests, so sharing them saves memory. */
-  readonly #podTerms = new WeakMap<LeadershipTerm, LeadershipTermOfPod | null>();
+  readonly #podTerms = new WeakMap<LeadershipTerm, PodTerm | null>();
   readonly #fencedMs = new Map<string, number>();
-  #waiting: PodRequestInAuditLog[] = [];
+  #waiting: PodRequest[] = [];
 
   /** `onRequest` gets the requests in order. `role` may be called only until it returns. */
   constructor(
-    onRequest: (request: PodRequestInAuditLog, role: () => PodElectionRole) => void,
-    history = new AuditLogLockHistories(),
+    onRequest: (request: PodRequest, role: () => PodElectionRole) => void,
+    history = new AuditHistories(),
   ) {
     this.#onRequest = onRequest;
     this.#history = history;
@@ -79,30 +79,30 @@ export class AuditLogPodRequestReader {
       this.#onRequest(request, () => this.#roleOf(request));
   }
 
-  #roleOf(request: PodRequestInAuditLog): PodElectionRole {
+  #roleOf(request: PodRequest): PodElectionRole {
     const writers = [request.user, request.pod?.id ?? ''];
     const locks = new Set(writers.flatMap((writer) => [...(this.#locks.get(writer)?.keys() ?? [])]));
     const terms = [...locks].flatMap((lock) =>
       this.#history.termsOf(lock).flatMap((term) => {
-        if (!this.#podTerms.has(term)) this.#podTerms.set(term, leadershipTermOfPodIfElection(lock, term));
+        if (!this.#podTerms.has(term)) this.#podTerms.set(term, podTermOf(lock, term));
         return this.#podTerms.get(term) ?? [];
       }),
     );
-    return podElectionRoleAtRequest(request, terms, this.#fencedMs.get(fenceKeyOf(request)) ?? -Infinity);
+    return electionRoleAt(request, terms, this.#fencedMs.get(fenceKeyOf(request)) ?? -Infinity);
   }
 }
 
-function fenceKeyOf({ pod, target: { apiGroup, resource, namespace } }: PodRequestInAuditLog): string {
+function fenceKeyOf({ pod, target: { apiGroup, resource, namespace } }: PodRequest): string {
   return `${pod?.id ?? ''} ${apiGroup} ${resource} ${namespace}`;
 }
 
-function requestOf(event: AuditEvent, history: AuditLogLockHistories): PodRequestInAuditLog | null {
+function requestOf(event: AuditEvent, history: AuditHistories): PodRequest | null {
   const { impersonatedUser: asked, verb, objectRef, responseStatus } = event;
   const arrivedMs = parseTimestampMs(event.requestReceivedTimestamp);
   if (arrivedMs === null) return null;
-  const { user, pod, agent } = clientOfAuditEvent(event);
+  const { user, pod, agent } = auditedClientOf(event);
   const target = { ...objectRef, name: objectRef.name || asText(event.responseObject?.metadata?.name) };
-  const kind = target.name === '' || isNodeOrApiServerLease(target) ? null : lockKindOfAuditEvent(event);
+  const kind = target.name === '' || isSystemLease(target) ? null : auditedKindOf(event);
   const key = kind && describeLock({ kind, namespace: target.namespace, name: target.name });
   const isLock = kind !== null && (!hasRecordInAnnotation(kind) || history.get(key ?? '') !== undefined);
   return {
@@ -122,7 +122,7 @@ function requestOf(event: AuditEvent, history: AuditLogLockHistories): PodReques
   };
 }
 
-function resultOf({ code, message }: AuditEvent['responseStatus']): PodRequestInAuditLog['result'] {
+function resultOf({ code, message }: AuditEvent['responseStatus']): PodRequest['result'] {
   if (code === 403 && message.includes(fenceRejectionSuffix)) return 'fenced';
   return code !== null && code < 300 ? 'succeeded' : code === 409 ? 'conflict' : 'failed';
 }

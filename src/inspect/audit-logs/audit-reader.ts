@@ -1,22 +1,17 @@
 /** Extracts audit events and their writes to locks from the lines of an audit log, and counts unusable input. It never throws. */
 import { fenceRejectionSuffix } from '../../features/fences/expressions.ts';
 import { isObject } from '../../core/locks/json.ts';
-import type { LogLineOrJsonObject } from '../../text/input/log-pieces.ts';
-import { findJsonRecordsInText } from '../../text/input/log-records.ts';
-import { WrongFileFormatDetector } from '../../text/input/looks-like.ts';
-import { parseTimestampInAnyFormat } from '../../text/input/spellings.ts';
-import { extractLockWritesFromAuditEvent, type AuditLoggedLockWrite } from './audit-event.ts';
-import { filterFieldsOfAuditRequest, type AuditEventFilter } from './audit-filters.ts';
-import {
-  csvAuditRowParserForHeader,
-  auditEventsFromExportedJson,
-  apiVersionOfGkeAuditEvents,
-  type CsvAuditRowParser,
-} from './audit-formats.ts';
-import { scanAuditLineKeyFields } from './audit-line.ts';
-import { UnparsedAuditLine, type AuditEventOrUnparsedLine } from './audit-order.ts';
-import { repairedAuditEvent, repairAuditRequestFields } from './audit-repair.ts';
-import { validateAuditRequestFields, type AuditEvent, type UnvalidatedAuditEvent } from './audit-check.ts';
+import type { LogPiece } from '../../text/input/log-pieces.ts';
+import { findJsonRecords } from '../../text/input/log-records.ts';
+import { WrongFormatDetector } from '../../text/input/looks-like.ts';
+import { parseLooseTimestamp } from '../../text/input/spellings.ts';
+import { auditedWritesOf, type AuditedWrite } from './audit-event.ts';
+import { filterFieldsOf, type AuditEventFilter } from './audit-filters.ts';
+import { csvRowParser, exportedEventsOf, gkeApiVersion, type CsvRowParser } from './audit-formats.ts';
+import { scanAuditLine } from './audit-line.ts';
+import { UnparsedAuditLine, type AuditEntry } from './audit-order.ts';
+import { repairedAuditEvent, repairAuditRequest } from './audit-repair.ts';
+import { checkAuditRequest, type AuditEvent, type RawAuditEvent } from './audit-check.ts';
 
 /**
  * Where the API server records a failed ValidatingAdmissionPolicy, such as a fence.
@@ -29,7 +24,7 @@ const levelsMax = 32;
 const fencedMax = 50_000;
 
 /** The readers of all files share one instance. */
-export class AuditLogReadStatistics {
+export class AuditLogCounts {
   /** One line may hold several events. */
   lines = 0;
   /** `cut` counts incomplete last lines, as in a log that is still growing. */
@@ -62,7 +57,7 @@ export class AuditLogReadStatistics {
   }
 
   /** Drops duplicates itself, because most fenced requests are not writes to locks, and are filtered out before sorting. */
-  addFenced({ auditID, requestReceivedTimestamp }: UnvalidatedAuditEvent): void {
+  addFenced({ auditID, requestReceivedTimestamp }: RawAuditEvent): void {
     const request = JSON.stringify([auditID, requestReceivedTimestamp]);
     if (!this.#fencedRequests.has(request)) this.fenced += 1;
     if (this.#fencedRequests.size < fencedMax) this.#fencedRequests.add(request);
@@ -87,14 +82,14 @@ function stageTimeIn(line: string): string | undefined {
 }
 
 /** Reads one file, in any export format. */
-export class AuditLogFileReader {
-  readonly format = new WrongFileFormatDetector('an audit log of an API server');
-  readonly #counts: AuditLogReadStatistics;
+export class AuditFileReader {
+  readonly format = new WrongFormatDetector('an audit log of an API server');
+  readonly #counts: AuditLogCounts;
   readonly #filter: AuditEventFilter;
-  #csv: CsvAuditRowParser | null = null;
+  #csv: CsvRowParser | null = null;
   #hasBinaryPart = false;
 
-  constructor(counts: AuditLogReadStatistics, filter: AuditEventFilter) {
+  constructor(counts: AuditLogCounts, filter: AuditEventFilter) {
     this.#counts = counts;
     this.#filter = filter;
   }
@@ -103,10 +98,10 @@ export class AuditLogFileReader {
    * Has a fast path for the API server's own format: irrelevant lines are only counted, and lines about Leases stay unparsed, because
    * sorting needs them as text.
    */
-  entriesIn(piece: LogLineOrJsonObject): readonly AuditEventOrUnparsedLine[] {
+  entriesIn(piece: LogPiece): readonly AuditEntry[] {
     if ('tooLong' in piece || !piece.complete || !this.format.hasRecords) return this.eventsIn(piece);
     const text = piece.bytes.toString('utf8');
-    const outline = text.includes(fenceRejectionSuffix) ? null : scanAuditLineKeyFields(text);
+    const outline = text.includes(fenceRejectionSuffix) ? null : scanAuditLine(text);
     if (outline === null) return this.#eventsInText(text, true);
     const isWanted = this.#filter.matches(outline);
     // Other resources are parsed now, to remove confidential content before sorting writes them to disk.
@@ -118,7 +113,7 @@ export class AuditLogFileReader {
   }
 
   /** The events that match the filter, in the API server's own format. */
-  eventsIn(piece: LogLineOrJsonObject): readonly AuditEvent[] {
+  eventsIn(piece: LogPiece): readonly AuditEvent[] {
     if (!('tooLong' in piece)) return this.#eventsInText(piece.bytes.toString('utf8'), piece.complete);
     this.format.skippedLongLine();
     return this.#skipLine('tooLong');
@@ -139,7 +134,7 @@ export class AuditLogFileReader {
     this.format.found();
     if (text.includes(fenceRejectionSuffix))
       for (const event of events.filter(isFenced)) this.#counts.addFenced(event);
-    return flatMapped(events, (event) => this.#select(repairAuditRequestFields(event), lineNumber));
+    return flatMapped(events, (event) => this.#select(repairAuditRequest(event), lineNumber));
   }
 
   #eventsInText(text: string, complete: boolean): readonly AuditEvent[] {
@@ -159,7 +154,7 @@ export class AuditLogFileReader {
   }
 
   #addTime(written: unknown): void {
-    const time = parseTimestampInAnyFormat(written);
+    const time = parseLooseTimestamp(written);
     if (time !== null) this.#counts.addTime(time.text);
   }
 
@@ -173,25 +168,24 @@ export class AuditLogFileReader {
     return this.#hasBinaryPart;
   }
 
-  #parse(text: string): readonly UnvalidatedAuditEvent[] | 'torn' | 'none' {
+  #parse(text: string): readonly RawAuditEvent[] | 'torn' | 'none' {
     const row = this.#csv?.(text) ?? null;
     if (row !== null) return [row];
-    const found = findJsonRecordsInText(text, (value) => auditEventsFromExportedJson(value) !== null);
-    if (typeof found !== 'string')
-      return flatMapped(found, ({ value }) => auditEventsFromExportedJson(value) ?? []);
-    const csv = csvAuditRowParserForHeader(text);
+    const found = findJsonRecords(text, (value) => exportedEventsOf(value) !== null);
+    if (typeof found !== 'string') return flatMapped(found, ({ value }) => exportedEventsOf(value) ?? []);
+    const csv = csvRowParser(text);
     this.#csv = csv ?? this.#csv;
     return csv === null ? found : [];
   }
 
-  #select(given: UnvalidatedAuditEvent, lineNumber: number): readonly AuditEvent[] {
+  #select(given: RawAuditEvent, lineNumber: number): readonly AuditEvent[] {
     const { skipped } = this.#counts;
-    this.#counts.isFromGke ||= given.apiVersion === apiVersionOfGkeAuditEvents;
+    this.#counts.isFromGke ||= given.apiVersion === gkeApiVersion;
     this.#addTime(given.stageTimestamp ?? given.requestReceivedTimestamp);
     const isFlat =
       !isObject(given.objectRef) && Object.keys(given).some((key) => /^objectRef[._]/i.test(key));
-    const request = validateAuditRequestFields(given);
-    if (!isFlat && !this.#filter.matches(filterFieldsOfAuditRequest(request))) {
+    const request = checkAuditRequest(given);
+    if (!isFlat && !this.#filter.matches(filterFieldsOf(request))) {
       skipped.other += 1;
       return [];
     }
@@ -204,7 +198,7 @@ export class AuditLogFileReader {
     return [];
   }
 
-  #skipLine(reason: keyof AuditLogReadStatistics['skipped']): [] {
+  #skipLine(reason: keyof AuditLogCounts['skipped']): [] {
     this.#counts.lines += 1;
     this.#counts.skipped[reason] += 1;
     return [];
@@ -228,18 +222,15 @@ function brokenLine(text: string): string {
 }
 
 /** Only the annotations count, because a controller may quote the fence's message in an Event or a condition. */
-function isFenced({ annotations = '' }: UnvalidatedAuditEvent): boolean {
+function isFenced({ annotations = '' }: RawAuditEvent): boolean {
   const text = JSON.stringify(annotations);
   return text.includes(failureAnnotation) && text.includes(fenceRejectionSuffix);
 }
 
 /** If the event has no write that can be checked, counts the reason. */
-export function extractLockWritesAndCountSkips(
-  event: AuditEvent,
-  counts: AuditLogReadStatistics,
-): readonly AuditLoggedLockWrite[] {
+export function checkableWritesOf(event: AuditEvent, counts: AuditLogCounts): readonly AuditedWrite[] {
   const { skipped, failed, withoutObjects } = counts;
-  const result = extractLockWritesFromAuditEvent(event);
+  const result = auditedWritesOf(event);
   if (typeof result === 'string') {
     if (result === 'other' || result === 'unfinished' || result === 'notEvents') skipped[result] += 1;
     else failed[result] += 1;

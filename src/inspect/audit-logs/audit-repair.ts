@@ -1,10 +1,10 @@
 /** Undoes what log shippers and databases do to the values in audit events, such as turning numbers into strings. It never throws. */
 import { hasRecordInAnnotation, kindOfResource } from '../../core/lock.ts';
-import { quoteValueForMessage } from '../../text/input/manifests.ts';
-import { parseNumberOrNumericText, parseTimestampInAnyFormat } from '../../text/input/spellings.ts';
+import { quoteValue } from '../../text/input/manifests.ts';
+import { parseLooseNumber, parseLooseTimestamp } from '../../text/input/spellings.ts';
 import { asList, asText, isObject, parseJson, asUnchecked } from '../../core/locks/json.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
-import { isAuditEventOfLockWrite } from './audit-event.ts';
+import { isLockWriteEvent } from './audit-event.ts';
 import {
   metadataOf,
   type LockObjectFields,
@@ -13,11 +13,11 @@ import {
   type ElectionRecordFields,
 } from '../../core/locks/fields.ts';
 import {
-  validateAuditEventFields,
-  type AuditRequestOrResponseBody,
+  checkAuditEvent,
+  type AuditBody,
   type AuditEvent,
-  type ValidatedAuditRequest,
-  type UnvalidatedAuditEvent,
+  type AuditRequest,
+  type RawAuditEvent,
 } from './audit-check.ts';
 
 type Repair = (value: unknown) => unknown;
@@ -44,17 +44,15 @@ const each =
   (value) =>
     Array.isArray(value) && value.some((item) => repair(item) !== item) ? value.map(repair) : value;
 
-const number: Repair = (value) => parseNumberOrNumericText(value) ?? value;
+const number: Repair = (value) => parseLooseNumber(value) ?? value;
 const text: Repair = (value) => (typeof value === 'number' || value === true ? String(value) : value);
 const list: Repair = (value) => (typeof value === 'string' ? [value] : value);
 const hasLength = (time: unknown, length: number): boolean =>
   typeof time === 'string' && time.length === length && time[10] === 'T' && time.endsWith('Z');
 const microTime: Repair = (value) =>
-  hasLength(value, 27) && String(value)[19] === '.'
-    ? value
-    : (parseTimestampInAnyFormat(value)?.text ?? value);
+  hasLength(value, 27) && String(value)[19] === '.' ? value : (parseLooseTimestamp(value)?.text ?? value);
 const secondTime: Repair = (value) =>
-  hasLength(value, 20) ? value : (parseTimestampInAnyFormat(value)?.text.replace(/\.\d+/, '') ?? value);
+  hasLength(value, 20) ? value : (parseLooseTimestamp(value)?.text.replace(/\.\d+/, '') ?? value);
 
 /**
  * Restores keys such as `k8s_io/name`, whose dots were replaced for Elasticsearch. That is safe because the prefix is a DNS name, which has
@@ -89,24 +87,24 @@ const objectFields: Repairs<LockObjectFields> = {
     renewTime: microTime,
   }),
 };
-const body = fields<AuditRequestOrResponseBody>({
+const body = fields<AuditBody>({
   ...objectFields,
   items: each(fields<LockObjectFields>(objectFields)),
 });
 const user = fields<AuditEvent['user']>({ groups: list, extra: prefixedKeys(list) });
 
-export const repairAuditRequestFields = fields<AuditEvent>({
+export const repairAuditRequest = fields<AuditEvent>({
   user,
   impersonatedUser: user,
   objectRef: fields<AuditEvent['objectRef']>({ name: text, namespace: text }),
   responseStatus: fields<AuditEvent['responseStatus']>({ code: number }),
-}) as (event: UnvalidatedAuditEvent) => UnvalidatedAuditEvent;
+}) as (event: RawAuditEvent) => RawAuditEvent;
 
 const withContentRepaired = fields<AuditEvent>({
   requestObject: body,
   responseObject: body,
   annotations: prefixedKeys(text),
-}) as (event: UnvalidatedAuditEvent) => UnvalidatedAuditEvent;
+}) as (event: RawAuditEvent) => RawAuditEvent;
 
 /** From the least detailed to the most. */
 export const auditLevels: readonly string[] = ['Metadata', 'Request', 'RequestResponse'];
@@ -115,26 +113,23 @@ export const auditLevels: readonly string[] = ['Metadata', 'Request', 'RequestRe
  * Repairs and validates the rest of an event that has passed the filter, and puts its timestamps into the API server's format. If it is
  * unusable, returns the reason.
  */
-export function repairedAuditEvent(
-  given: UnvalidatedAuditEvent,
-  request: ValidatedAuditRequest,
-): AuditEvent | string {
+export function repairedAuditEvent(given: RawAuditEvent, request: AuditRequest): AuditEvent | string {
   const content = withContentRepaired(given);
-  const event = validateAuditEventFields(content, request);
+  const event = checkAuditEvent(content, request);
   const written = content.requestReceivedTimestamp;
-  const arrived = parseTimestampInAnyFormat(written);
+  const arrived = parseLooseTimestamp(written);
   if (written === undefined) return '`requestReceivedTimestamp` is missing; export all fields';
   const advice = 'export times in RFC 3339, such as 2026-03-01T12:00:00.000Z';
-  if (arrived === null) return `the time ${quoteValueForMessage(written)} is ambiguous or invalid; ${advice}`;
+  if (arrived === null) return `the time ${quoteValue(written)} is ambiguous or invalid; ${advice}`;
   if (arrived.isAssumed && contradictsStamps(event, arrived.text))
-    return `the time ${quoteValueForMessage(written)} has no offset, and is not in UTC; ${advice}`;
+    return `the time ${quoteValue(written)} has no offset, and is not in UTC; ${advice}`;
   if (event.stage === '') return '`stage` is missing; export all fields';
   if (hasOnlyCutObjects(given, event))
     return 'the objects are text that was cut off; raise the shipper’s limit for fields';
   if (event.stage === 'ResponseComplete' && event.responseStatus.code === null)
     return '`responseStatus.code` is missing; export all fields';
   const level = auditLevels.includes(event.level) ? event.level : levelOf(event);
-  const stageTimestamp = (parseTimestampInAnyFormat(content.stageTimestamp) ?? arrived).text;
+  const stageTimestamp = (parseLooseTimestamp(content.stageTimestamp) ?? arrived).text;
   if (level === event.level && arrived.text === written && stageTimestamp === event.stageTimestamp)
     return event;
   return { ...event, level, requestReceivedTimestamp: arrived.text, stageTimestamp };
@@ -150,14 +145,14 @@ function levelOf({ requestObject, responseObject }: AuditEvent): string {
  * Whether a write to a lock has its objects only as truncated JSON strings. Truncated pods and ordinary ConfigMaps are common, and cannot
  * hide a theft.
  */
-function hasOnlyCutObjects(given: UnvalidatedAuditEvent, event: AuditEvent): boolean {
+function hasOnlyCutObjects(given: RawAuditEvent, event: AuditEvent): boolean {
   const keys = ['requestObject', 'responseObject'] as const;
   const kind = kindOfResource(event.objectRef.resource);
   const isAlwaysLock = kind !== null && !hasRecordInAnnotation(kind);
   const isOfLock = (text: string): boolean =>
     text.startsWith('{') && (isAlwaysLock || text.includes(leaderAnnotation));
   const isCut = keys.some((key) => isOfLock(asText(given[key]))) && keys.every((key) => event[key] === null);
-  return isCut && isAuditEventOfLockWrite(event);
+  return isCut && isLockWriteEvent(event);
 }
 
 /** LIMIT: less than any time zone's offset from UTC, and more than any request takes. */

@@ -9,14 +9,14 @@ const reachMax = 4_096;
 /** LIMIT: fits a line with a 1 MiB ConfigMap as request and response. Logs with longer lines are sorted on disk. */
 const blockBytes = 4 * 2 ** 20;
 
-export interface FilePathAndSize {
+export interface SizedFile {
   readonly path: string;
   /** In bytes. NaN for input that can be read only once, such as a pipe. */
   readonly size: number;
 }
 
 /** Only the first `size` bytes of each file count. Null if the reach is too large, or a line is not in the API server's own format. */
-export async function maxLinesOutOfTimeOrder(files: readonly FilePathAndSize[]): Promise<number | null> {
+export async function measureDisorder(files: readonly SizedFile[]): Promise<number | null> {
   if (!files.every(({ size }) => size > 0)) return null;
   const [times, block] = [new Disorder(), Buffer.allocUnsafe(blockBytes)];
   for (const file of files) {
@@ -46,7 +46,7 @@ class Disorder {
   }
 }
 
-async function scan({ path, size }: FilePathAndSize, block: Buffer, times: Disorder): Promise<boolean> {
+async function scan({ path, size }: SizedFile, block: Buffer, times: Disorder): Promise<boolean> {
   const handle = await open(path);
   try {
     for (let position = 0; position < size;) {

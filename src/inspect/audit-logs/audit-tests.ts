@@ -1,14 +1,14 @@
 /** Recognises the deliberate thefts of `lockwarden test --cluster` in an audit log, by an audit annotation of the webhook. */
 import { asText } from '../../core/locks/json.ts';
-import { policyTestAuditAnnotationKey } from '../../webhook/judge/handler.ts';
-import { lockKindOfAuditEvent } from './audit-event.ts';
+import { testedUntilKey } from '../../webhook/judge/handler.ts';
+import { auditedKindOf } from './audit-event.ts';
 import type { AuditEvent } from './audit-check.ts';
 
 /** The API server prefixes the keys of audit annotations with the webhook's name. */
 const ofWebhook = '.lockwarden.dev/';
-const markEnd = ofWebhook + policyTestAuditAnnotationKey;
+const markEnd = ofWebhook + testedUntilKey;
 
-export class PolicyTestRequestDetector {
+export class PolicyTestRequests {
   /** Until when each lock belongs to a test. Renewals do not reach the webhook, and so get no annotation. */
   readonly #untilMs = new Map<string, number>();
 
@@ -16,8 +16,7 @@ export class PolicyTestRequestDetector {
   includes(event: AuditEvent): boolean {
     const annotations = Object.keys(event.annotations);
     const mark = annotations.find((key) => key.endsWith(markEnd));
-    if ((mark === undefined && this.#untilMs.size === 0) || lockKindOfAuditEvent(event) === null)
-      return false;
+    if ((mark === undefined && this.#untilMs.size === 0) || auditedKindOf(event) === null) return false;
     const { resource, namespace, name } = event.objectRef;
     const lock = `${resource}/${namespace}/${name}`;
     if (mark !== undefined) {

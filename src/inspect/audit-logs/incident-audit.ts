@@ -5,29 +5,26 @@
 import { hasRecordInAnnotation } from '../../core/lock.ts';
 import { asText } from '../../core/locks/json.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
-import { namespacedWorkloadKey, workloadKindOfResource } from '../../features/diagnosis/abandoned.ts';
-import {
-  AuditLogEvidenceCollector,
-  type RequestTimingInAuditLog,
-} from '../../features/diagnosis/audited-locks.ts';
+import { workloadKey, workloadKindOfResource } from '../../features/diagnosis/abandoned.ts';
+import { AuditEvidenceCollector, type AuditedTiming } from '../../features/diagnosis/audited-locks.ts';
 import type { DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
 import type { AuditEvent } from './audit-check.ts';
-import { lockKindOfAuditEvent, extractLockWritesFromAuditEvent } from './audit-event.ts';
-import { clientOfAuditEvent, AuditLogLockHistories, apiServerLatencyOfStageMs } from './audit-history.ts';
+import { auditedKindOf, auditedWritesOf } from './audit-event.ts';
+import { auditedClientOf, AuditHistories, stageLatencyMs } from './audit-history.ts';
 
 /** LIMIT: as many locks as `replay` tracks. */
 const locksMax = 20_000;
 
-export class AuditLogDiagnosisCollector {
-  readonly locks: AuditLogEvidenceCollector;
+export class IncidentAudit {
+  readonly locks: AuditEvidenceCollector;
   /** The locks of which the log lacks some writes, such as those that went to another API server. */
   readonly incomplete = new Set<string>();
-  readonly #history: AuditLogLockHistories;
+  readonly #history: AuditHistories;
   #lastMs = 0;
 
-  constructor(ownNamespace: string, history = new AuditLogLockHistories()) {
+  constructor(ownNamespace: string, history = new AuditHistories()) {
     this.#history = history;
-    this.locks = new AuditLogEvidenceCollector(ownNamespace);
+    this.locks = new AuditEvidenceCollector(ownNamespace);
   }
 
   read(event: AuditEvent): void {
@@ -39,7 +36,7 @@ export class AuditLogDiagnosisCollector {
     if (status >= 400) this.#failed(event, status, doneMs);
     else if (objectRef.resource === 'pods') this.#podDeleted(event, doneMs);
     else if (objectRef.apiGroup === 'apps') this.#workloadChanged(event, doneMs);
-    else if (typeof extractLockWritesFromAuditEvent(event) !== 'string') this.#wrote(event, doneMs);
+    else if (typeof auditedWritesOf(event) !== 'string') this.#wrote(event, doneMs);
   }
 
   /** Call it at the log's end. `endMs` is the time of its last event of any kind. */
@@ -50,8 +47,7 @@ export class AuditLogDiagnosisCollector {
   #wrote(event: AuditEvent, doneMs: number): void {
     const steps = this.#history.read(event);
     // The Leases of nodes and API servers are no elections, but show that the API server worked then.
-    if (steps.length > 0 || lockKindOfAuditEvent(event) === 'Lease')
-      this.locks.stored(timesOf(event, doneMs));
+    if (steps.length > 0 || auditedKindOf(event) === 'Lease') this.locks.stored(timesOf(event, doneMs));
     for (const { followed, write } of steps) {
       if (!write.isNext && this.incomplete.size < locksMax) this.incomplete.add(followed.key);
       this.locks.wrote(followed, write);
@@ -59,7 +55,7 @@ export class AuditLogDiagnosisCollector {
   }
 
   #failed(event: AuditEvent, status: number, doneMs: number): void {
-    const [kind, verb] = [lockKindOfAuditEvent(event), event.verb];
+    const [kind, verb] = [auditedKindOf(event), event.verb];
     const { namespace } = event.objectRef;
     const name = event.objectRef.name || asText(event.requestObject?.metadata?.name);
     if (
@@ -73,7 +69,7 @@ export class AuditLogDiagnosisCollector {
     if (hasRecordInAnnotation(kind) && !this.locks.follows(lock)) return;
     const message = event.responseStatus.message || asText(event.responseObject?.message);
     const sentHolder = asText(event.requestObject?.spec?.holderIdentity);
-    const request = { lock, client: clientOfAuditEvent(event), isRead: verb === 'get', sentHolder };
+    const request = { lock, client: auditedClientOf(event), isRead: verb === 'get', sentHolder };
     this.locks.failed({ ...request, ...timesOf(event, doneMs), status, message });
   }
 
@@ -88,7 +84,7 @@ export class AuditLogDiagnosisCollector {
     const { resource, namespace, name } = event.objectRef;
     const kind = workloadKindOfResource(resource);
     if (kind === null) return;
-    const workload = namespacedWorkloadKey(namespace, { kind, name });
+    const workload = workloadKey(namespace, { kind, name });
     const isCreated = event.verb === 'create' || event.responseStatus.code === 201;
     if (isCreated || event.verb === 'delete') this.locks.workloadChanged(workload, !isCreated, atMs);
   }
@@ -96,16 +92,11 @@ export class AuditLogDiagnosisCollector {
 
 const noneSpent = { queue: 0, webhooks: 0, etcd: 0 };
 
-function timesOf(event: AuditEvent, doneMs: number): RequestTimingInAuditLog {
+function timesOf(event: AuditEvent, doneMs: number): AuditedTiming {
   const arrivedMs = parseTimestampMs(event.requestReceivedTimestamp) ?? doneMs;
   const isSlow = 'apiserver.latency.k8s.io/total' in event.annotations || event.responseStatus.code === 504;
   if (!isSlow) return { arrivedMs, doneMs, spentMs: noneSpent };
-  const [queue, etcd] = [
-    apiServerLatencyOfStageMs(event, 'apf-queue-wait'),
-    apiServerLatencyOfStageMs(event, 'etcd'),
-  ];
-  const webhooks =
-    apiServerLatencyOfStageMs(event, 'validating-webhook') +
-    apiServerLatencyOfStageMs(event, 'mutating-webhook');
+  const [queue, etcd] = [stageLatencyMs(event, 'apf-queue-wait'), stageLatencyMs(event, 'etcd')];
+  const webhooks = stageLatencyMs(event, 'validating-webhook') + stageLatencyMs(event, 'mutating-webhook');
   return { arrivedMs, doneMs, spentMs: { queue, webhooks, etcd } };
 }

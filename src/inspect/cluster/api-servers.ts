@@ -1,18 +1,18 @@
 /** Checks whether each API server calls the webhook, by trying to steal the canary on several new connections. */
 import type { KubeClient } from '../../kube-client/client.ts';
 import type { MonotonicClock } from '../../runtime/ports.ts';
-import { canaryTakeoverIdentities } from '../../core/canary.ts';
+import { canaryIdentities } from '../../core/canary.ts';
 import { formatTimeSpan } from '../../core/span.ts';
 import { CanaryLeaseClient } from '../../webhook/canary/canary-lease.ts';
 import {
-  ApiServerProbeConnection,
+  ProbeConnection,
   isFailedWebhookCall,
-  passedProbesToRuleOutHangingReplica,
+  proofsToBlameOther,
   clockSkewOf,
-  type CanaryLeaseTheftAttempt,
+  type CanaryAttempt,
 } from '../../webhook/canary/canary-path.ts';
-import type { ApiServerHealthReport } from '../../webhook/heartbeat/server-report.ts';
-import { describeFailedWebhookCall } from './failed-call.ts';
+import type { ApiServerReport } from '../../webhook/heartbeat/server-report.ts';
+import { describeFailedCall } from './failed-call.ts';
 
 /**
  * Thefts pass if an API server does not call the webhook (`Uncalled`), or the clocks differ. Whether they pass is unknown if a replica's
@@ -34,36 +34,31 @@ const connections = 8;
  * - `intermittent`: calls fail now and then regardless of the server, as when a replica hangs.
  * - Null: no result, as for a user who may not make the dry runs.
  */
-export type ApiServerWebhookCallResult = ApiServerHealthReport | 'uncalled' | 'intermittent' | null;
+export type ApiServerCheck = ApiServerReport | 'uncalled' | 'intermittent' | null;
 
 /** Throws no KubeError. */
-export async function checkApiServersCallWebhook(
+export async function checkApiServers(
   client: KubeClient,
   namespace: string,
   clock: MonotonicClock,
-): Promise<ApiServerWebhookCallResult> {
+): Promise<ApiServerCheck> {
   const reading = await new CanaryLeaseClient(client, namespace).readLive();
   if (reading === null) return null;
   const options = { clock, namespace, address: null, signal: new AbortController().signal };
-  const opened = Array.from({ length: connections }, () => new ApiServerProbeConnection(client, options));
+  const opened = Array.from({ length: connections }, () => new ProbeConnection(client, options));
   try {
-    return await askAll(opened, (lease, signal) =>
-      lease.trySteal(reading, canaryTakeoverIdentities.refused, signal),
-    );
+    return await askAll(opened, (lease, signal) => lease.trySteal(reading, canaryIdentities.refused, signal));
   } finally {
     for (const connection of opened) connection.close();
   }
 }
 
-async function askAll(
-  opened: readonly ApiServerProbeConnection[],
-  attempt: CanaryLeaseTheftAttempt,
-): Promise<ApiServerWebhookCallResult> {
+async function askAll(opened: readonly ProbeConnection[], attempt: CanaryAttempt): Promise<ApiServerCheck> {
   const answers = (await Promise.all(opened.map((each) => ask(each, attempt)))).flat();
   const failed = answers.filter(({ outcome }) => isFailedWebhookCall(outcome));
   const proven = answers.find(({ outcome }) => outcome === 'proven');
   if (proven === undefined) return failed.length > 0 && failed.length === answers.length ? 'uncalled' : null;
-  for (let proofs = 0; failed.length > 0 && proofs < passedProbesToRuleOutHangingReplica; proofs += 1) {
+  for (let proofs = 0; failed.length > 0 && proofs < proofsToBlameOther; proofs += 1) {
     const { outcome } = await proven.connection.probe(attempt);
     if (outcome !== 'proven') return 'intermittent';
   }
@@ -83,7 +78,7 @@ async function askAll(
   };
 }
 
-async function ask(connection: ApiServerProbeConnection, attempt: CanaryLeaseTheftAttempt) {
+async function ask(connection: ProbeConnection, attempt: CanaryAttempt) {
   const { name, offsetMs } = await connection.meet();
   if (name === null || offsetMs === null) return [];
   const first = await connection.probe(attempt);
@@ -92,7 +87,7 @@ async function ask(connection: ApiServerProbeConnection, attempt: CanaryLeaseThe
   return [{ connection, name, offsetMs, outcome }];
 }
 
-export function worstApiServerFaultOf(report: ApiServerHealthReport | null): ApiServerFault | null {
+export function worstServerFault(report: ApiServerReport | null): ApiServerFault | null {
   if (report === null) return null;
   const { count, proven, uncalled, clockSkewMs, isViewStale } = report;
   const [first] = uncalled;
@@ -100,7 +95,7 @@ export function worstApiServerFaultOf(report: ApiServerHealthReport | null): Api
     const names = uncalled.map(({ name }) => name).join(', ');
     return {
       kind: 'Uncalled',
-      why: `calls from the API server ${names} fail: ${describeFailedWebhookCall(first)}`,
+      why: `calls from the API server ${names} fail: ${describeFailedCall(first)}`,
     };
   }
   if (clockSkewMs !== null) {
@@ -116,6 +111,6 @@ export function worstApiServerFaultOf(report: ApiServerHealthReport | null): Api
   return { kind: 'Unproven', why: `only ${proven} of ${count} API servers are proven to call lockwarden` };
 }
 
-export function faultLetsTheftsPass(gap: ApiServerFault | null): boolean {
+export function letsTheftsPass(gap: ApiServerFault | null): boolean {
   return gap?.kind === 'Uncalled' || gap?.kind === 'ClocksDiffer';
 }

@@ -5,18 +5,18 @@ import { countWithNoun } from '../../text/print/words.ts';
 import {
   protectionAnswerLabels,
   clusterProblemsOf,
-  howToEnforceByDefault,
+  howToEnforce,
   type IsProtectedAnswer,
   type ClusterProblem,
-  type ClusterProblemInputs,
+  type ProblemInputs,
 } from './causes.ts';
-import { locksWithRejectedCandidates, type LockWithRejectedCandidates } from './lockouts.ts';
-import { isEnforcementStateKnown } from './rows/claims.ts';
-import { problemsOfLockRow, lockRowsOf, type LockRow } from './rows/lock-rows.ts';
+import { lockedOutLocks, type LockedOutLock } from './lockouts.ts';
+import { isEnforcementKnown } from './rows/claims.ts';
+import { rowProblemsOf, lockRowsOf, type LockRow } from './rows/lock-rows.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
-import { countLocksByProtection, type LockCountsByProtection } from './survey.ts';
+import { surveyLocks, type LockSurvey } from './survey.ts';
 
-export interface ProtectionVerdict extends LockCountsByProtection {
+export interface ProtectionVerdict extends LockSurvey {
   /** `yes` only if every theft of every election lock is rejected, apart from locks that are excluded on purpose or have no duration. */
   readonly answer: IsProtectedAnswer;
   readonly sentence: string;
@@ -30,7 +30,7 @@ export interface ProtectionVerdict extends LockCountsByProtection {
 
 export interface ClusterAssessment {
   readonly rows: readonly LockRow[];
-  readonly lockedOut: readonly LockWithRejectedCandidates[];
+  readonly lockedOut: readonly LockedOutLock[];
   /** The worst first. */
   readonly causes: readonly ClusterProblem[];
   readonly verdict: ProtectionVerdict;
@@ -45,26 +45,26 @@ export function assessCluster(
   rows = lockRowsOf(snapshot),
   hasCertificateFindings = false,
 ): ClusterAssessment {
-  const survey = countLocksByProtection(snapshot, rows);
+  const survey = surveyLocks(snapshot, rows);
   const evidence = {
     snapshot,
     rows,
     survey,
-    lockedOut: locksWithRejectedCandidates(snapshot, rows),
+    lockedOut: lockedOutLocks(snapshot, rows),
     hasCertificateFindings,
   };
   const causes = clusterProblemsOf(evidence);
   const limiting = causes.filter(({ answer }) => answer !== null);
   const [worst] = limiting;
-  const notable = worstNonTheftProblem(causes);
+  const notable = worstOtherProblem(causes);
   const { lastProof } = snapshot.own;
   const when = lastProof === null ? 'just now' : `${formatTimeSpan(Math.max(0, lastProof.ageMs))} ago`;
   const verdict = {
     answer: worst?.answer ?? 'yes',
     sentence: worst?.why ?? `an API server asked lockwarden ${when}`,
-    isCertain: isEnforcementStateKnown(snapshot) && rows.every(({ protection }) => protection !== null),
+    isCertain: isEnforcementKnown(snapshot) && rows.every(({ protection }) => protection !== null),
     isEnforced: limiting.every(({ fails }) => fails === 'never'),
-    remedy: howToEnforceByDefault(snapshot, survey),
+    remedy: howToEnforce(snapshot, survey),
     ...survey,
   } as const;
   const answer = worst === undefined ? protectedSentence(evidence, notable) : worst.headline;
@@ -87,14 +87,14 @@ const graveKinds = ['LockedOut', 'Terminating', 'SharedIdentity'] as const;
 
 /** Counts the unprotected locks and those with problems, so that the lines below it in `status` do not contradict it. */
 function protectedSentence(
-  { snapshot, survey, rows }: ClusterProblemInputs,
+  { snapshot, survey, rows }: ProblemInputs,
   notable: ClusterProblem | undefined,
 ): string {
   const { locks, addOns, leaseless } = survey;
   const rejected =
     locks.Enforcing === 0 ? 'thefts' : `every theft of ${countWithNoun(locks.Enforcing, 'lock')}`;
   const unprotected = Object.values(leaseless).reduce((sum, each) => sum + each, addOns.length);
-  const troubled = notable === undefined ? rows.filter((row) => problemsOfLockRow(row).length > 0).length : 0;
+  const troubled = notable === undefined ? rows.filter((row) => rowProblemsOf(row).length > 0).length : 0;
   return [
     `${protectionAnswerLabels.yes}: lockwarden rejects ${rejected}.`,
     unprotected > 0 && `It does not protect ${countWithNoun(unprotected, 'other lock')}.`,
@@ -106,30 +106,22 @@ function protectedSentence(
 }
 
 /** Follows the number of protected locks. */
-export function protectedLockCountCaveat(
-  causes: readonly ClusterProblem[],
-  counts: ProtectionCounts,
-): string {
-  return counts.Enforcing > 0 && worstProblemAffectingAllLocks(causes) !== null
-    ? ', going by the settings alone'
-    : '';
+export function protectedCountCaveat(causes: readonly ClusterProblem[], counts: ProtectionCounts): string {
+  return counts.Enforcing > 0 && worstGeneralProblem(causes) !== null ? ', going by the settings alone' : '';
 }
 
 /** Lets no theft pass, but still belongs in the first line of `status`. */
-export function worstNonTheftProblem(causes: readonly ClusterProblem[]): ClusterProblem | undefined {
+export function worstOtherProblem(causes: readonly ClusterProblem[]): ClusterProblem | undefined {
   return causes.find(({ answer, headline }) => answer === null && headline !== null);
 }
 
 /** Skips the problems of single locks, because commands show them with each lock. */
-export function worstProblemAffectingAllLocks(causes: readonly ClusterProblem[]): ClusterProblem | null {
+export function worstGeneralProblem(causes: readonly ClusterProblem[]): ClusterProblem | null {
   return (
     causes.find(({ answer, kind }) => answer !== null && kind !== 'MildDefault' && kind !== 'Exposed') ?? null
   );
 }
 
-export function shouldStatusCommandFail(
-  causes: readonly ClusterProblem[],
-  isEnforcingWanted: boolean,
-): boolean {
+export function shouldStatusFail(causes: readonly ClusterProblem[], isEnforcingWanted: boolean): boolean {
   return causes.some(({ fails }) => fails === 'always' || (fails === 'enforcing' && isEnforcingWanted));
 }

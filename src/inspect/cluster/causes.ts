@@ -6,35 +6,35 @@
 import { describeLock } from '../../core/lock.ts';
 import { beforeDeleting, ownerOf } from '../../kube-client/owner.ts';
 import {
-  findFailureBlockingCallsOrProof,
+  findBlockingFailure,
   describeFailure,
   failureHeadlineOf,
-  replicaNameForCommandDryRun,
-  failedTaskTraitsOf,
+  dryRunReplicaName,
+  taskTraitsOf,
   worstFailureOf,
   type ReplicaTaskFailure,
 } from '../../webhook/replica/tasks.ts';
-import { gapCausesInLockOrHolder } from '../../features/protection/gaps.ts';
+import { causesInLock } from '../../features/protection/gaps.ts';
 import { protectionStates } from '../../features/protection/protection.ts';
 import { describeSuspension } from '../../webhook/judge/suspension.ts';
-import { listAddOnLocksCommand } from '../../policy/add-ons.ts';
+import { addOnLocksCommand } from '../../policy/add-ons.ts';
 import { enforcementLabel } from '../../policy/built-in.ts';
-import { webhookBypassAdvice, type WriteThatBypassedWebhook } from '../../features/bypasses/bypass.ts';
-import { recentWebhookBypasses } from '../../features/bypasses/bypasses.ts';
+import { bypassAdvice, type Bypass } from '../../features/bypasses/bypass.ts';
+import { recentBypasses } from '../../features/bypasses/bypasses.ts';
 import { printable } from '../../text/print/text.ts';
 import { capitalised, countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
-import { worstApiServerFaultOf, faultLetsTheftsPass } from './api-servers.ts';
-import type { WebhookNotCalledReason } from './health.ts';
-import { foundObjectOrNull } from './installation.ts';
-import { holderPodsGuessedMessage } from './lock-loader.ts';
-import type { LockWithRejectedCandidates } from './lockouts.ts';
-import { changeOfDefaultInSource, invalidPoliciesIn, policyToEdit } from './policies.ts';
+import { worstServerFault, letsTheftsPass } from './api-servers.ts';
+import type { NotCalledReason } from './health.ts';
+import { foundOrNull } from './installation.ts';
+import { podsGuessedMessage } from './lock-loader.ts';
+import type { LockedOutLock } from './lockouts.ts';
+import { defaultRemedyInSource, invalidPoliciesIn, policyToEdit } from './policies.ts';
 import { policyProblemsIn } from './policy-problems.ts';
-import { isEnforcementStateKnown } from './rows/claims.ts';
-import { isAbandonedLock, problemsOfLockRow, type LockRow } from './rows/lock-rows.ts';
-import { isCausedByLockwardenOutage } from './rows/row-findings.ts';
-import { firstNonRbacReadError, type ClusterSnapshot } from './snapshot.ts';
-import type { LockCountsByProtection } from './survey.ts';
+import { isEnforcementKnown } from './rows/claims.ts';
+import { isAbandonedLock, rowProblemsOf, type LockRow } from './rows/lock-rows.ts';
+import { isDueToOwnOutage } from './rows/row-findings.ts';
+import { firstReadFailure, type ClusterSnapshot } from './snapshot.ts';
+import type { LockSurvey } from './survey.ts';
 
 export type IsProtectedAnswer = 'yes' | 'partly' | 'no' | 'not known';
 
@@ -61,11 +61,11 @@ export interface ClusterProblem {
   readonly awaited?: string;
 }
 
-export interface ClusterProblemInputs {
+export interface ProblemInputs {
   readonly snapshot: ClusterSnapshot;
   readonly rows: readonly LockRow[];
-  readonly survey: LockCountsByProtection;
-  readonly lockedOut: readonly LockWithRejectedCandidates[];
+  readonly survey: LockSurvey;
+  readonly lockedOut: readonly LockedOutLock[];
   /** Only `status` reads the certificates, so this is false for other commands. */
   readonly hasCertificateFindings: boolean;
 }
@@ -74,7 +74,7 @@ type Found = (Pick<ClusterProblem, 'remedy'> & Partial<Omit<ClusterProblem, 'kin
 
 /** The worst first. A problem that explains others comes before them, so that the user gets its advice. */
 const ranking = {
-  LockedOut: rejectedCandidatesProblem,
+  LockedOut: lockoutProblem,
   Terminating: terminating,
   TwoInstallations: twoInstallations,
   Suspended: suspended,
@@ -95,9 +95,9 @@ const ranking = {
   BypassesUnread: bypassesUnread,
   FrozenView: frozenView,
   Chore: chore,
-} satisfies Record<string, (evidence: ClusterProblemInputs) => Found>;
+} satisfies Record<string, (evidence: ProblemInputs) => Found>;
 
-export function clusterProblemsOf(evidence: ClusterProblemInputs): readonly ClusterProblem[] {
+export function clusterProblemsOf(evidence: ProblemInputs): readonly ClusterProblem[] {
   return (Object.keys(ranking) as ClusterProblem['kind'][]).flatMap((kind) => {
     const found = ranking[kind](evidence);
     return found === null ? [] : { kind, answer: null, headline: null, why: '', fails: 'never', ...found };
@@ -120,12 +120,10 @@ function logCommand({ ownNamespace }: ClusterSnapshot): string {
 
 /** Whoever manages the webhook configuration manages the other objects of the installation too. */
 function pauseAdvice({ configuration }: ClusterSnapshot['objects']): string {
-  return beforeDeleting(ownerOf(foundObjectOrNull(configuration)));
+  return beforeDeleting(ownerOf(foundOrNull(configuration)));
 }
 
-export function rejectedCandidatesProblem({
-  lockedOut: [first, ...others],
-}: Pick<ClusterProblemInputs, 'lockedOut'>): Found {
+export function lockoutProblem({ lockedOut: [first, ...others] }: Pick<ProblemInputs, 'lockedOut'>): Found {
   if (first === undefined) return null;
   const locks = others.length === 0 ? `${first.lock} has` : `${others.length + 1} locks have`;
   return {
@@ -136,11 +134,8 @@ export function rejectedCandidatesProblem({
 }
 
 /** Replicas can create nothing in a namespace that is being deleted, and nobody can stop the deletion. */
-function terminating({ snapshot: { objects, own } }: ClusterProblemInputs): Found {
-  if (
-    foundObjectOrNull(objects.namespaceObject)?.status?.phase !== 'Terminating' ||
-    own.state === 'Elsewhere'
-  )
+function terminating({ snapshot: { objects, own } }: ProblemInputs): Found {
+  if (foundOrNull(objects.namespaceObject)?.status?.phase !== 'Terminating' || own.state === 'Elsewhere')
     return null;
   const clause = `the namespace ${objects.namespace} is being deleted`;
   return {
@@ -151,7 +146,7 @@ function terminating({ snapshot: { objects, own } }: ClusterProblemInputs): Foun
   };
 }
 
-function twoInstallations({ snapshot: { objects } }: ClusterProblemInputs): Found {
+function twoInstallations({ snapshot: { objects } }: ProblemInputs): Found {
   if (objects.installations === null) return null;
   const { registered, bound, isRegisteredGone } = objects.installations;
   if (isRegisteredGone)
@@ -165,7 +160,7 @@ function twoInstallations({ snapshot: { objects } }: ClusterProblemInputs): Foun
   };
 }
 
-function suspended({ snapshot: { own, objects } }: ClusterProblemInputs): Found {
+function suspended({ snapshot: { own, objects } }: ProblemInputs): Found {
   if (own.suspension === null) return null;
   const isOverdue = Date.parse(own.suspension.until ?? '') < objects.nowMs;
   return {
@@ -176,15 +171,15 @@ function suspended({ snapshot: { own, objects } }: ClusterProblemInputs): Found 
   };
 }
 
-function notCalled(evidence: ClusterProblemInputs): Found {
+function notCalled(evidence: ProblemInputs): Found {
   const { obstacle, failures, doubt } = evidence.snapshot.own;
   if (obstacle === null) return null;
   const { kind, why, awaited, isUnprovable = false } = obstacle;
   const tried =
-    kind === 'Starting' ? failures.find(({ replica }) => replica === replicaNameForCommandDryRun) : undefined;
+    kind === 'Starting' ? failures.find(({ replica }) => replica === dryRunReplicaName) : undefined;
   const mayBeBlocked = kind === 'Starting' || kind === 'Down';
   const blocker = mayBeBlocked
-    ? (findFailureBlockingCallsOrProof(failures, isUnprovable ? 'proof' : 'calls') ?? tried)
+    ? (findBlockingFailure(failures, isUnprovable ? 'proof' : 'calls') ?? tried)
     : undefined;
   return {
     ...(blocker === undefined
@@ -201,8 +196,8 @@ function notCalled(evidence: ClusterProblemInputs): Found {
 }
 
 function wordsFor(
-  kind: WebhookNotCalledReason['kind'],
-  { snapshot, survey: { locks } }: ClusterProblemInputs,
+  kind: NotCalledReason['kind'],
+  { snapshot, survey: { locks } }: ProblemInputs,
 ): NonNullable<Found> {
   const { ownNamespace, objects, own } = snapshot;
   const pods = `kubectl -n ${ownNamespace} get pods; ${logCommand(snapshot)}`;
@@ -239,7 +234,7 @@ function wordsFor(
           ? 'The API server itself rejects some thefts'
           : 'Thefts pass';
       return no(
-        `lockwarden does not answer${isEnforcementStateKnown(snapshot) ? `. ${rest}` : ''}`,
+        `lockwarden does not answer${isEnforcementKnown(snapshot) ? `. ${rest}` : ''}`,
         `Look at its pods and their logs: ${pods}`,
       );
     }
@@ -250,12 +245,12 @@ function firstFailure([first]: readonly ReplicaTaskFailure[]): string {
   return first === undefined ? '' : ` (${printable(first.replica)} ${describeFailure(first)})`;
 }
 
-export const readPermissionDeniedMessage = 'you may not read everything that it depends on';
+export const readDeniedMessage = 'you may not read everything that it depends on';
 
 function unreadWords(isDenied: boolean): NonNullable<Found> {
   return isDenied
     ? {
-        ...limiting('not known', readPermissionDeniedMessage),
+        ...limiting('not known', readDeniedMessage),
         remedy: 'To know more, ask an administrator to run this command.',
       }
     : {
@@ -264,9 +259,9 @@ function unreadWords(isDenied: boolean): NonNullable<Found> {
       };
 }
 
-function serverLetsPass({ snapshot }: ClusterProblemInputs): Found {
-  const gap = worstApiServerFaultOf(snapshot.own.servers);
-  if (gap === null || !faultLetsTheftsPass(gap)) return null;
+function serverLetsPass({ snapshot }: ProblemInputs): Found {
+  const gap = worstServerFault(snapshot.own.servers);
+  if (gap === null || !letsTheftsPass(gap)) return null;
   const words =
     gap.kind === 'Uncalled'
       ? {
@@ -282,7 +277,7 @@ function serverLetsPass({ snapshot }: ClusterProblemInputs): Found {
 }
 
 /** Protection against theft does not prevent this split brain, so `status` must not look as if all were well. */
-function sharedIdentity({ snapshot, rows }: ClusterProblemInputs): Found {
+function sharedIdentity({ snapshot, rows }: ProblemInputs): Found {
   const [first, ...others] = rows.filter(({ findings }) =>
     findings.some(({ code }) => code === 'shared-identity'),
   );
@@ -294,7 +289,7 @@ function sharedIdentity({ snapshot, rows }: ClusterProblemInputs): Found {
   };
 }
 
-function policyLocksOut({ snapshot: { context } }: ClusterProblemInputs): Found {
+function policyLocksOut({ snapshot: { context } }: ProblemInputs): Found {
   const [first] = policyProblemsIn(context.policies, null);
   if (first?.condition !== 'LocksOut') return null;
   return {
@@ -303,7 +298,7 @@ function policyLocksOut({ snapshot: { context } }: ClusterProblemInputs): Found 
   };
 }
 
-function unread({ snapshot }: ClusterProblemInputs): Found {
+function unread({ snapshot }: ProblemInputs): Found {
   const { doubt, obstacle } = snapshot.own;
   if (doubt === null || doubt.kind === 'ReplicaFails' || obstacle !== null) return null;
   const words =
@@ -317,25 +312,23 @@ function unread({ snapshot }: ClusterProblemInputs): Found {
 }
 
 /** `status --enforcing` still passes, because the settings are known. */
-function holdersUnread({ snapshot, rows }: ClusterProblemInputs): Found {
-  if (!isEnforcementStateKnown(snapshot) || rows.every(({ protection }) => protection !== null)) return null;
-  const error = snapshot.context.limits.find(
-    ({ consequence }) => consequence === holderPodsGuessedMessage,
-  )?.error;
+function holdersUnread({ snapshot, rows }: ProblemInputs): Found {
+  if (!isEnforcementKnown(snapshot) || rows.every(({ protection }) => protection !== null)) return null;
+  const error = snapshot.context.limits.find(({ consequence }) => consequence === podsGuessedMessage)?.error;
   const why = `an API server asks lockwarden, but the pods of holders are not known: ${error?.message ?? ''}`;
   return { ...unreadWords(error?.kind === 'forbidden'), why };
 }
 
-function readFailed({ snapshot }: ClusterProblemInputs): Found {
-  return firstNonRbacReadError(snapshot) && { remedy: unreadWords(false).remedy, fails: 'always' };
+function readFailed({ snapshot }: ProblemInputs): Found {
+  return firstReadFailure(snapshot) && { remedy: unreadWords(false).remedy, fails: 'always' };
 }
 
-function rejectsAny({ locks }: LockCountsByProtection): boolean {
+function rejectsAny({ locks }: LockSurvey): boolean {
   return locks.Enforcing + locks.Partial > 0;
 }
 
-function mildDefault({ snapshot, survey }: ClusterProblemInputs): Found {
-  const remedy = howToEnforceByDefault(snapshot, survey);
+function mildDefault({ snapshot, survey }: ProblemInputs): Found {
+  const remedy = howToEnforce(snapshot, survey);
   if (remedy === null) return null;
   const [name, meaning] = protectionStates[survey.byDefault];
   const hasExceptions = rejectsAny(survey) || survey.byDefault === 'Partial';
@@ -349,20 +342,20 @@ function mildDefault({ snapshot, survey }: ClusterProblemInputs): Found {
 }
 
 /** Null unless lockwarden runs, and its default is known to be milder. */
-export function howToEnforceByDefault(
+export function howToEnforce(
   { own, context, ownNamespace }: ClusterSnapshot,
-  { byDefault }: LockCountsByProtection,
+  { byDefault }: LockSurvey,
 ): string | null {
   const { store } = context.policies;
   if (
     own.state !== 'Running' ||
     own.doubt !== null ||
-    faultLetsTheftsPass(worstApiServerFaultOf(own.servers)) ||
+    letsTheftsPass(worstServerFault(own.servers)) ||
     byDefault === 'Enforcing'
   )
     return null;
   if (store.enforcement === 'Deny') return 'change the ClusterLockPolicy that covers all namespaces';
-  const inSource = changeOfDefaultInSource(context.policies, ownNamespace);
+  const inSource = defaultRemedyInSource(context.policies, ownNamespace);
   if (inSource !== null) return printable(inSource);
   if (store.labelsOf(ownNamespace)[enforcementLabel] === undefined)
     return 'start the replicas without --enforcement (the Helm value auditOnly)';
@@ -370,11 +363,11 @@ export function howToEnforceByDefault(
   return `kubectl label namespace ${ownNamespace} ${enforcementLabel}-`;
 }
 
-function replicaFails({ snapshot }: ClusterProblemInputs): Found {
+function replicaFails({ snapshot }: ProblemInputs): Found {
   const failure = worstFailureOf(snapshot.own.failures);
   if (failure === undefined) return null;
   return {
-    ...(failedTaskTraitsOf(failure).outdatesSettings
+    ...(taskTraitsOf(failure).outdatesSettings
       ? limiting('not known', failureHeadlineOf(failure))
       : limiting('partly', `${failureHeadlineOf(failure)}, so a theft in two steps may pass`)),
     why: `a replica ${describeFailure(failure)}`,
@@ -384,9 +377,9 @@ function replicaFails({ snapshot }: ClusterProblemInputs): Found {
   };
 }
 
-function serverInDoubt({ snapshot }: ClusterProblemInputs, kind: 'StaleView' | 'Unproven'): Found {
+function serverInDoubt({ snapshot }: ProblemInputs, kind: 'StaleView' | 'Unproven'): Found {
   const { servers } = snapshot.own;
-  const gap = worstApiServerFaultOf(servers);
+  const gap = worstServerFault(servers);
   if (servers === null || gap?.kind !== kind) return null;
   const clause =
     kind === 'Unproven'
@@ -401,24 +394,20 @@ function serverInDoubt({ snapshot }: ClusterProblemInputs, kind: 'StaleView' | '
 }
 
 /** The webhook answers, but no replica renews the heartbeat. The stand-in takes that for an outage. */
-function noHeartbeat({ snapshot }: ClusterProblemInputs): Found {
+function noHeartbeat({ snapshot }: ProblemInputs): Found {
   const { obstacle, standIn, servers, failures, lastProof } = snapshot.own;
   // A replica that shuts down releases the heartbeat, but answers for a few more seconds.
   const isReleased = lastProof?.replica === '';
   // API servers that skip the webhook or have different clocks are reported by themselves. Replicas then release the heartbeat on purpose,
   // or its time comes from another clock.
-  if (
-    obstacle !== null ||
-    faultLetsTheftsPass(worstApiServerFaultOf(servers)) ||
-    (standIn !== 'Awake' && !isReleased)
-  )
+  if (obstacle !== null || letsTheftsPass(worstServerFault(servers)) || (standIn !== 'Awake' && !isReleased))
     return null;
   const but = (clause: string, remedy: string): Found => ({
     headline: `But ${clause}.`,
     remedy,
     ...(isReleased && { awaited: `the first heartbeat of a replica${firstFailure(failures)}` }),
   });
-  const blocker = findFailureBlockingCallsOrProof(failures, 'proof');
+  const blocker = findBlockingFailure(failures, 'proof');
   if (blocker !== undefined) return but(failureHeadlineOf(blocker), failureRemedy);
   return lastProof === null || isReleased
     ? but(
@@ -428,12 +417,12 @@ function noHeartbeat({ snapshot }: ClusterProblemInputs): Found {
     : but('its heartbeat is late', `The cause is not known. Look at the log: ${logCommand(snapshot)}`);
 }
 
-function exposed({ survey }: ClusterProblemInputs): Found {
+function exposed({ survey }: ProblemInputs): Found {
   const stealable = [...new Set(survey.exposed.flatMap(({ locks }) => locks))];
   const [first] = stealable;
   if (first === undefined) return null;
   // No setting helps against the way a holder writes, so that does not fail `status --enforcing`.
-  const isByHolders = survey.exposed.every(({ cause }) => gapCausesInLockOrHolder.includes(cause));
+  const isByHolders = survey.exposed.every(({ cause }) => causesInLock.includes(cause));
   const clause = `${countWithNoun(stealable.length, 'lock')} can be stolen`;
   return {
     ...limiting(rejectsAny(survey) || isByHolders ? 'partly' : 'no', clause),
@@ -447,26 +436,24 @@ function exposed({ survey }: ClusterProblemInputs): Found {
 const distrustMs = 600_000;
 
 /** The past hour's writes that ended an unexpired lease although no replica had allowed them. Newest first. */
-export function recentWebhookBypassesIn({
-  objects: { bypasses, nowMs },
-}: ClusterSnapshot): readonly WriteThatBypassedWebhook[] {
-  return bypasses.kind === 'found' ? recentWebhookBypasses(bypasses.object, nowMs) : [];
+export function recentBypassesIn({ objects: { bypasses, nowMs } }: ClusterSnapshot): readonly Bypass[] {
+  return bypasses.kind === 'found' ? recentBypasses(bypasses.object, nowMs) : [];
 }
 
 /** A bypass outweighs the canary's proofs, which may go through another API server. */
-function bypassed({ snapshot }: ClusterProblemInputs): Found {
-  const [last] = recentWebhookBypassesIn(snapshot);
+function bypassed({ snapshot }: ProblemInputs): Found {
+  const [last] = recentBypassesIn(snapshot);
   if (last === undefined) return null;
-  if (snapshot.objects.nowMs - last.atMs > distrustMs) return { remedy: webhookBypassAdvice };
+  if (snapshot.objects.nowMs - last.atMs > distrustMs) return { remedy: bypassAdvice };
   const clause = `a write to ${last.lock} bypassed lockwarden at ${formatRfc3339Seconds(last.atMs)}`;
-  return { ...limiting('partly', clause), remedy: webhookBypassAdvice, fails: 'enforcing' };
+  return { ...limiting('partly', clause), remedy: bypassAdvice, fails: 'enforcing' };
 }
 
 function bypassesUnread({
   snapshot: {
     objects: { bypasses },
   },
-}: ClusterProblemInputs): Found {
+}: ProblemInputs): Found {
   if (bypasses.kind !== 'unread') return null;
   const why = `whether a write has bypassed lockwarden is not known: ${bypasses.why}`;
   return { ...unreadWords(bypasses.failure === undefined), why };
@@ -475,7 +462,7 @@ function bypassesUnread({
 /**
  * An outdated cache of Leases breaks the stand-in and fences. The webhook still rejects every theft, so the answer and the exit code stay.
  */
-function frozenView({ snapshot: { own, objects } }: ClusterProblemInputs): Found {
+function frozenView({ snapshot: { own, objects } }: ProblemInputs): Found {
   if (own.standIn !== 'Frozen' && own.standIn !== 'Stuck') return null;
   const restart =
     'Restart the API servers when you can, and set fences to Warn until then (docs/troubleshooting.md#a-frozen-view).';
@@ -492,11 +479,11 @@ function frozenView({ snapshot: { own, objects } }: ClusterProblemInputs): Found
 }
 
 /** Advice on the most urgent minor problem. */
-function chore({ snapshot, rows, survey, hasCertificateFindings }: ClusterProblemInputs): Found {
+function chore({ snapshot, rows, survey, hasCertificateFindings }: ProblemInputs): Found {
   const { own, context, ownNamespace } = snapshot;
   const [policy] = invalidPoliciesIn(context.policies);
   const hasProblems = rows.some((row) =>
-    problemsOfLockRow(row).some(({ code }) => !isCausedByLockwardenOutage(code, row, ownNamespace)),
+    rowProblemsOf(row).some(({ code }) => !isDueToOwnOutage(code, row, ownNamespace)),
   );
   const remedy = [
     policy !== undefined && `Correct ${printable(policyToEdit(context.policies, policy.policy))}.`,
@@ -505,7 +492,7 @@ function chore({ snapshot, rows, survey, hasCertificateFindings }: ClusterProble
     own.standIn === 'Unproven' && 'To see whether the stand-in works, ask again in half a minute.',
     hasCertificateFindings && 'To see more about the certificates: lockwarden certs status',
     hasProblems && 'To see the problems of the locks: lockwarden locks -A',
-    survey.addOns.length > 0 && `To protect the add-ons too, see: ${listAddOnLocksCommand}`,
+    survey.addOns.length > 0 && `To protect the add-ons too, see: ${addOnLocksCommand}`,
     rows.some(isAbandonedLock) &&
       'To see whether a pod fails to take an abandoned lock: lockwarden diagnose -A',
   ].find((each) => each !== false);

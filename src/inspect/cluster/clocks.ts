@@ -5,12 +5,12 @@
 import type { Lease } from '../../kube-client/objects.ts';
 import type { ServerTimeSample } from '../../kube-client/server-time.ts';
 import { oneSecondIntervalFrom, serverMs, type Interval } from '../../core/time.ts';
-import { readApiServerReportAnnotation } from '../../webhook/heartbeat/server-report.ts';
+import { readServerReport } from '../../webhook/heartbeat/server-report.ts';
 import type { LockHistoryStore } from '../locks/lock-store.ts';
 
 /** The times that all API servers may show while the command's shows `own`. Null unless replicas report that the clocks differ. */
 function allClocks(heartbeat: Lease | null, own: Interval): Interval | null {
-  const report = readApiServerReportAnnotation(heartbeat, own.min);
+  const report = readServerReport(heartbeat, own.min);
   if (report?.clockSkewMs == null) return null;
   const skewMs = report.clockSkewMs.max;
   // The report is dated by the slowest clock, so no clock shows an earlier time.
@@ -18,12 +18,12 @@ function allClocks(heartbeat: Lease | null, own: Interval): Interval | null {
 }
 
 /** Replicas date their reports by the slowest clock. `ownMs` is the time of the command's API server. */
-export function slowestApiServerTimeMs(heartbeat: Lease | null, ownMs: number): number {
+export function slowestServerMs(heartbeat: Lease | null, ownMs: number): number {
   return allClocks(heartbeat, { min: ownMs, max: ownMs })?.min ?? ownMs;
 }
 
 /** Without the skew, a fast clock would make healthy locks look expired. */
-export function recordApiServerClockSkew(
+export function recordClockSkew(
   locks: LockHistoryStore,
   heartbeat: Lease | null,
   sample: ServerTimeSample,

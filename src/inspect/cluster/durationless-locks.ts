@@ -2,7 +2,7 @@
  * Collects the locks that have no lease duration and never expire, such as leader-for-life ConfigMaps, from lists and watches. Then reads
  * what those leave out: the data of ConfigMaps, and the pods of the holders.
  */
-import { lockApiLocation, type LockObject } from '../../kube-client/lock-resources.ts';
+import { lockLocation, type LockObject } from '../../kube-client/lock-resources.ts';
 import { readPodByName } from '../../kube-client/pod-reports.ts';
 import type { PodRef } from '../../core/facts.ts';
 import {
@@ -17,12 +17,12 @@ import {
   podTerminationKindOf,
   readDurationlessLock,
   mayBeDurationlessLock,
-  type DurationlessLockHolder,
+  type DurationlessHolder,
 } from '../../core/locks/durationless.ts';
 import { readLock } from '../../core/locks/registry.ts';
 import { countWithNoun } from '../../text/print/words.ts';
-import { forEachListedObject, type ClientAndNamespaces } from './read.ts';
-import type { BestEffortClusterReader } from './reading.ts';
+import { forEachListed, type ReadScope } from './read.ts';
+import type { ClusterReader } from './reading.ts';
 
 interface DurationlessLockInputs {
   /** The pod that replicas saw acquire the lock. */
@@ -48,7 +48,7 @@ const holdersMax = 20;
  */
 const quietMs = 30_000;
 
-export class DurationlessLockCollector {
+export class DurationlessLocks {
   readonly #candidates = new Map<string, Candidate>();
   /** Seen since the last complete list of their kind. After the next list, all others count as deleted. */
   readonly #seen = new Set<string>();
@@ -79,7 +79,7 @@ export class DurationlessLockCollector {
   }
 
   /** A failed request only causes a warning, so that ordinary locks are still shown. */
-  async read(reading: BestEffortClusterReader, context: DurationlessLockInputs): Promise<void> {
+  async read(reading: ClusterReader, context: DurationlessLockInputs): Promise<void> {
     const found = new Map<string, DurationlessLock>();
     const candidates = [...this.#candidates];
     for (const [index, [key, candidate]] of candidates.entries()) {
@@ -109,12 +109,12 @@ export class DurationlessLockCollector {
   }
 
   /** Lists by name, because the user may lack the permission `get`. */
-  async #whole({ client }: ClientAndNamespaces, candidate: Candidate): Promise<LockObject | null> {
+  async #whole({ client }: ReadScope, candidate: Candidate): Promise<LockObject | null> {
     const { lock, object, isWhole } = candidate;
     if (isWhole) return object;
-    const resource = { ...lockApiLocation(lock), fieldSelector: `metadata.name=${lock.name}` };
+    const resource = { ...lockLocation(lock), fieldSelector: `metadata.name=${lock.name}` };
     const listed: LockObject[] = [];
-    await forEachListedObject(client, resource, (each) => listed.push(each.object));
+    await forEachListed(client, resource, (each) => listed.push(each.object));
     const [whole = null] = listed;
     // The watch may have delivered a newer version during the request.
     if (whole !== null && this.#candidates.get(describeLock(lock)) === candidate)
@@ -128,7 +128,7 @@ interface Unread extends HolderWithPodState {
   readonly uid: string | null;
 }
 
-function withPod(holder: DurationlessLockHolder, { namespace }: LockRef, judged: PodRef | null): Unread {
+function withPod(holder: DurationlessHolder, { namespace }: LockRef, judged: PodRef | null): Unread {
   const unread = { ...holder, end: null, uid: null };
   if (holder.podName !== null)
     return { ...unread, pod: { namespace, name: holder.podName, told: 'identity', state: 'unknown' } };
@@ -139,7 +139,7 @@ function withPod(holder: DurationlessLockHolder, { namespace }: LockRef, judged:
 
 /** @throws KubeError */
 async function withEnd(
-  { client }: ClientAndNamespaces,
+  { client }: ReadScope,
   holder: Unread,
   lock: LockState,
   nowMs: number,

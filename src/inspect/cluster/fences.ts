@@ -9,21 +9,21 @@ import {
 import { listWithoutPaging } from '../../kube-client/list.ts';
 import { getOrThrow } from '../../kube-client/requests.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
-import { isKubeErrorOfKind, nullOnErrorKind } from '../../kube-client/errors.ts';
+import { isKubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
 import { readPodByName } from '../../kube-client/pod-reports.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { readLock } from '../../core/locks/registry.ts';
 import type { LockFence } from '../../features/fences/api.ts';
 import {
-  podServiceAccountInfoOf,
-  leasesSearchedForSecondLockMax,
+  podAccountOf,
+  searchedLeasesMax,
   fenceLockHolderOf,
-  holderPodNamedInIdentity,
+  namedHolderPod,
   leaseIfUnexpired,
-  type FenceNamespaceLeases,
+  type FenceLeases,
 } from '../../features/fences/lease-facts.ts';
 import { fencePolicyNamePrefix } from '../../features/fences/objects.ts';
-import type { FetchedLockWithHolder } from './one-lock.ts';
+import type { FetchedLock } from './one-lock.ts';
 
 interface AdmissionPolicies {
   readonly policies: readonly AdmissionPolicy[];
@@ -43,26 +43,23 @@ export async function readAdmissionPolicies(
 }
 
 /** `unread` has a message for each check that the user's permissions prevent. @throws KubeError */
-export async function readLeaseInfoForFenceCheck(
+export async function readFenceLeases(
   client: KubeClient,
   lock: LockRef,
-  { memory, now }: Pick<FetchedLockWithHolder, 'memory' | 'now'>,
-): Promise<FenceNamespaceLeases & { readonly unread: readonly string[] }> {
-  const [query, pod] = [
-    { limit: String(leasesSearchedForSecondLockMax) },
-    holderPodNamedInIdentity(lock, memory),
-  ];
+  { memory, now }: Pick<FetchedLock, 'memory' | 'now'>,
+): Promise<FenceLeases & { readonly unread: readonly string[] }> {
+  const [query, pod] = [{ limit: String(searchedLeasesMax) }, namedHolderPod(lock, memory)];
   const [listed, account] = await Promise.all([
     listWithoutPaging(client, { ...leases, namespace: lock.namespace }, { query }).catch(
       nullOnErrorKind('forbidden'),
     ),
     pod === null
-      ? podServiceAccountInfoOf(null)
-      : readPodByName(client, pod).then(podServiceAccountInfoOf, nullOnErrorKind('forbidden')),
+      ? podAccountOf(null)
+      : readPodByName(client, pod).then(podAccountOf, nullOnErrorKind('forbidden')),
   ]);
   const age = { observation: null, now };
   return {
-    holder: fenceLockHolderOf(memory, account ?? podServiceAccountInfoOf(null), age),
+    holder: fenceLockHolderOf(memory, account ?? podAccountOf(null), age),
     liveLeases: (listed ?? []).flatMap((lease) =>
       leaseIfUnexpired(lease.metadata?.name ?? '', readLock('Lease', lease), age),
     ),
@@ -78,7 +75,7 @@ export async function readLeaseInfoForFenceCheck(
 }
 
 /** @throws KubeError */
-export async function findMissingFenceNamespaces(
+export async function findMissingNamespaces(
   client: KubeClient,
   fences: readonly LockFence[],
 ): Promise<{ readonly lacksNamespace: (name: string) => boolean; readonly unread: readonly string[] }> {
@@ -89,8 +86,8 @@ export async function findMissingFenceNamespaces(
   const [missing, unread] = [new Set<string>(), [] as string[]];
   for (const name of new Set(names))
     await getOrThrow(client, { ...namespaces, name }).catch((error: unknown) => {
-      if (isKubeErrorOfKind(error, 'not-found')) missing.add(name);
-      else if (isKubeErrorOfKind(error, 'forbidden'))
+      if (isKubeError(error, 'not-found')) missing.add(name);
+      else if (isKubeError(error, 'forbidden'))
         unread.push(`whether the namespace \`${name}\` exists is not known, because you may not get it`);
       else throw error;
     });
@@ -98,9 +95,7 @@ export async function findMissingFenceNamespaces(
 }
 
 /** The values look like `lockfence/team/operator (Deny)`. @throws KubeError */
-export async function readFenceNamesByLock(
-  client: KubeClient,
-): Promise<ReadonlyMap<string, readonly string[]>> {
+export async function readFenceNames(client: KubeClient): Promise<ReadonlyMap<string, readonly string[]>> {
   // Not selected by label, because a kustomization may have replaced the labels.
   const bindings = await listWithoutPaging(client, admissionPolicyBindings).catch(
     nullOnErrorKind('not-found'),

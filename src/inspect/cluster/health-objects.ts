@@ -13,51 +13,51 @@ import type {
 import { patchConfigMap } from '../../kube-client/patch-config-map.ts';
 import { admissionObjectPlaceOf, type AdmissionObject } from '../../webhook/registration/admission-paths.ts';
 import { webhookConfigurationPlace } from '../../webhook/registration/webhook-configuration.ts';
-import { replicaNameForCommandDryRun, type ReplicaTaskFailure } from '../../webhook/replica/tasks.ts';
-import { webhookBypassesConfigMapName, lockoutsConfigMapName } from '../../webhook/replica/names.ts';
-import { suspensionRoleBindingPlace } from '../../webhook/judge/suspension.ts';
+import { dryRunReplicaName, type ReplicaTaskFailure } from '../../webhook/replica/tasks.ts';
+import { bypassesConfigMapName, lockoutsConfigMapName } from '../../webhook/replica/names.ts';
+import { suspensionPlace } from '../../webhook/judge/suspension.ts';
 import { noOpStandInObjects } from '../../features/stand-in/policies.ts';
 import { CanaryLeaseClient } from '../../webhook/canary/canary-lease.ts';
 import type { CanaryCheckFailure } from '../../webhook/canary/canary-outcome.ts';
-import { isRejectedByOtherAdmission } from '../../webhook/replica/own-objects.ts';
+import { isBlockedByOthers } from '../../webhook/replica/own-objects.ts';
 import { replicasConfigMapLabels, replicasConfigMapName } from '../../webhook/replica/presence.ts';
-import type { ApiServerWebhookCallResult } from './api-servers.ts';
+import type { ApiServerCheck } from './api-servers.ts';
 import {
-  heartbeatLeaseApiLocation,
-  foundObjectOrNull,
-  readObjectIfPermitted,
-  toObjectReadResult,
-  type ObjectReadResult,
+  heartbeatLocation,
+  foundOrNull,
+  readIfPermitted,
+  toObjectRead,
+  type ObjectRead,
 } from './installation.ts';
 import type { UnreadData } from './limits.ts';
 import {
-  clusterRoleBindingApiLocation,
+  ownBindingLocation,
   findInstallationConflict,
-  namespaceOfWebhookService,
+  serviceNamespaceOf,
   type InstallationConflict,
 } from './own-namespace.ts';
 import { resultOrKubeError } from './read.ts';
-import type { BestEffortClusterReader } from './reading.ts';
+import type { ClusterReader } from './reading.ts';
 
-export interface LockwardenHealthObjects {
+export interface HealthObjects {
   /** Where the command expects lockwarden to be installed. */
   readonly namespace: string;
   /** The API server's time after the last read. */
   readonly nowMs: number;
-  readonly namespaceObject: ObjectReadResult<Namespace>;
-  readonly configuration: ObjectReadResult<WebhookConfiguration>;
-  readonly suspension: ObjectReadResult<RoleBinding>;
-  readonly standIn: readonly ObjectReadResult<AdmissionObject>[];
+  readonly namespaceObject: ObjectRead<Namespace>;
+  readonly configuration: ObjectRead<WebhookConfiguration>;
+  readonly suspension: ObjectRead<RoleBinding>;
+  readonly standIn: readonly ObjectRead<AdmissionObject>[];
   /** The ConfigMap in which replicas report their status. */
-  readonly roster: ObjectReadResult<ConfigMap>;
-  readonly lockouts: ObjectReadResult<ConfigMap>;
-  readonly bypasses: ObjectReadResult<ConfigMap>;
-  readonly heartbeat: ObjectReadResult<Lease>;
+  readonly roster: ObjectRead<ConfigMap>;
+  readonly lockouts: ObjectRead<ConfigMap>;
+  readonly bypasses: ObjectRead<ConfigMap>;
+  readonly heartbeat: ObjectRead<Lease>;
   readonly installations: InstallationConflict | null;
   /** The result of the command's own theft of the canary. Null if the user may not make that dry run. */
   readonly canary: 'proven' | CanaryCheckFailure | null;
   readonly canaryWarnings: readonly string[];
-  readonly ownFindings: ApiServerWebhookCallResult;
+  readonly ownFindings: ApiServerCheck;
   /** Nothing confirms that the stand-in sees the latest heartbeat. Only `status` tests that. */
   readonly isStandInUnproven?: boolean;
   /** Failures of replicas that the command has detected itself, such as lost permissions. */
@@ -66,10 +66,10 @@ export interface LockwardenHealthObjects {
 }
 
 /** Call this after all other reads, because the heartbeat expires within seconds. */
-export async function readLockwardenHealthObjects(
-  reading: BestEffortClusterReader,
-  ownFindings: ApiServerWebhookCallResult = null,
-): Promise<LockwardenHealthObjects> {
+export async function readHealthObjects(
+  reading: ClusterReader,
+  ownFindings: ApiServerCheck = null,
+): Promise<HealthObjects> {
   const { client, ownNamespace: namespace } = reading;
   const own = (name: string) => ({ ...configMaps, namespace, name });
   const canaryWarnings: string[] = [];
@@ -79,25 +79,19 @@ export async function readLockwardenHealthObjects(
     // The canary shows that the webhook is called right now, and the heartbeat only that it was called seconds ago.
     canary: new CanaryLeaseClient(client, namespace).probe((each) => canaryWarnings.push(...each)),
     namespaceObject: resultOrKubeError(get(client, { ...namespaces, name: namespace })).then((read) =>
-      toObjectReadResult(read),
+      toObjectRead(read),
     ),
     configuration: reading.object('whether lockwarden is registered is not known', webhookConfigurationPlace),
-    suspension: reading.object(
-      'whether lockwarden is suspended is not known',
-      suspensionRoleBindingPlace(namespace),
-    ),
+    suspension: reading.object('whether lockwarden is suspended is not known', suspensionPlace(namespace)),
     standIn: Promise.all(noOpStandInObjects.map(readStandIn)),
     roster: reading.object('the reports of the replicas are not known', own(replicasConfigMapName)),
     lockouts: reading.object('lockouts are not known', own(lockoutsConfigMapName)),
-    bypasses: reading.object('bypasses are not known', own(webhookBypassesConfigMapName)),
+    bypasses: reading.object('bypasses are not known', own(bypassesConfigMapName)),
     installations: reading.attempt(secondInstallation, findInstallationConflict(client)),
   });
-  const configuration = foundObjectOrNull(objects.configuration);
+  const configuration = foundOrNull(objects.configuration);
   const unbound = await reading.attempt(secondInstallation, findLostBinding(client, configuration));
-  const heartbeat = await reading.object(
-    'the last proof cannot be read',
-    heartbeatLeaseApiLocation(namespace),
-  );
+  const heartbeat = await reading.object('the last proof cannot be read', heartbeatLocation(namespace));
   const found = { heartbeat, canaryWarnings, ownFindings, foundFailures: unbound ?? [] };
   return { ...objects, ...found, namespace, nowMs: reading.time().dateMs, limits: reading.takeLimits() };
 }
@@ -111,11 +105,8 @@ async function allValues<T extends object>(reads: T): Promise<{ [Key in keyof T]
 const secondInstallation = 'whether there is a second installation is not known';
 
 /** For when the API server does not answer, so that no old state is shown as current. */
-export function markHealthObjectsUnread(
-  last: LockwardenHealthObjects,
-  error: KubeError,
-): LockwardenHealthObjects {
-  const unread = toObjectReadResult(error);
+export function markHealthUnread(last: HealthObjects, error: KubeError): HealthObjects {
+  const unread = toObjectRead(error);
   return {
     ...last,
     namespaceObject: unread,
@@ -138,10 +129,9 @@ async function findLostBinding(
   client: KubeClient,
   configuration: WebhookConfiguration | null,
 ): Promise<readonly ReplicaTaskFailure[]> {
-  const serving = namespaceOfWebhookService(configuration);
+  const serving = serviceNamespaceOf(configuration);
   if (serving === null) return [];
-  const subjects =
-    foundObjectOrNull(await readObjectIfPermitted(client, clusterRoleBindingApiLocation))?.subjects ?? [];
+  const subjects = foundOrNull(await readIfPermitted(client, ownBindingLocation))?.subjects ?? [];
   const account = subjects.find((each) => each.kind === 'ServiceAccount');
   if (account === undefined || subjects.some((each) => each.namespace === serving)) return [];
   // Another ClusterRoleBinding may grant the same permissions.
@@ -160,7 +150,7 @@ async function findLostBinding(
  * If something blocks both the replicas' reports and the webhook calls, they cannot report the cause. This dry run may reveal it by failing
  * in the same way.
  */
-export async function dryRunReplicaStatusWrite(
+export async function tryReplicaReport(
   client: KubeClient,
   namespace: string,
 ): Promise<readonly ReplicaTaskFailure[]> {
@@ -176,9 +166,7 @@ export async function dryRunReplicaStatusWrite(
     if (!(error instanceof KubeError)) throw error;
     // An RBAC denial is about the command's user, not about the replicas.
     const isCause =
-      (error.kind === 'forbidden' && error.missing === null) || isRejectedByOtherAdmission(error.message);
-    return isCause
-      ? [{ replica: replicaNameForCommandDryRun, task: 'ReplicaReports', reason: error.message }]
-      : [];
+      (error.kind === 'forbidden' && error.missing === null) || isBlockedByOthers(error.message);
+    return isCause ? [{ replica: dryRunReplicaName, task: 'ReplicaReports', reason: error.message }] : [];
   }
 }

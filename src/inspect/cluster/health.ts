@@ -7,61 +7,55 @@ import { formatTimeSpan } from '../../core/span.ts';
 import { leaseRecordFromSpec, type LeaseRecord } from '../../election/record.ts';
 import { isAdmissionPolicy, metadataNameOf } from '../../webhook/registration/admission-paths.ts';
 import {
-  findFailureBlockingCallsOrProof,
+  findBlockingFailure,
   whySettingsMayBeStale,
-  replicaNameForCommandDryRun,
+  dryRunReplicaName,
   type ReplicaTaskFailure,
 } from '../../webhook/replica/tasks.ts';
 import type { InstallationState } from '../../features/protection/protection.ts';
 import { readSuspension, type Suspension } from '../../webhook/judge/suspension.ts';
-import {
-  readStandInActiveUntilMs,
-  hasIntermittentCallFailures,
-} from '../../webhook/heartbeat/failed-calls.ts';
-import {
-  readFrozenLeaseViewsAnnotation,
-  policySkipsFrozenLeaseViews,
-} from '../../webhook/heartbeat/frozen-view.ts';
+import { readAwakeUntilMs, hasIntermittentCalls } from '../../webhook/heartbeat/failed-calls.ts';
+import { readFrozenViews, skipsFrozenViews } from '../../webhook/heartbeat/frozen-view.ts';
 import {
   installationStateOf,
   type InstallationStateInput,
 } from '../../features/protection/installation-state.ts';
 import { installedStandInScope } from '../../features/stand-in/installed.ts';
-import { isHeartbeatLeaseUnexpired, heartbeatLeaseName } from '../../webhook/heartbeat/heartbeat-record.ts';
-import { standInAdmissionPolicyNames } from '../../webhook/replica/names.ts';
+import { isHeartbeatLive, heartbeatLeaseName } from '../../webhook/heartbeat/heartbeat-record.ts';
+import { standInPolicyNames } from '../../webhook/replica/names.ts';
 import {
   annotatedClockSkewMs,
-  readApiServerReportAnnotation,
-  worseApiServerReportOf,
-  type ApiServerHealthReport,
+  readServerReport,
+  worseServerReport,
+  type ApiServerReport,
 } from '../../webhook/heartbeat/server-report.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import { provesWebhookIsNotWorking, type CanaryCheckFailure } from '../../webhook/canary/canary-outcome.ts';
-import { replicaFailuresInWarnings } from '../../webhook/replica/stored-failures.ts';
-import { isRejectedByOtherAdmission } from '../../webhook/replica/own-objects.ts';
+import { isWebhookFault, type CanaryCheckFailure } from '../../webhook/canary/canary-outcome.ts';
+import { failuresInWarnings } from '../../webhook/replica/stored-failures.ts';
+import { isBlockedByOthers } from '../../webhook/replica/own-objects.ts';
 import {
-  recentlyReportingReplicas,
+  livingReplicas,
   replicasConfigMapName,
   readReplicaReports,
   type ReplicaReport,
 } from '../../webhook/replica/presence.ts';
 import { formatRfc3339Seconds } from '../../text/print/words.ts';
-import { describeFailedWebhookCall } from './failed-call.ts';
-import type { LockwardenHealthObjects } from './health-objects.ts';
-import { foundObjectOrNull, type ObjectReadResult } from './installation.ts';
+import { describeFailedCall } from './failed-call.ts';
+import type { HealthObjects } from './health-objects.ts';
+import { foundOrNull, type ObjectRead } from './installation.ts';
 import { describeUnreadData } from './limits.ts';
-import { ownNamespaceInWebhookSelector } from './own-namespace.ts';
+import { selectorNamespaceOf } from './own-namespace.ts';
 import { policiesUnreadMessage, type LoadedPolicies } from './policies.ts';
 
 /** The last proof by a replica that an API server calls the webhook. */
-export interface LastConfirmedWebhookCall {
+export interface LastProof {
   readonly at: string;
   readonly ageMs: number;
   readonly replica: string;
 }
 
 /** Why no API server is known to call the webhook. `status --wait` prints `awaited` after "waiting for". */
-export interface WebhookNotCalledReason {
+export interface NotCalledReason {
   readonly kind: 'NotInstalled' | 'TurnedOff' | 'Elsewhere' | 'Starting' | 'Down' | 'Unread';
   readonly why: string;
   readonly awaited: string;
@@ -79,30 +73,27 @@ export type StandInState =
   'Ready' | 'Unproven' | 'Awake' | 'Off' | 'Missing' | 'Frozen' | 'Stuck' | 'Unknown';
 
 /** Why the derived protection may be wrong. `Unreported`: no replica has reported lately. */
-interface ProtectionUnknownReason {
+interface Doubt {
   readonly kind: 'Denied' | 'ReadFailed' | 'Unreported' | 'ReplicaFails';
   readonly why: string;
 }
 
 export interface LockwardenHealth {
-  readonly state: WebhookNotCalledReason['kind'] | 'Suspended' | 'Running';
+  readonly state: NotCalledReason['kind'] | 'Suspended' | 'Running';
   readonly installation: InstallationState;
   /** Null if at least one API server is known to call the webhook. */
-  readonly obstacle: WebhookNotCalledReason | null;
-  readonly lastProof: LastConfirmedWebhookCall | null;
+  readonly obstacle: NotCalledReason | null;
+  readonly lastProof: LastProof | null;
   /** Null if there is no report, or no API server is known to call the webhook. */
-  readonly servers: ApiServerHealthReport | null;
+  readonly servers: ApiServerReport | null;
   readonly suspension: Suspension | null;
   readonly standIn: StandInState;
   /** One item for each replica and task. */
   readonly failures: readonly ReplicaTaskFailure[];
-  readonly doubt: ProtectionUnknownReason | null;
+  readonly doubt: Doubt | null;
 }
 
-export function lockwardenHealthOf(
-  objects: LockwardenHealthObjects,
-  policies: LoadedPolicies,
-): LockwardenHealth {
+export function healthOf(objects: HealthObjects, policies: LoadedPolicies): LockwardenHealth {
   const { nowMs } = objects;
   const facts = guardFactsOf(objects, policies.store);
   // One API server that calls the webhook is enough here. The others are reported separately.
@@ -111,7 +102,7 @@ export function lockwardenHealthOf(
   const failures = failuresOf(objects, isCalled);
   const lastProof = proofOf(facts.heartbeat, nowMs);
   const obstacle = isCalled ? null : obstacleOf(objects, webhook, failures, lastProof);
-  const suspension = facts.isSuspended ? readSuspension(foundObjectOrNull(objects.suspension) ?? {}) : null;
+  const suspension = facts.isSuspended ? readSuspension(foundOrNull(objects.suspension) ?? {}) : null;
   return {
     state: suspension === null ? (obstacle?.kind ?? 'Running') : 'Suspended',
     installation: { ...installationStateOf(facts), failures },
@@ -119,22 +110,22 @@ export function lockwardenHealthOf(
     lastProof,
     servers: isCalled ? (facts.servers ?? null) : null,
     suspension,
-    standIn: standInState(objects, isHeartbeatLeaseUnexpired(facts.heartbeat, nowMs)),
+    standIn: standInState(objects, isHeartbeatLive(facts.heartbeat, nowMs)),
     failures,
     doubt:
       doubtOfObjects(objects) ?? doubtOfReplicas(objects, obstacle, failures) ?? doubtOfPolicies(policies),
   };
 }
 
-function guardFactsOf(objects: LockwardenHealthObjects, store: PolicyStore): InstallationStateInput {
+function guardFactsOf(objects: HealthObjects, store: PolicyStore): InstallationStateInput {
   const { configuration, canary, ownFindings, nowMs } = objects;
-  const heartbeat = foundObjectOrNull(objects.heartbeat);
+  const heartbeat = foundOrNull(objects.heartbeat);
   const record = heartbeat && leaseRecordFromSpec(heartbeat.spec);
   const ownReport = typeof ownFindings === 'string' ? null : ownFindings;
-  const servers = worseApiServerReportOf(ownReport, readApiServerReportAnnotation(heartbeat, nowMs));
+  const servers = worseServerReport(ownReport, readServerReport(heartbeat, nowMs));
   const hasUncalled = (servers?.uncalled.length ?? 0) > 0;
   return {
-    configuration: configuration.kind === 'unread' ? 'unread' : foundObjectOrNull(configuration),
+    configuration: configuration.kind === 'unread' ? 'unread' : foundOrNull(configuration),
     heartbeat: record,
     notedSkewMs: annotatedClockSkewMs(heartbeat),
     // A report of API servers that skip the webhook exists only if another one calls it. The command's own dry run may have reached one
@@ -143,12 +134,12 @@ function guardFactsOf(objects: LockwardenHealthObjects, store: PolicyStore): Ins
       canary === 'proven' || ownReport !== null || hasUncalled ? true : failedCallIn(objects) && false,
     // A particular API server that does not call is the more precise report.
     isIntermittent:
-      !hasUncalled && (ownFindings === 'intermittent' || hasIntermittentCallFailures(heartbeat, nowMs)),
+      !hasUncalled && (ownFindings === 'intermittent' || hasIntermittentCalls(heartbeat, nowMs)),
     isUncalledEverywhere: ownFindings === 'uncalled',
     isSuspended: objects.suspension.kind === 'found' && installedIn(objects) === objects.namespace,
     // The stand-in needs the heartbeat as its parameter. One frozen view also defeats it, because a thief can choose that API server.
     standIn:
-      record === null || readFrozenLeaseViewsAnnotation(heartbeat).length > 0
+      record === null || readFrozenViews(heartbeat).length > 0
         ? null
         : installedStandInScope(rejectingIn(objects.standIn)),
     servers,
@@ -157,32 +148,28 @@ function guardFactsOf(objects: LockwardenHealthObjects, store: PolicyStore): Ins
   };
 }
 
-function installedIn({ configuration, namespace }: LockwardenHealthObjects): string {
-  return ownNamespaceInWebhookSelector(foundObjectOrNull(configuration)) ?? namespace;
+function installedIn({ configuration, namespace }: HealthObjects): string {
+  return selectorNamespaceOf(foundOrNull(configuration)) ?? namespace;
 }
 
 /** Null if the webhook answered the command's canary, or if the failure says nothing about it. */
-function failedCallIn({ canary }: LockwardenHealthObjects): CanaryCheckFailure | null {
-  return canary !== null && canary !== 'proven' && provesWebhookIsNotWorking(canary) ? canary : null;
+function failedCallIn({ canary }: HealthObjects): CanaryCheckFailure | null {
+  return canary !== null && canary !== 'proven' && isWebhookFault(canary) ? canary : null;
 }
 
-export function reportsOfLiveReplicas({
-  roster,
-  heartbeat,
-  nowMs,
-}: LockwardenHealthObjects): readonly ReplicaReport[] {
+export function liveReplicaReports({ roster, heartbeat, nowMs }: HealthObjects): readonly ReplicaReport[] {
   // The reports are dated by the slowest API server's clock.
-  return recentlyReportingReplicas(
-    readReplicaReports(foundObjectOrNull(roster)),
-    nowMs - annotatedClockSkewMs(foundObjectOrNull(heartbeat)),
+  return livingReplicas(
+    readReplicaReports(foundOrNull(roster)),
+    nowMs - annotatedClockSkewMs(foundOrNull(heartbeat)),
   );
 }
 
-function failuresOf(objects: LockwardenHealthObjects, isCalled: boolean): readonly ReplicaTaskFailure[] {
+function failuresOf(objects: HealthObjects, isCalled: boolean): readonly ReplicaTaskFailure[] {
   const all = [
     ...objects.foundFailures,
-    ...reportsOfLiveReplicas(objects).flatMap((each) => each.failures ?? []),
-    ...(objects.canary === 'proven' ? replicaFailuresInWarnings(objects.canaryWarnings) : []),
+    ...liveReplicaReports(objects).flatMap((each) => each.failures ?? []),
+    ...(objects.canary === 'proven' ? failuresInWarnings(objects.canaryWarnings) : []),
     ...(isCalled ? [] : rejectionOf(objects.canary)),
   ];
   return [...new Map(all.map((each) => [`${each.replica} ${each.task}`, each])).values()];
@@ -190,45 +177,45 @@ function failuresOf(objects: LockwardenHealthObjects, isCalled: boolean): readon
 
 /** Another admission controller that rejects the command's canary usually rejects the replicas' too. */
 function rejectionOf(attempt: CanaryCheckFailure | 'proven' | null): readonly ReplicaTaskFailure[] {
-  if (attempt === null || attempt === 'proven' || !isRejectedByOtherAdmission(attempt.detail)) return [];
-  return [{ replica: replicaNameForCommandDryRun, task: 'Canary', reason: attempt.detail }];
+  if (attempt === null || attempt === 'proven' || !isBlockedByOthers(attempt.detail)) return [];
+  return [{ replica: dryRunReplicaName, task: 'Canary', reason: attempt.detail }];
 }
 
-function rejectingIn(standIn: LockwardenHealthObjects['standIn']) {
+function rejectingIn(standIn: HealthObjects['standIn']) {
   return standIn
-    .map(foundObjectOrNull)
+    .map(foundOrNull)
     .filter((each) => each !== null)
-    .filter((each) => metadataNameOf(each) === standInAdmissionPolicyNames.locks);
+    .filter((each) => metadataNameOf(each) === standInPolicyNames.locks);
 }
 
 function standInState(
-  { standIn: objects, heartbeat, isStandInUnproven }: LockwardenHealthObjects,
+  { standIn: objects, heartbeat, isStandInUnproven }: HealthObjects,
   isAsleep: boolean,
 ): StandInState {
   // Replicas keep the heartbeat only for the stand-in.
   if (heartbeat.kind === 'missing') return 'Off';
   if ([heartbeat, ...objects].some(({ kind }) => kind === 'unread')) return 'Unknown';
-  const found = objects.map(foundObjectOrNull).filter((each) => each !== null);
+  const found = objects.map(foundOrNull).filter((each) => each !== null);
   if (found.length < objects.length) return 'Missing';
   const rejecting = rejectingIn(objects);
   if (installedStandInScope(rejecting) === null) return 'Off';
-  const views = readFrozenLeaseViewsAnnotation(foundObjectOrNull(heartbeat));
+  const views = readFrozenViews(foundOrNull(heartbeat));
   if (views.length > 0)
-    return rejecting.filter(isAdmissionPolicy).some((each) => policySkipsFrozenLeaseViews(each, views))
+    return rejecting.filter(isAdmissionPolicy).some((each) => skipsFrozenViews(each, views))
       ? 'Frozen'
       : 'Stuck';
   if (!isAsleep) return 'Awake';
   return isStandInUnproven === true ? 'Unproven' : 'Ready';
 }
 
-function proofOf(record: LeaseRecord | null, nowMs: number): LastConfirmedWebhookCall | null {
+function proofOf(record: LeaseRecord | null, nowMs: number): LastProof | null {
   const atMs = parseTimestampMs(record?.renewTime ?? '');
   return record === null || atMs === null
     ? null
     : { at: formatRfc3339Seconds(atMs), ageMs: nowMs - atMs, replica: record.holder };
 }
 
-function doubtIfUnread(question: string, read: ObjectReadResult<unknown>): ProtectionUnknownReason | null {
+function doubtIfUnread(question: string, read: ObjectRead<unknown>): Doubt | null {
   if (read.kind !== 'unread') return null;
   return {
     kind: read.failure === undefined ? 'Denied' : 'ReadFailed',
@@ -237,11 +224,7 @@ function doubtIfUnread(question: string, read: ObjectReadResult<unknown>): Prote
 }
 
 /** A fresh heartbeat alone proves little, because replicas also renew it while the webhook configuration is deleted. */
-function doubtOfObjects({
-  heartbeat,
-  suspension,
-  configuration,
-}: LockwardenHealthObjects): ProtectionUnknownReason | null {
+function doubtOfObjects({ heartbeat, suspension, configuration }: HealthObjects): Doubt | null {
   return (
     doubtIfUnread('whether lockwarden is called', heartbeat) ??
     doubtIfUnread('whether lockwarden is suspended', suspension) ??
@@ -250,17 +233,17 @@ function doubtOfObjects({
 }
 
 function doubtOfReplicas(
-  objects: LockwardenHealthObjects,
-  obstacle: WebhookNotCalledReason | null,
+  objects: HealthObjects,
+  obstacle: NotCalledReason | null,
   failures: readonly ReplicaTaskFailure[],
-): ProtectionUnknownReason | null {
+): Doubt | null {
   const { roster, canary } = objects;
   if (obstacle !== null) return obstacle.isUnprovable ? { kind: 'ReplicaFails', why: obstacle.why } : null;
   const why = whySettingsMayBeStale(failures);
   if (why !== null) return { kind: 'ReplicaFails', why };
-  if (canary === 'proven' || reportsOfLiveReplicas(objects).length > 0) return null;
+  if (canary === 'proven' || liveReplicaReports(objects).length > 0) return null;
   // A process that runs without leader election never writes a report.
-  if (readReplicaReports(foundObjectOrNull(roster)).length === 0)
+  if (readReplicaReports(foundOrNull(roster)).length === 0)
     return doubtIfUnread('whether the replicas work', roster);
   return {
     kind: 'Unreported',
@@ -268,18 +251,18 @@ function doubtOfReplicas(
   };
 }
 
-function doubtOfPolicies({ errors: [error] }: LoadedPolicies): ProtectionUnknownReason | null {
+function doubtOfPolicies({ errors: [error] }: LoadedPolicies): Doubt | null {
   if (error === undefined) return null;
   const why = describeUnreadData({ consequence: policiesUnreadMessage, error });
   return { kind: error.kind === 'forbidden' ? 'Denied' : 'ReadFailed', why };
 }
 
 function obstacleOf(
-  objects: LockwardenHealthObjects,
+  objects: HealthObjects,
   webhook: InstallationState['webhook'],
   failures: readonly ReplicaTaskFailure[],
-  proof: LastConfirmedWebhookCall | null,
-): WebhookNotCalledReason {
+  proof: LastProof | null,
+): NotCalledReason {
   const { namespace, configuration, heartbeat } = objects;
   if (installedIn(objects) !== namespace)
     return {
@@ -315,25 +298,25 @@ function obstacleOf(
   const isUnread = heartbeat.kind === 'unread' && failedCall === null;
   const kind = isUnread ? 'Unread' : heartbeat.kind === 'found' && proof === null ? 'Starting' : 'Down';
   const awaited = 'proof that an API server asks lockwarden';
-  const isBlocked = findFailureBlockingCallsOrProof(failures, 'proof') !== undefined;
+  const isBlocked = findBlockingFailure(failures, 'proof') !== undefined;
   if (!isBlocked || isUnread || failedCall !== null || proof?.replica === '')
     return { kind, awaited, why: whyUnproven(objects, proof) };
   const why = 'requests for lockwarden’s own Leases fail, so nothing can prove that API servers call it';
   return { kind, awaited, why, isUnprovable: true };
 }
 
-function whyUnproven(objects: LockwardenHealthObjects, proof: LastConfirmedWebhookCall | null): string {
+function whyUnproven(objects: HealthObjects, proof: LastProof | null): string {
   const { heartbeat, ownFindings } = objects;
   const failure = failedCallIn(objects);
   const advice = 'the cause is not known, but a replica that runs logs it as `canary not proven`';
-  const cause = failure === null ? advice : describeFailedWebhookCall(failure);
+  const cause = failure === null ? advice : describeFailedCall(failure);
   if (ownFindings === 'intermittent')
     return `calls fail on and off at one and the same API server, as when a replica hangs: ${cause}`;
-  if (proof?.replica === '' && readStandInActiveUntilMs(foundObjectOrNull(heartbeat), Infinity) > 0) {
+  if (proof?.replica === '' && readAwakeUntilMs(foundOrNull(heartbeat), Infinity) > 0) {
     return `calls have failed on and off, and must work for up to a minute before they count: ${cause}`;
   }
   if (proof?.replica === '') return `the last replica was stopped ${formatTimeSpan(proof.ageMs)} ago`;
-  if (failure !== null) return describeFailedWebhookCall(failure);
+  if (failure !== null) return describeFailedCall(failure);
   if (heartbeat.kind === 'unread') return `the last proof cannot be read: ${heartbeat.why}`;
   if (heartbeat.kind === 'missing')
     return `\`lease/${heartbeatLeaseName}\` does not exist, so there is no proof: no replica runs, replicas cannot create it, or they run with --stand-in=false`;

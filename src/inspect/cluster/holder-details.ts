@@ -7,27 +7,27 @@ import { lockRecordOf } from '../../core/stamps.ts';
 import { HolderFenceChecker } from '../../features/failover/fences.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
 import type { LockLoader } from './lock-loader.ts';
-import { findLegacyKindOfMultiLock, lookUpHolderProcess, type LockWithHolderProcess } from './one-lock.ts';
+import { findLegacyKind, lookUpHolderProcess, type LockWithHolderProcess } from './one-lock.ts';
 import { nullOnKubeError } from './read.ts';
-import type { BestEffortClusterReader } from './reading.ts';
-import type { HolderProcessDetails } from './snapshot.ts';
+import type { ClusterReader } from './reading.ts';
+import type { HolderDetails } from './snapshot.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 
 /** LIMIT: the lookup of a deleted pod may take a second. The processes of further holders count as unknown. */
 const lookupsMax = 30;
 
 /** A holder whose pod is listed runs, so only the live locks of the others need a request. */
-export async function readDetailsOfMissingHolders(
-  reading: BestEffortClusterReader,
+export async function readMissingHolders(
+  reading: ClusterReader,
   loader: LockLoader,
   store: PolicyStore,
-): Promise<ReadonlyMap<string, HolderProcessDetails>> {
+): Promise<ReadonlyMap<string, HolderDetails>> {
   const reads = loader
     .holders()
     .filter(
       (each) => each.isLive && each.judged !== null && loader.pods.index.resolve(each)?.state === 'gone',
     )
-    .map(async ({ lock }, rank): Promise<[string, HolderProcessDetails]> => {
+    .map(async ({ lock }, rank): Promise<[string, HolderDetails]> => {
       if (rank >= lookupsMax) return [describeLock(lock), { process: 'unknown' }];
       const found = await lookUpHolderProcess(
         reading.client,
@@ -41,17 +41,17 @@ export async function readDetailsOfMissingHolders(
 }
 
 export async function readHolderDetails(
-  reading: BestEffortClusterReader,
+  reading: ClusterReader,
   lock: LockRef,
   found: LockWithHolderProcess,
   effective: EffectivePolicy | null,
-): Promise<HolderProcessDetails> {
+): Promise<HolderDetails> {
   const { state, holderPod: pod, holderReport: report = null } = found;
   const action = effective?.deadHolder.action ?? 'Wait';
   const holder = lockRecordOf(state)?.holder ?? null;
   const [process, olderKind, fencing] = await Promise.all([
     processForReplicas(reading, found),
-    action === 'Wait' ? null : findLegacyKindOfMultiLock(reading.client, lock, state),
+    action === 'Wait' ? null : findLegacyKind(reading.client, lock, state),
     action === 'ReleaseSilent' && holder !== null && pod !== null
       ? nullOnKubeError(
           new HolderFenceChecker(reading).of({ lock, holder, pod }, new AbortController().signal),
@@ -63,7 +63,7 @@ export async function readHolderDetails(
 
 /** As the replicas would see it. If the user may not read the pod, it is assumed to run. */
 async function processForReplicas(
-  reading: BestEffortClusterReader,
+  reading: ClusterReader,
   { holderPod: pod, holderProcess }: LockWithHolderProcess,
 ): Promise<HolderProcessState> {
   if (pod === null || holderProcess !== 'unknown') return pod === null ? 'running' : holderProcess;

@@ -15,9 +15,9 @@ import {
 } from '../../kube-client/resources.ts';
 import {
   allowsImpersonation,
-  fencedServiceAccountUserOf,
+  fencedUserOf,
   namespacesOfFence,
-  checkImpersonationPermission,
+  checkImpersonation,
   type FencedServiceAccount,
 } from '../../features/fences/impersonation.ts';
 
@@ -28,7 +28,7 @@ export const impersonationUnknownMessage =
  * Null if unknown. False needs the cluster's roles and bindings, because only they show permissions for single names in any namespace.
  * Without them, `config` is used to send a SelfSubjectRulesReview as the ServiceAccount.
  */
-export async function canFencedAccountImpersonate(
+export async function canImpersonate(
   client: KubeClient,
   fence: FencedServiceAccount,
   config?: KubeConfig,
@@ -36,7 +36,7 @@ export async function canFencedAccountImpersonate(
   const byRoles = await isGrantedByRoles(client, fence).catch(unanswered);
   if (byRoles === true) return true;
   // An authorizer other than RBAC may grant the permission.
-  const byReview = await checkImpersonationPermission(client, fence).catch(unanswered);
+  const byReview = await checkImpersonation(client, fence).catch(unanswered);
   if (byReview === true) return true;
   if (byRoles === false || config === undefined) return byRoles;
   return (await isInOwnRules(config, fence).catch(unanswered)) === true ? true : null;
@@ -66,7 +66,7 @@ async function isGrantedByRoles(client: KubeClient, fence: FencedServiceAccount)
 }
 
 function isBoundBy({ metadata, subjects = [] }: RoleBinding, fence: FencedServiceAccount): boolean {
-  const { user, groups } = fencedServiceAccountUserOf(fence);
+  const { user, groups } = fencedUserOf(fence);
   // A ServiceAccount subject that names no namespace is in the namespace of its RoleBinding.
   return subjects.some(({ kind, name = '', namespace = metadata?.namespace ?? '' }) => {
     if (kind === 'Group') return groups.includes(name);
@@ -76,7 +76,7 @@ function isBoundBy({ metadata, subjects = [] }: RoleBinding, fence: FencedServic
 
 async function isInOwnRules(config: KubeConfig, fence: FencedServiceAccount): Promise<boolean> {
   const client = createKubeClient(config, {
-    impersonate: { user: fencedServiceAccountUserOf(fence).user, groups: [] },
+    impersonate: { user: fencedUserOf(fence).user, groups: [] },
   });
   try {
     for (const namespace of namespacesOfFence(fence)) {

@@ -2,78 +2,75 @@
 import type { KubeClient } from '../../kube-client/client.ts';
 import { KubeError } from '../../kube-client/errors.ts';
 import type { ConfigMap, Lease, Secret, WebhookConfiguration } from '../../kube-client/objects.ts';
-import type { ObjectApiLocation } from '../../kube-client/paths.ts';
+import type { ObjectLocation } from '../../kube-client/paths.ts';
 import { get } from '../../kube-client/requests.ts';
 import { configMaps, leases, namespaces } from '../../kube-client/resources.ts';
-import { caSecretApiLocation } from '../../certificates/secret-store.ts';
+import { caSecretLocation } from '../../certificates/secret-store.ts';
 import { webhookConfigurationPlace } from '../../webhook/registration/webhook-configuration.ts';
 import { heartbeatLeaseName } from '../../webhook/heartbeat/heartbeat-record.ts';
 import { ownElectionLeaseName } from '../../webhook/replica/names.ts';
 import { replicasConfigMapName } from '../../webhook/replica/presence.ts';
-import { slowestApiServerTimeMs } from './clocks.ts';
+import { slowestServerMs } from './clocks.ts';
 import { resultOrKubeError } from './read.ts';
 
 /** `failure` is set if the request failed for a reason other than RBAC. */
-export type ObjectReadResult<T> =
+export type ObjectRead<T> =
   | { readonly kind: 'found'; readonly object: T }
   | { readonly kind: 'missing' }
   | { readonly kind: 'unread'; readonly why: string; readonly failure?: KubeError };
 
-export interface InstallationCertObjects {
+export interface CertObjects {
   readonly namespace: string;
   /** By the slowest API server's clock, which replicas use too. */
   readonly nowMs: number;
   readonly namespaceExists: boolean;
-  readonly configuration: ObjectReadResult<WebhookConfiguration>;
-  readonly secret: ObjectReadResult<Secret>;
-  readonly replicas: ObjectReadResult<ConfigMap>;
+  readonly configuration: ObjectRead<WebhookConfiguration>;
+  readonly secret: ObjectRead<Secret>;
+  readonly replicas: ObjectRead<ConfigMap>;
   /** The replicas' own election. */
-  readonly lease: ObjectReadResult<Lease>;
+  readonly lease: ObjectRead<Lease>;
 }
 
 /** @throws KubeError if the API server does not answer */
-export async function readInstallationCertObjects(
-  client: KubeClient,
-  namespace: string,
-): Promise<InstallationCertObjects> {
+export async function readCertObjects(client: KubeClient, namespace: string): Promise<CertObjects> {
   const [ownMs, configuration, secret, replicas, lease, heartbeat] = await Promise.all([
     readServerTimeMs(client),
-    readObjectIfPermitted(client, webhookConfigurationPlace),
-    readObjectIfPermitted(client, caSecretApiLocation(namespace)),
-    readObjectIfPermitted(client, { ...configMaps, namespace, name: replicasConfigMapName }),
-    readObjectIfPermitted(client, { ...leases, namespace, name: ownElectionLeaseName }),
-    readObjectIfPermitted(client, heartbeatLeaseApiLocation(namespace)),
+    readIfPermitted(client, webhookConfigurationPlace),
+    readIfPermitted(client, caSecretLocation(namespace)),
+    readIfPermitted(client, { ...configMaps, namespace, name: replicasConfigMapName }),
+    readIfPermitted(client, { ...leases, namespace, name: ownElectionLeaseName }),
+    readIfPermitted(client, heartbeatLocation(namespace)),
   ]);
-  const nowMs = slowestApiServerTimeMs(foundObjectOrNull(heartbeat), ownMs);
+  const nowMs = slowestServerMs(foundOrNull(heartbeat), ownMs);
   const isEmpty = [secret, replicas, lease, heartbeat].every(({ kind }) => kind === 'missing');
   const namespaceExists =
-    !isEmpty || (await readObjectIfPermitted(client, { ...namespaces, name: namespace })).kind !== 'missing';
+    !isEmpty || (await readIfPermitted(client, { ...namespaces, name: namespace })).kind !== 'missing';
   return { namespace, nowMs, namespaceExists, configuration, secret, replicas, lease };
 }
 
 /** @throws KubeError unless the object was found, is missing or may not be read */
-export async function readObjectIfPermitted<T>(
+export async function readIfPermitted<T>(
   client: KubeClient,
-  place: ObjectApiLocation<T>,
-): Promise<ObjectReadResult<T>> {
-  const read = toObjectReadResult<T>(await resultOrKubeError(get(client, place)));
+  place: ObjectLocation<T>,
+): Promise<ObjectRead<T>> {
+  const read = toObjectRead<T>(await resultOrKubeError(get(client, place)));
   if (read.kind === 'unread' && read.failure !== undefined) throw read.failure;
   return read;
 }
 
-export function toObjectReadResult(read: KubeError): ObjectReadResult<never>;
-export function toObjectReadResult<T>(read: T | null | KubeError): ObjectReadResult<T>;
-export function toObjectReadResult<T>(read: T | null | KubeError): ObjectReadResult<T> {
+export function toObjectRead(read: KubeError): ObjectRead<never>;
+export function toObjectRead<T>(read: T | null | KubeError): ObjectRead<T>;
+export function toObjectRead<T>(read: T | null | KubeError): ObjectRead<T> {
   if (read === null) return { kind: 'missing' };
   if (!(read instanceof KubeError)) return { kind: 'found', object: read };
   return { kind: 'unread', why: read.message, ...(read.kind !== 'forbidden' && { failure: read }) };
 }
 
-export function foundObjectOrNull<T>(read: ObjectReadResult<T>): T | null {
+export function foundOrNull<T>(read: ObjectRead<T>): T | null {
   return read.kind === 'found' ? read.object : null;
 }
 
-export function heartbeatLeaseApiLocation(namespace: string): ObjectApiLocation<Lease> {
+export function heartbeatLocation(namespace: string): ObjectLocation<Lease> {
   return { ...leases, namespace, name: heartbeatLeaseName };
 }
 

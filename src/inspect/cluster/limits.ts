@@ -1,6 +1,6 @@
 /** Formats *limits*: the warnings about data that a command could not read from the cluster. Pure. */
 import type { KubeError, MissingPermission } from '../../kube-client/errors.ts';
-import { joinAsEnglishList } from '../../text/print/words.ts';
+import { joinWords } from '../../text/print/words.ts';
 
 export interface UnreadData {
   /** A clause such as "fences are not known". */
@@ -20,7 +20,7 @@ export function distinctUnreadData(limits: readonly UnreadData[]): readonly Unre
 }
 
 /** One line for all missing permissions, and one for each other error. */
-export function unreadDataWarningLines(limits: readonly UnreadData[]): readonly string[] {
+export function unreadDataLines(limits: readonly UnreadData[]): readonly string[] {
   const byReason = firstOfEach(limits, ({ consequence, error }) => error?.message ?? consequence);
   const permissions = byReason.flatMap(({ error }) => error?.missing ?? []);
   if (permissions.length < 2) return byReason.map(describeUnreadData);
@@ -34,7 +34,7 @@ function describePermissions(permissions: readonly MissingPermission[]): string 
       verb === 'watch' ? `changes of ${resource}` : resource,
     );
     const place = namespace === null ? 'the whole cluster' : `\`${namespace}\``;
-    return `${joinAsEnglishList([...new Set(resources)], 'or')} in ${place}`;
+    return `${joinWords([...new Set(resources)], 'or')} in ${place}`;
   });
   return `not everything is known: \`${permissions[0]?.user ?? ''}\` may not read ${places.join(', or ')}`;
 }

@@ -1,34 +1,34 @@
 /** Loads a cluster's locks and the pods of their holders, for every command that shows locks. */
 import { KubeError } from '../../kube-client/errors.ts';
 import { listPages } from '../../kube-client/list.ts';
-import { lockApiLocation, lockResources, type LockObject } from '../../kube-client/lock-resources.ts';
+import { lockLocation, lockResources, type LockObject } from '../../kube-client/lock-resources.ts';
 import { get } from '../../kube-client/requests.ts';
 import type { WatchedObject, WatchedResource } from '../../kube-client/resource.ts';
 import { lockKindApiInfo, lockKinds, type LockKind, type LockRef } from '../../core/lock.ts';
 import type { Interval, MonotonicMs } from '../../core/time.ts';
 import {
-  factsConfigMapsToWatch,
-  parseFactsConfigMap,
-  factsConfigMapNameOf,
+  watchedShards,
+  parseFactShard,
+  shardNameOf,
   type LockWithSharedFacts,
 } from '../../webhook/facts/fact-shard.ts';
 import { LockHistoryStore } from '../locks/lock-store.ts';
 import { missingDateHeaderError } from './installation.ts';
-import { DurationlessLockCollector } from './durationless-locks.ts';
+import { DurationlessLocks } from './durationless-locks.ts';
 import { HolderPodLoader } from './pods/holder-pods.ts';
-import { currentHoldersOfLocks, type HolderPodClues } from './pods/holder.ts';
-import { forEachListedObject, type ClientAndNamespaces } from './read.ts';
-import type { BestEffortClusterReader } from './reading.ts';
+import { currentHoldersOf, type HolderPodClues } from './pods/holder.ts';
+import { forEachListed, type ReadScope } from './read.ts';
+import type { ClusterReader } from './reading.ts';
 
-export const holderPodsGuessedMessage = 'the pods of holders are only guessed from their identities';
+export const podsGuessedMessage = 'the pods of holders are only guessed from their identities';
 
-export function lockKindNotListedMessage(kind: LockKind): string {
+export function unlistedMessage(kind: LockKind): string {
   return `${lockKindApiInfo[kind].plural} are left out`;
 }
 
 export class LockLoader {
   readonly locks: LockHistoryStore;
-  readonly leaseless = new DurationlessLockCollector();
+  readonly leaseless = new DurationlessLocks();
   readonly pods = new HolderPodLoader();
   /**
    * Up to when all writes were seen. INVARIANT: expiry is evaluated as of then, so that no lock seems to expire during slow reads or a lost
@@ -37,7 +37,7 @@ export class LockLoader {
   readonly seenAt: Record<LockKind, MonotonicMs>;
   unlisted: readonly LockKind[] = [];
 
-  constructor(reading: BestEffortClusterReader, locks = new LockHistoryStore()) {
+  constructor(reading: ClusterReader, locks = new LockHistoryStore()) {
     const at = reading.clock.monotonicMs();
     this.locks = locks;
     this.seenAt = { Lease: at, ConfigMap: at, Endpoints: at };
@@ -52,23 +52,20 @@ export class LockLoader {
   }
 
   holders(): readonly HolderPodClues[] {
-    return currentHoldersOfLocks(this.locks, this.now());
+    return currentHoldersOf(this.locks, this.now());
   }
 
   /** Resolves to the first error if no kind can be listed. */
-  async list(reading: BestEffortClusterReader): Promise<KubeError | null> {
+  async list(reading: ClusterReader): Promise<KubeError | null> {
     const results = await Promise.all(
-      lockKinds.map((kind) => reading.settle(lockKindNotListedMessage(kind), this.listKind(reading, kind))),
+      lockKinds.map((kind) => reading.settle(unlistedMessage(kind), this.listKind(reading, kind))),
     );
     this.unlisted = lockKinds.filter((_, index) => results[index] instanceof KubeError);
     return this.unlisted.length === lockKinds.length ? (results[0] ?? null) : null;
   }
 
   /** @throws KubeError */
-  async listKind(
-    { client, clock, namespace: scope }: ClientAndNamespaces,
-    kind: LockKind,
-  ): Promise<undefined> {
+  async listKind({ client, clock, namespace: scope }: ReadScope, kind: LockKind): Promise<undefined> {
     const resource: WatchedResource<LockObject> = { ...lockResources[kind], namespace: scope };
     const add = ({ namespace, name, object }: WatchedObject<LockObject>): void => {
       this.leaseless.saw({ kind, namespace, name }, object);
@@ -82,8 +79,8 @@ export class LockLoader {
   }
 
   /** Needs no permission to list, and also loads an object that is not a lock. @throws KubeError */
-  async get({ client, clock }: ClientAndNamespaces, lock: LockRef): Promise<void> {
-    const object = await get(client, lockApiLocation(lock));
+  async get({ client, clock }: ReadScope, lock: LockRef): Promise<void> {
+    const object = await get(client, lockLocation(lock));
     // Replicas may still remember the holder of a deleted lock.
     this.locks.open(lock);
     if (object === null) return;
@@ -92,39 +89,38 @@ export class LockLoader {
   }
 
   /** Adds the shared facts. @throws KubeError */
-  async addFacts(scope: ClientAndNamespaces, only?: LockRef): Promise<void> {
+  async addFacts(scope: ReadScope, only?: LockRef): Promise<void> {
     const at = scope.clock.monotonicMs();
-    for (const { lock, facts } of await readLockFactsFromConfigMaps(scope, only))
-      this.locks.applyFacts(lock, facts, at);
+    for (const { lock, facts } of await readSharedFacts(scope, only)) this.locks.applyFacts(lock, facts, at);
   }
 
   /** Call this after loading the locks, so that the pod of a new holder is listed too. */
-  async findPods(reading: BestEffortClusterReader, holders = this.holders()): Promise<void> {
+  async findPods(reading: ClusterReader, holders = this.holders()): Promise<void> {
     // A new list, which may cover more namespaces, would replace the index that the watch keeps up to date.
     await (this.pods.isWatched ? this.pods.readNodes(reading, holders) : this.pods.find(reading, holders));
     if (this.pods.error !== null) reading.note('whether pods run is not known', this.pods.error);
   }
 
   /** Call this after `addFacts`, because for some of these locks only the shared facts name the holder's pod. */
-  async addLeaseless(reading: BestEffortClusterReader): Promise<void> {
+  async addLeaseless(reading: ClusterReader): Promise<void> {
     const holderPodOf = (lock: LockRef) => this.locks.holderPod(lock);
     await this.leaseless.read(reading, { nowMs: this.now().min, holderPodOf });
   }
 }
 
 /** Reads the shared facts: what replicas have recorded about locks. With `only`, reads just the ConfigMap that covers that lock. */
-export async function readLockFactsFromConfigMaps(
-  scope: ClientAndNamespaces,
+export async function readSharedFacts(
+  scope: ReadScope,
   only?: LockRef,
 ): Promise<readonly LockWithSharedFacts[]> {
   const at = scope.clock.monotonicMs();
   const shards = {
-    ...factsConfigMapsToWatch(scope.ownNamespace),
-    ...(only && { fieldSelector: `metadata.name=${factsConfigMapNameOf(only)}` }),
+    ...watchedShards(scope.ownNamespace),
+    ...(only && { fieldSelector: `metadata.name=${shardNameOf(only)}` }),
   };
   const factsByShard: (readonly LockWithSharedFacts[])[] = [];
-  await forEachListedObject(scope.client, shards, ({ name, object }) => {
-    factsByShard.push(parseFactsConfigMap(name, object, new Map(), at).changed);
+  await forEachListed(scope.client, shards, ({ name, object }) => {
+    factsByShard.push(parseFactShard(name, object, new Map(), at).changed);
   });
   return factsByShard.flat();
 }

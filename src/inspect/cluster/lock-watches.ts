@@ -11,20 +11,20 @@ import { mayBeLock } from '../../core/locks/registry.ts';
 import type { MonotonicMs } from '../../core/time.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import type { LockHistoryStore } from '../locks/lock-store.ts';
-import { lockWriteFromWatchEvent, type ObservedLockWrite } from '../locks/seen-write.ts';
-import type { DurationlessLockCollector } from './durationless-locks.ts';
+import { observedWriteOf, type ObservedLockWrite } from '../locks/seen-write.ts';
+import type { DurationlessLocks } from './durationless-locks.ts';
 import type { UnreadData } from './limits.ts';
-import { lockKindNotListedMessage } from './lock-loader.ts';
-import type { ClientAndNamespaces } from './read.ts';
+import { unlistedMessage } from './lock-loader.ts';
+import type { ReadScope } from './read.ts';
 
 export const silentLogger: Logger = { info: () => undefined, warn: () => undefined, error: () => undefined };
 
 /** LIMIT: a watch counts as up to date this long after it has reconnected, because the API server sends the missed events at once. */
 const catchUpMs = 2_000;
 
-interface LockWatchEventReceiver {
+interface WatchReceiver {
   readonly locks: LockHistoryStore;
-  readonly leaseless?: DurationlessLockCollector;
+  readonly leaseless?: DurationlessLocks;
   /** The receiver must apply the write to its store, because the watch does not. */
   wrote(seen: ObservedLockWrite): void;
 }
@@ -35,7 +35,7 @@ export class LockStoreWatches {
   readonly #samples: ServerTimeSampler;
   readonly #watches: readonly KindWatch[];
 
-  constructor(scope: ClientAndNamespaces, receiver: LockWatchEventReceiver) {
+  constructor(scope: ReadScope, receiver: WatchReceiver) {
     const onSample = (sample: ServerTimeSample): void => receiver.locks.addClockSample(sample);
     this.#samples = new ServerTimeSampler(scope.client, { clock: scope.clock, sleep: timerSleep, onSample });
     this.#samples.start();
@@ -62,7 +62,7 @@ export class LockStoreWatches {
         ? []
         : {
             consequence: isEnded
-              ? lockKindNotListedMessage(kind)
+              ? unlistedMessage(kind)
               : `${lockKindApiInfo[kind].plural} may be out of date`,
             error,
           },
@@ -73,7 +73,7 @@ export class LockStoreWatches {
   get gaps(): readonly string[] {
     return this.#watches.flatMap(({ kind, isListed, isEnded, interruptions }) => {
       if (isEnded || (isListed && interruptions === 0)) return [];
-      if (!isListed) return `${lockKindNotListedMessage(kind)}: the API server had not listed them in time`;
+      if (!isListed) return `${unlistedMessage(kind)}: the API server had not listed them in time`;
       return `the watch on ${lockKindApiInfo[kind].plural} was interrupted (${countWithNoun(interruptions, 'attempt')} failed): what was written to one lock meanwhile may count as one change, unchecked`;
     });
   }
@@ -106,11 +106,7 @@ class KindWatch {
   error: KubeError | null = null;
   interruptions = 0;
 
-  constructor(
-    kind: LockKind,
-    { client, clock, namespace }: ClientAndNamespaces,
-    receiver: LockWatchEventReceiver,
-  ) {
+  constructor(kind: LockKind, { client, clock, namespace }: ReadScope, receiver: WatchReceiver) {
     this.kind = kind;
     const passes = (object: LockObject): boolean =>
       mayBeLock(kind, object) || (receiver.leaseless !== undefined && mayBeDurationlessLock(kind, object));
@@ -123,11 +119,7 @@ class KindWatch {
     this.watch.start();
   }
 
-  #sink(
-    kind: LockKind,
-    clock: ClientAndNamespaces['clock'],
-    receiver: LockWatchEventReceiver,
-  ): WatchEventHandler<LockObject> {
+  #sink(kind: LockKind, clock: ReadScope['clock'], receiver: WatchReceiver): WatchEventHandler<LockObject> {
     const { locks, leaseless } = receiver;
     /** A known lock may just have lost its leader annotation. */
     const isForStore = (lock: LockRef, object: LockObject): boolean =>
@@ -140,7 +132,7 @@ class KindWatch {
       if (operation === 'DELETE') leaseless?.gone(lock);
       else leaseless?.saw(lock, object);
       if (isForStore(lock, object))
-        receiver.wrote(lockWriteFromWatchEvent(lock, operation, object, clock.monotonicMs()));
+        receiver.wrote(observedWriteOf(lock, operation, object, clock.monotonicMs()));
     };
     return {
       listed: (page) => {

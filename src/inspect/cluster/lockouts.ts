@@ -1,11 +1,11 @@
 /** Finds the locks that have no leader because lockwarden rejects their candidates. Pure. */
 import { parseLockRef, describeLock } from '../../core/lock.ts';
 import { describeLockoutOrigin, lockoutRemedy, type Lockout } from '../../features/lockouts/lockout.ts';
-import { currentLockoutsIn, lockProtectionInSnapshot } from './rows/claims.ts';
+import { currentLockoutsIn, protectionIn } from './rows/claims.ts';
 import type { LockRow } from './rows/lock-rows.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 
-export interface LockWithRejectedCandidates {
+export interface LockedOutLock {
   readonly lock: string;
   readonly message: string;
   /** A sentence that ends with the command that lets the candidates take the lock again. */
@@ -16,10 +16,10 @@ export interface LockWithRejectedCandidates {
  * The rejections come from replicas, which report them, or from the API server, if the webhook is down and the policy has `failurePolicy:
  * Fail`.
  */
-export function locksWithRejectedCandidates(
+export function lockedOutLocks(
   snapshot: ClusterSnapshot,
   rows: readonly LockRow[],
-): readonly LockWithRejectedCandidates[] {
+): readonly LockedOutLock[] {
   const { nowMs } = snapshot.objects;
   const { installation } = snapshot.own;
   const live = new Map(rows.filter(({ lease }) => lease === 'live').map((row) => [describeLock(row), row]));
@@ -38,9 +38,7 @@ export function locksWithRejectedCandidates(
   const closed = rows
     .filter(({ lease }) => lease === 'free' || lease === 'expired')
     .filter(
-      (row) =>
-        installation.webhook === 'silent' &&
-        lockProtectionInSnapshot(uncalled, row)?.state === 'FailingClosed',
+      (row) => installation.webhook === 'silent' && protectionIn(uncalled, row)?.state === 'FailingClosed',
     )
     .map((row) => ({
       lock: describeLock(row),
@@ -51,12 +49,12 @@ export function locksWithRejectedCandidates(
 }
 
 /** A `namespace` of null means all. */
-export function locksWithRejectedCandidatesIn(
+export function lockedOutLocksIn(
   snapshot: ClusterSnapshot,
   rows: readonly LockRow[],
   namespace: string | null,
-): readonly LockWithRejectedCandidates[] {
-  return locksWithRejectedCandidates(snapshot, rows).filter(
+): readonly LockedOutLock[] {
+  return lockedOutLocks(snapshot, rows).filter(
     ({ lock }) => namespace === null || parseLockRef(lock).namespace === namespace,
   );
 }

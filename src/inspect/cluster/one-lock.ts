@@ -1,10 +1,10 @@
 /** Reads one lock, its shared facts, and the API server's time. */
 import type { KubeClient } from '../../kube-client/client.ts';
 import { HolderProcessChecker } from '../../kube-client/holder-processes.ts';
-import { lockApiLocation, type LockObject } from '../../kube-client/lock-resources.ts';
+import { lockLocation, type LockObject } from '../../kube-client/lock-resources.ts';
 import { get } from '../../kube-client/requests.ts';
 import { sampleServerTime } from '../../kube-client/server-time.ts';
-import { holderProcessLookupFor } from '../../core/decide.ts';
+import { processLookupFor } from '../../core/decide.ts';
 import type { PodRef, LeaseTombstone } from '../../core/facts.ts';
 import type { LockMemory } from '../../core/lock-memory.ts';
 import {
@@ -17,20 +17,15 @@ import {
 import { readLock } from '../../core/locks/registry.ts';
 import { holderProcessStateOf, type PodProcessStatus, type HolderProcessState } from '../../core/process.ts';
 import type { Interval, MonotonicMs } from '../../core/time.ts';
-import { legacyLockKindAlsoHeld } from '../../features/failover/dual-lock.ts';
+import { dualLockKindOf } from '../../features/failover/dual-lock.ts';
 import { LockHistoryStore } from '../locks/lock-store.ts';
 import { unknownRequester } from '../locks/seen-write.ts';
-import { recordApiServerClockSkew } from './clocks.ts';
-import {
-  heartbeatLeaseApiLocation,
-  missingDateHeaderError,
-  foundObjectOrNull,
-  readObjectIfPermitted,
-} from './installation.ts';
-import { readLockFactsFromConfigMaps } from './lock-loader.ts';
-import { warningIfForbidden, type ClientAndNamespaces } from './read.ts';
+import { recordClockSkew } from './clocks.ts';
+import { heartbeatLocation, missingDateHeaderError, foundOrNull, readIfPermitted } from './installation.ts';
+import { readSharedFacts } from './lock-loader.ts';
+import { warningIfForbidden, type ReadScope } from './read.ts';
 
-export interface FetchedLockWithHolder {
+export interface FetchedLock {
   /** Null if it does not exist. */
   readonly object: LockObject | null;
   readonly state: LockState | null;
@@ -50,23 +45,20 @@ export interface FetchedLockWithHolder {
 }
 
 /** For a command that is about to write the lock. @throws KubeError */
-export async function fetchLockWithHolder(
-  scope: ClientAndNamespaces,
-  lock: LockRef,
-): Promise<FetchedLockWithHolder> {
+export async function fetchLock(scope: ReadScope, lock: LockRef): Promise<FetchedLock> {
   const { client, clock } = scope;
   const locks = new LockHistoryStore();
   // All reads go at once, because each round trip gives the holder time for a renewal that makes the write of `release` conflict.
-  const readingFacts = readLockFactsFromConfigMaps(scope, lock);
+  const readingFacts = readSharedFacts(scope, lock);
   const [object, [caveat = null], sample, heartbeat] = await Promise.all([
-    get(client, lockApiLocation(lock)),
+    get(client, lockLocation(lock)),
     warningIfForbidden('what lockwarden has seen of this lock is not known', readingFacts),
     sampleServerTime(client, clock),
-    readObjectIfPermitted(client, heartbeatLeaseApiLocation(scope.ownNamespace)),
+    readIfPermitted(client, heartbeatLocation(scope.ownNamespace)),
   ]);
   if (sample === null) throw missingDateHeaderError();
   locks.addClockSample(sample);
-  recordApiServerClockSkew(locks, foundObjectOrNull(heartbeat), sample);
+  recordClockSkew(locks, foundOrNull(heartbeat), sample);
   const shard = caveat === null ? await readingFacts : [];
 
   const at = clock.monotonicMs();
@@ -78,7 +70,7 @@ export async function fetchLockWithHolder(
   return { ...(await lookUpHolderProcess(client, locks, lock, at)), object, now, caveat };
 }
 
-export type LockWithHolderProcess = Omit<FetchedLockWithHolder, 'object' | 'now' | 'caveat'>;
+export type LockWithHolderProcess = Omit<FetchedLock, 'object' | 'now' | 'caveat'>;
 
 /** Also finds the pod that held the lock before it was deleted. */
 export async function lookUpHolderProcess(
@@ -102,10 +94,7 @@ export async function lookUpHolderProcess(
   const { tombstone } = locks.factsFor(write, at);
   const currentPod = history.holderPod();
   const holderPod = currentPod ?? tombstone?.holderPod ?? null;
-  const question = holderProcessLookupFor(
-    holderPod,
-    currentPod === null ? (tombstone?.state ?? null) : state,
-  );
+  const question = processLookupFor(holderPod, currentPod === null ? (tombstone?.state ?? null) : state);
   const holderReport = question && (await new HolderProcessChecker(client).report(question));
   const holderProcess = question === null ? 'unknown' : holderProcessStateOf(holderReport, question.tenancy);
   return { state, memory: history.memory, holderPod, holderProcess, holderReport, tombstone };
@@ -115,15 +104,15 @@ export async function lookUpHolderProcess(
  * The kind of the ConfigMap or Endpoints lock of the same name that a Lease's holder also holds, as with client-go's multi-locks. A lock
  * that cannot be read counts as absent.
  */
-export async function findLegacyKindOfMultiLock(
+export async function findLegacyKind(
   client: KubeClient,
   lock: LockRef,
   state: LockState | null,
 ): Promise<LockKind | null> {
   const states = new Map<LockKind, LockState | null>([[lock.kind, state]]);
   for (const kind of lock.kind === 'Lease' ? annotationLockKinds : []) {
-    const object = await get(client, lockApiLocation({ ...lock, kind })).catch(() => null);
+    const object = await get(client, lockLocation({ ...lock, kind })).catch(() => null);
     states.set(kind, object && readLock(kind, object));
   }
-  return legacyLockKindAlsoHeld(lock, ({ kind }) => states.get(kind) ?? null);
+  return dualLockKindOf(lock, ({ kind }) => states.get(kind) ?? null);
 }

@@ -2,18 +2,18 @@
 import type { KubeClient } from '../../kube-client/client.ts';
 import { KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
 import type { WebhookConfiguration } from '../../kube-client/objects.ts';
-import type { ObjectApiLocation } from '../../kube-client/paths.ts';
+import type { ObjectLocation } from '../../kube-client/paths.ts';
 import { get } from '../../kube-client/requests.ts';
 import { clusterRoleBindings } from '../../kube-client/resources.ts';
 import {
-  canaryLeaseWebhookName,
+  canaryWebhookName,
   webhookConfigurationPlace,
 } from '../../webhook/registration/webhook-configuration.ts';
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from './connect.ts';
 import { isNamespaceMissing } from './read.ts';
 
-export const clusterRoleBindingApiLocation = { ...clusterRoleBindings, name: 'lockwarden' };
+export const ownBindingLocation = { ...clusterRoleBindings, name: 'lockwarden' };
 
 /**
  * Null if lockwarden is not installed, or the user may not read the objects that name its namespace.
@@ -32,7 +32,7 @@ export async function findOwnNamespace(client: KubeClient): Promise<string | nul
   return registered ?? bound[0] ?? null;
 }
 
-export function namespaceOfWebhookService(configuration: WebhookConfiguration | null): string | null {
+export function serviceNamespaceOf(configuration: WebhookConfiguration | null): string | null {
   return configuration?.webhooks?.[0]?.clientConfig?.service?.namespace ?? null;
 }
 
@@ -56,13 +56,13 @@ interface Namespaces {
 }
 
 async function readNamespaces(client: KubeClient): Promise<Namespaces> {
-  const read = <T>(place: ObjectApiLocation<T>) => get(client, place).catch(nullOnErrorKind('forbidden'));
-  const bound = ((await read(clusterRoleBindingApiLocation))?.subjects ?? [])
+  const read = <T>(place: ObjectLocation<T>) => get(client, place).catch(nullOnErrorKind('forbidden'));
+  const bound = ((await read(ownBindingLocation))?.subjects ?? [])
     .filter(({ kind }) => kind === 'ServiceAccount')
     .map(({ namespace }) => namespace ?? '');
   const configuration = await read(webhookConfigurationPlace);
   return {
-    registered: namespaceOfWebhookService(configuration) ?? ownNamespaceInWebhookSelector(configuration),
+    registered: serviceNamespaceOf(configuration) ?? selectorNamespaceOf(configuration),
     bound,
   };
 }
@@ -76,8 +76,8 @@ async function conflictOf(
 }
 
 /** Also works for a process outside the cluster, which has neither a Service nor a ClusterRoleBinding. */
-export function ownNamespaceInWebhookSelector(configuration: WebhookConfiguration | null): string | null {
-  const entry = configuration?.webhooks?.find(({ name }) => name === canaryLeaseWebhookName);
+export function selectorNamespaceOf(configuration: WebhookConfiguration | null): string | null {
+  const entry = configuration?.webhooks?.find(({ name }) => name === canaryWebhookName);
   return entry?.namespaceSelector?.matchExpressions?.[0]?.values?.[0] ?? null;
 }
 
@@ -86,7 +86,7 @@ export function ownNamespaceInWebhookSelector(configuration: WebhookConfiguratio
  *
  * @throws KubeError if the API server is overloaded: the next request may succeed, and must not go to a guessed namespace
  */
-export async function findOwnNamespaceIfReachable(flags: KubeconfigFlags): Promise<string | null> {
+export async function tryOwnNamespace(flags: KubeconfigFlags): Promise<string | null> {
   try {
     return await withKubeClient(kubeconfigOf(flags), findOwnNamespace);
   } catch (error) {

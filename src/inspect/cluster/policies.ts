@@ -16,11 +16,11 @@ import { enforcementLabel } from '../../policy/built-in.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import type { StoredPolicy } from '../../policy/group.ts';
 import { PolicyStore } from '../../policy/store.ts';
-import { unvalidatedPolicyFromApiObject } from '../../policy/stored-object.ts';
+import { readPolicyObject } from '../../policy/stored-object.ts';
 import { isPolicyOfTest } from '../../policy/test-namespaces.ts';
-import { foundObjectOrNull, toObjectReadResult } from './installation.ts';
+import { foundOrNull, toObjectRead } from './installation.ts';
 import { describeUnreadData } from './limits.ts';
-import { forEachListedObject, resultOrKubeError, type ClientAndNamespaces } from './read.ts';
+import { forEachListed, resultOrKubeError, type ReadScope } from './read.ts';
 
 export interface LoadedPolicies {
   readonly store: PolicyStore;
@@ -34,15 +34,15 @@ export interface LoadedPolicies {
 export const policiesUnreadMessage = 'what policies say is not complete';
 
 /** With `isOfOneNamespace`, no permission to list namespaces is needed. */
-export async function readPoliciesCollectingErrors(
-  { client, namespace, ownNamespace }: Omit<ClientAndNamespaces, 'clock'>,
+export async function loadPolicies(
+  { client, namespace, ownNamespace }: Omit<ReadScope, 'clock'>,
   isOfOneNamespace = false,
 ): Promise<LoadedPolicies> {
   // The webhook configuration records the replicas' `--enforcement`, which is the default of policies.
-  const configuration = toObjectReadResult(await resultOrKubeError(get(client, webhookConfigurationPlace)));
-  const store = new PolicyStore(ownNamespace, enforcementFlagOf(foundObjectOrNull(configuration)));
+  const configuration = toObjectRead(await resultOrKubeError(get(client, webhookConfigurationPlace)));
+  const store = new PolicyStore(ownNamespace, enforcementFlagOf(foundOrNull(configuration)));
   const statuses: ReportedPolicyStatus[] = [];
-  let defaultOwner = ownerOf(foundObjectOrNull(configuration));
+  let defaultOwner = ownerOf(foundOrNull(configuration));
   const putNamespace = (name: string, object: KubeObject): void => {
     const labels = labelsOf(object);
     store.putNamespace(name, labels);
@@ -59,7 +59,7 @@ export async function readPoliciesCollectingErrors(
     // A label of lockwarden's own namespace sets the default enforcement.
     ...(isOfOneNamespace && namespace !== null
       ? [namespace, ownNamespace].map(readLabels)
-      : [forEachListedObject(client, all, ({ name, object }) => putNamespace(name, object))]),
+      : [forEachListed(client, all, ({ name, object }) => putNamespace(name, object))]),
   ];
   const results = [
     configuration.kind === 'unread' && configuration.failure,
@@ -85,7 +85,7 @@ export function realPoliciesIn(store: PolicyStore): readonly StoredPolicy[] {
  *
  * @throws KubeError for any failure other than an RBAC denial
  */
-export function throwIfPolicyReadFailed(policies: LoadedPolicies): LoadedPolicies {
+export function requirePolicies(policies: LoadedPolicies): LoadedPolicies {
   const failure = policies.errors.find(({ kind }) => kind !== 'forbidden');
   if (failure !== undefined) throw failure;
   return policies;
@@ -97,9 +97,7 @@ export async function readPolicies(
   namespace: string | null,
   ownNamespace: string,
 ): Promise<Omit<LoadedPolicies, 'errors'> & { readonly caveats: readonly string[] }> {
-  const { errors, ...policies } = throwIfPolicyReadFailed(
-    await readPoliciesCollectingErrors({ client, namespace, ownNamespace }),
-  );
+  const { errors, ...policies } = requirePolicies(await loadPolicies({ client, namespace, ownNamespace }));
   return {
     ...policies,
     caveats: errors.map((error) => describeUnreadData({ consequence: policiesUnreadMessage, error })),
@@ -107,7 +105,7 @@ export async function readPolicies(
 }
 
 /** How to end a mild default that a tool sets, as a clause. Null if no tool does. */
-export function changeOfDefaultInSource(
+export function defaultRemedyInSource(
   { store, defaultOwner = null }: Omit<LoadedPolicies, 'errors'>,
   ownNamespace: string,
 ): string | null {
@@ -126,14 +124,12 @@ export function policyToEdit({ statuses }: Pick<LoadedPolicies, 'statuses'>, pol
 }
 
 /** Its condition `LocksOut` says that a present holder could not acquire its lock again. */
-export interface PolicyRejectingCurrentHolder {
+export interface LockoutPolicy {
   readonly policy: string;
   readonly message: string;
 }
 
-export function policiesRejectingCurrentHolder({
-  statuses,
-}: LoadedPolicies): readonly PolicyRejectingCurrentHolder[] {
+export function lockoutPoliciesIn({ statuses }: LoadedPolicies): readonly LockoutPolicy[] {
   return statuses.flatMap(({ policy, conditions }) =>
     conditions
       .filter((each) => each.type === 'LocksOut' && each.status === 'True')
@@ -156,7 +152,7 @@ export function invalidPoliciesIn({ store }: LoadedPolicies): readonly InvalidPo
 }
 
 /** Only lockwarden can check its own permissions, so it reports this in the status of policies. */
-export function lacksPermissionToReleaseLocks({ statuses }: LoadedPolicies, namespace: string): boolean {
+export function isReleaseDenied({ statuses }: LoadedPolicies, namespace: string): boolean {
   return statuses.some(({ releaseDeniedIn }) => releaseDeniedIn.includes(namespace));
 }
 
@@ -175,9 +171,9 @@ function listPolicies(
   statuses: ReportedPolicyStatus[],
 ): Promise<void>[] {
   const list = (kind: PolicyRef['kind'], scope: string | null): Promise<void> =>
-    forEachListedObject(client, { ...policyResources[kind], namespace: scope }, (policy) => {
+    forEachListed(client, { ...policyResources[kind], namespace: scope }, (policy) => {
       const ref = { kind, namespace: policy.namespace, name: policy.name };
-      store.put(unvalidatedPolicyFromApiObject(ref, policy.object));
+      store.put(readPolicyObject(ref, policy.object));
       statuses.push({
         policy: describePolicy(ref),
         owner: ownerOf(policy.object, ['spec']),

@@ -2,89 +2,89 @@
  * Reads everything that a command needs from a cluster into one snapshot, in this order: the locks; their policies, fences and holders; the
  * evidence of problems; and lockwarden's own objects.
  */
-import { fetchServiceAccountUserOfPod } from '../../kube-client/holder-requester.ts';
+import { readPodUser } from '../../kube-client/holder-requester.ts';
 import { resolveHolderPod } from '../../core/holder-pod.ts';
 import { describeLock, type LockRef, type Requester } from '../../core/lock.ts';
-import { readEarlyReleaseStopReason } from '../../features/failover/stop.ts';
-import { exemptsAnyServiceAccount } from '../../features/protection/protection.ts';
+import { readReleaseStop } from '../../features/failover/stop.ts';
+import { exemptsAnyAccount } from '../../features/protection/protection.ts';
 import { PolicyStore } from '../../policy/store.ts';
-import { hasApacheCamelLabel } from '../locks/client-form.ts';
-import type { ApiServerWebhookCallResult } from './api-servers.ts';
-import { recordApiServerClockSkew } from './clocks.ts';
-import { readFenceNamesByLock } from './fences.ts';
-import { readLockwardenHealthObjects } from './health-objects.ts';
-import { readDetailsOfMissingHolders } from './holder-details.ts';
-import { foundObjectOrNull } from './installation.ts';
-import { holderPodsGuessedMessage, LockLoader } from './lock-loader.ts';
+import { hasCamelLabel } from '../locks/client-form.ts';
+import type { ApiServerCheck } from './api-servers.ts';
+import { recordClockSkew } from './clocks.ts';
+import { readFenceNames } from './fences.ts';
+import { readHealthObjects } from './health-objects.ts';
+import { readMissingHolders } from './holder-details.ts';
+import { foundOrNull } from './installation.ts';
+import { podsGuessedMessage, LockLoader } from './lock-loader.ts';
 import type { HolderPodClues } from './pods/holder.ts';
-import { isPodGuessedAcrossNamespaces } from './pods/pod-index.ts';
-import { policiesUnreadMessage, readPoliciesCollectingErrors, throwIfPolicyReadFailed } from './policies.ts';
-import { isNamespaceMissing, type ClientAndNamespaces } from './read.ts';
-import { BestEffortClusterReader } from './reading.ts';
-import { policyReleasesDeadHolderLock } from './rows/claims.ts';
-import { readEvidenceForLockFindings } from './rows/read-findings.ts';
+import { isGuessedElsewhere } from './pods/pod-index.ts';
+import { policiesUnreadMessage, loadPolicies, requirePolicies } from './policies.ts';
+import { isNamespaceMissing, type ReadScope } from './read.ts';
+import { ClusterReader } from './reading.ts';
+import { releasesEarly } from './rows/claims.ts';
+import { readFindingEvidence } from './rows/read-findings.ts';
 import {
-  emptyPoliciesFencesAndHolders,
-  firstNonRbacReadError,
-  noEvidenceForLockFindings,
-  snapshotWithHealthObjects,
-  type PoliciesFencesAndHolders,
+  emptyLockContext,
+  firstReadFailure,
+  noFindingEvidence,
+  withHealth,
+  type LockContext,
   type ClusterSnapshot,
 } from './snapshot.ts';
 
-type SnapshotLockDetails = Pick<ClusterSnapshot, 'lockLimits' | 'context' | 'findings'>;
+type LockDetails = Pick<ClusterSnapshot, 'lockLimits' | 'context' | 'findings'>;
 
 /** LIMIT: each takes a request. For further locks, any exempt ServiceAccount of the namespace counts as the holder's. */
 const accountsMax = 200;
 /** LIMIT: each namespace takes a request. For further ones, no early release is predicted. */
 const releaseStopsMax = 100;
 
-export interface SnapshotWithLockLoader {
+export interface LoadedSnapshot {
   readonly snapshot: ClusterSnapshot;
   /** A watch can use it to keep the locks up to date. */
   readonly loader: LockLoader;
 }
 
 /** Includes the costly search for problems. @throws KubeError if no kind of lock can be listed, or a request for policies fails */
-export async function readClusterSnapshot(scope: ClientAndNamespaces): Promise<SnapshotWithLockLoader> {
-  const reading = await BestEffortClusterReader.begin(scope);
+export async function readClusterSnapshot(scope: ReadScope): Promise<LoadedSnapshot> {
+  const reading = await ClusterReader.begin(scope);
   const { client, namespace } = reading;
   const loader = new LockLoader(reading);
   const error = await loader.list(reading);
   if (error !== null) throw error;
   if (loader.locks.size === 0 && namespace !== null && (await isNamespaceMissing(client, namespace)))
     reading.note(`the namespace ${namespace} does not exist: check its name`);
-  const parts = await readSnapshotLockDetails(reading, loader, { isThorough: true });
-  throwIfPolicyReadFailed(parts.context.policies);
-  return { snapshot: await completeSnapshotWithHealth(reading, loader, parts), loader };
+  const parts = await readLockDetails(reading, loader, { isThorough: true });
+  requirePolicies(parts.context.policies);
+  return { snapshot: await completeSnapshot(reading, loader, parts), loader };
 }
 
 /** Set `only` if the command is about one lock. */
-export async function readSnapshotLockDetails(
-  reading: BestEffortClusterReader,
+export async function readLockDetails(
+  reading: ClusterReader,
   loader: LockLoader,
   { isThorough = false, only }: { readonly isThorough?: boolean; readonly only?: LockRef } = {},
-): Promise<SnapshotLockDetails> {
+): Promise<LockDetails> {
   if (loader.locks.evictions > 0) reading.note('there are more locks than are looked at: give -n');
   const lockLimits = reading.takeLimits();
-  const context = await readPoliciesFencesAndHolders(reading, loader, only);
+  const context = await readLockContext(reading, loader, only);
   return {
     lockLimits,
     context,
-    findings: await readEvidenceForLockFindings(reading, loader, context.policies, isThorough),
+    findings: await readFindingEvidence(reading, loader, context.policies, isThorough),
   };
 }
 
 /** lockwarden's own objects come last, because the heartbeat expires in seconds. */
-export async function completeSnapshotWithHealth(
-  reading: BestEffortClusterReader,
+export async function completeSnapshot(
+  reading: ClusterReader,
   loader: LockLoader,
-  parts: SnapshotLockDetails,
-  ownFindings: ApiServerWebhookCallResult = null,
+  parts: LockDetails,
+  ownFindings: ApiServerCheck = null,
 ): Promise<ClusterSnapshot> {
-  const objects = await readLockwardenHealthObjects(reading, ownFindings);
+  const objects = await readHealthObjects(reading, ownFindings);
   const { locks, seenAt, unlisted, pods } = loader;
-  recordApiServerClockSkew(locks, foundObjectOrNull(objects.heartbeat), reading.time());
+  recordClockSkew(locks, foundOrNull(objects.heartbeat), reading.time());
   const loaded = {
     locks,
     seenAt: { ...seenAt },
@@ -92,32 +92,32 @@ export async function completeSnapshotWithHealth(
     pods: pods.index,
     arePodsCurrent: true,
   };
-  return snapshotWithHealthObjects({ ...loaded, ...parts, ownNamespace: reading.ownNamespace }, objects);
+  return withHealth({ ...loaded, ...parts, ownNamespace: reading.ownNamespace }, objects);
 }
 
 /** For commands that poll. @throws KubeError if a request fails, so that they keep waiting for the API server */
-export async function readHealthOnlySnapshot(scope: ClientAndNamespaces): Promise<ClusterSnapshot> {
-  const reading = await BestEffortClusterReader.begin(scope);
+export async function readHealthSnapshot(scope: ReadScope): Promise<ClusterSnapshot> {
+  const reading = await ClusterReader.begin(scope);
   const parts = {
     lockLimits: [],
-    context: emptyPoliciesFencesAndHolders(new PolicyStore(scope.ownNamespace)),
-    findings: noEvidenceForLockFindings,
+    context: emptyLockContext(new PolicyStore(scope.ownNamespace)),
+    findings: noFindingEvidence,
   };
-  const snapshot = await completeSnapshotWithHealth(reading, new LockLoader(reading), parts);
-  const failure = firstNonRbacReadError(snapshot);
+  const snapshot = await completeSnapshot(reading, new LockLoader(reading), parts);
+  const failure = firstReadFailure(snapshot);
   if (failure !== null) throw failure;
   return snapshot;
 }
 
-export async function readPoliciesFencesAndHolders(
-  reading: BestEffortClusterReader,
+export async function readLockContext(
+  reading: ClusterReader,
   loader: LockLoader,
   only?: LockRef,
-): Promise<PoliciesFencesAndHolders> {
+): Promise<LockContext> {
   const [policies, facts, fences] = await Promise.all([
-    readPoliciesCollectingErrors(reading, only !== undefined),
-    reading.attempt(holderPodsGuessedMessage, loader.addFacts(reading, only)),
-    reading.attempt('fences are not known', readFenceNamesByLock(reading.client)),
+    loadPolicies(reading, only !== undefined),
+    reading.attempt(podsGuessedMessage, loader.addFacts(reading, only)),
+    reading.attempt('fences are not known', readFenceNames(reading.client)),
   ]);
   for (const error of policies.errors) reading.note(policiesUnreadMessage, error);
   await loader.findPods(reading);
@@ -132,7 +132,7 @@ export async function readPoliciesFencesAndHolders(
     leaseless: loader.leaseless.found,
     accounts: accounts ?? new Map(),
     releaseStops: releaseStops ?? new Map(),
-    ...(only === undefined && { holderDetails: await readDetailsOfMissingHolders(reading, loader, store) }),
+    ...(only === undefined && { holderDetails: await readMissingHolders(reading, loader, store) }),
     limits: reading.takeLimits(),
   };
 }
@@ -142,7 +142,7 @@ const stopsUnread = 'whether early releases are stopped is not known';
 
 /** A holder's ServiceAccount matters only if a policy exempts one, or for the exemption that Apache Camel needs. @throws KubeError */
 async function readAccounts(
-  { client }: BestEffortClusterReader,
+  { client }: ClusterReader,
   loader: LockLoader,
   store: PolicyStore,
   only: LockRef | undefined,
@@ -151,19 +151,19 @@ async function readAccounts(
     if (only !== undefined) return describeLock(lock) === describeLock(only);
     const settings = store.effectiveFor(lock)?.settings;
     return (
-      hasApacheCamelLabel(loader.locks.get(lock)?.last?.object) ||
-      (settings !== undefined && exemptsAnyServiceAccount(settings))
+      hasCamelLabel(loader.locks.get(lock)?.last?.object) ||
+      (settings !== undefined && exemptsAnyAccount(settings))
     );
   };
   const accounts = new Map<string, Requester>();
   for (const holder of loader.holders().filter(matters).slice(0, accountsMax)) {
     const listed = loader.pods.index.resolve(holder);
     // A pod guessed in another namespace may be another team's, and the command may suggest exempting its ServiceAccount.
-    const isKnown = listed !== null && !isPodGuessedAcrossNamespaces(listed, holder.lock.namespace);
+    const isKnown = listed !== null && !isGuessedElsewhere(listed, holder.lock.namespace);
     const known = holder.judged?.pod ?? (isKnown ? { ...listed, uid: '' } : null);
     // A user who may not list pods may still get one by its guessed name.
     const pod = resolveHolderPod(holder.lock, holder.identity, known);
-    const account = pod && (await fetchServiceAccountUserOfPod(client, pod));
+    const account = pod && (await readPodUser(client, pod));
     if (account !== null) accounts.set(describeLock(holder.lock), account);
   }
   return accounts;
@@ -171,16 +171,13 @@ async function readAccounts(
 
 /** Reads why early releases have been stopped, in each namespace where a policy turns them on. @throws KubeError */
 async function readReleaseStops(
-  { client, ownNamespace }: BestEffortClusterReader,
+  { client, ownNamespace }: ClusterReader,
   loader: LockLoader,
   store: PolicyStore,
 ) {
-  const released = loader
-    .holders()
-    .filter(({ lock }) => policyReleasesDeadHolderLock(store.effectiveFor(lock)));
+  const released = loader.holders().filter(({ lock }) => releasesEarly(store.effectiveFor(lock)));
   const namespaces = [...new Set(released.map(({ lock }) => lock.namespace))].slice(0, releaseStopsMax);
   const stops = new Map<string, string | null>();
-  for (const each of namespaces)
-    stops.set(each, await readEarlyReleaseStopReason(client, ownNamespace, each));
+  for (const each of namespaces) stops.set(each, await readReleaseStop(client, ownNamespace, each));
   return stops;
 }

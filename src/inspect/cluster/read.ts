@@ -1,6 +1,6 @@
 /** Helpers for reading from a cluster on behalf of a user who may lack some permissions. */
 import type { KubeClient } from '../../kube-client/client.ts';
-import { isKubeErrorOfKind, isObjectNotFoundError, KubeError } from '../../kube-client/errors.ts';
+import { isKubeError, isObjectNotFound, KubeError } from '../../kube-client/errors.ts';
 import { listPages } from '../../kube-client/list.ts';
 import type { Lease, Pod } from '../../kube-client/objects.ts';
 import { get, getOrThrow } from '../../kube-client/requests.ts';
@@ -10,7 +10,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import { nodeLeaseNamespace } from '../../policy/built-in.ts';
 import { replicaSelector } from '../../webhook/replica/names.ts';
 
-export interface ClientAndNamespaces {
+export interface ReadScope {
   readonly client: KubeClient;
   readonly clock: Clock;
   /** The namespace of the locks. Null means all. */
@@ -32,7 +32,7 @@ export async function nullOnKubeError<T>(read: Promise<T>): Promise<T | null> {
 }
 
 /** A resource that the API server does not serve counts as empty. @throws KubeError */
-export async function forEachListedObject<T>(
+export async function forEachListed<T>(
   client: KubeClient,
   resource: WatchedResource<T>,
   visit: (object: WatchedObject<T>) => void,
@@ -40,7 +40,7 @@ export async function forEachListedObject<T>(
   try {
     await listPages(client, resource, (page) => page.forEach(visit), new AbortController().signal);
   } catch (error) {
-    if (!isKubeErrorOfKind(error, 'not-found')) throw error;
+    if (!isKubeError(error, 'not-found')) throw error;
   }
 }
 
@@ -52,16 +52,14 @@ export async function warningIfForbidden(
     await read;
     return [];
   } catch (error) {
-    if (!isKubeErrorOfKind(error, 'forbidden')) throw error;
+    if (!isKubeError(error, 'forbidden')) throw error;
     return [`${consequence}: ${error.message}`];
   }
 }
 
 /** A failed request gives false, as this only feeds a hint. */
 export async function isNamespaceMissing(client: KubeClient, namespace: string): Promise<boolean> {
-  return isObjectNotFoundError(
-    await resultOrKubeError(getOrThrow(client, { ...namespaces, name: namespace })),
-  );
+  return isObjectNotFound(await resultOrKubeError(getOrThrow(client, { ...namespaces, name: namespace })));
 }
 
 /** @throws KubeError */
@@ -74,6 +72,6 @@ export async function readNodeLease(client: KubeClient, pod: Pod | null | undefi
 export async function listReplicaPods(client: KubeClient, ownNamespace: string): Promise<readonly Pod[]> {
   const replicas: Pod[] = [];
   const resource = { ...pods, namespace: ownNamespace, labelSelector: replicaSelector };
-  await forEachListedObject(client, resource, ({ object }) => replicas.push(object));
+  await forEachListed(client, resource, ({ object }) => replicas.push(object));
   return replicas;
 }

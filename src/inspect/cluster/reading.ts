@@ -5,15 +5,15 @@
 import { get } from '../../kube-client/requests.ts';
 import type { KubeClient, KubeResponse } from '../../kube-client/client.ts';
 import { KubeError } from '../../kube-client/errors.ts';
-import type { ObjectApiLocation } from '../../kube-client/paths.ts';
+import type { ObjectLocation } from '../../kube-client/paths.ts';
 import { sampleServerTime, type ServerTimeSample } from '../../kube-client/server-time.ts';
 import { monotonicMs } from '../../core/time.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import { missingDateHeaderError, toObjectReadResult, type ObjectReadResult } from './installation.ts';
+import { missingDateHeaderError, toObjectRead, type ObjectRead } from './installation.ts';
 import { distinctUnreadData, type UnreadData } from './limits.ts';
-import { resultOrKubeError, type ClientAndNamespaces } from './read.ts';
+import { resultOrKubeError, type ReadScope } from './read.ts';
 
-export class BestEffortClusterReader implements ClientAndNamespaces {
+export class ClusterReader implements ReadScope {
   readonly client: KubeClient;
   readonly clock: Clock;
   /** Null means all. `status` narrows it for a user who may not list all locks. */
@@ -24,19 +24,14 @@ export class BestEffortClusterReader implements ClientAndNamespaces {
   readonly #attempts: { limit?: UnreadData }[] = [];
 
   /** @throws KubeError if the API server does not answer */
-  static async begin({
-    client,
-    clock,
-    namespace,
-    ownNamespace,
-  }: ClientAndNamespaces): Promise<BestEffortClusterReader> {
+  static async begin({ client, clock, namespace, ownNamespace }: ReadScope): Promise<ClusterReader> {
     const scope = { client: askingOnce(client), clock, namespace, ownNamespace };
     const time = await sampleServerTime(scope.client, clock);
     if (time === null) throw missingDateHeaderError();
-    return new BestEffortClusterReader(scope, time);
+    return new ClusterReader(scope, time);
   }
 
-  private constructor(scope: ClientAndNamespaces, time: ServerTimeSample) {
+  private constructor(scope: ReadScope, time: ServerTimeSample) {
     this.client = scope.client;
     this.clock = scope.clock;
     this.namespace = scope.namespace;
@@ -65,8 +60,8 @@ export class BestEffortClusterReader implements ClientAndNamespaces {
     return result;
   }
 
-  async object<T>(consequence: string, place: ObjectApiLocation<T>): Promise<ObjectReadResult<T>> {
-    return toObjectReadResult<T>(await this.settle(consequence, get(this.client, place)));
+  async object<T>(consequence: string, place: ObjectLocation<T>): Promise<ObjectRead<T>> {
+    return toObjectRead<T>(await this.settle(consequence, get(this.client, place)));
   }
 
   note(consequence: string, error: KubeError | null = null): void {

@@ -12,8 +12,8 @@ import type { PolicyStore } from '../../policy/store.ts';
 import type { LockLossIncident } from '../../features/diagnosis/incident.ts';
 import type { LockFinding } from '../locks/finding-codes.ts';
 import type { LockHistoryStore } from '../locks/lock-store.ts';
-import type { LockwardenHealthObjects } from './health-objects.ts';
-import { lockwardenHealthOf, type LockwardenHealth } from './health.ts';
+import type { HealthObjects } from './health-objects.ts';
+import { healthOf, type LockwardenHealth } from './health.ts';
 import { distinctUnreadData, type UnreadData } from './limits.ts';
 import type { PodIndex } from './pods/pod-index.ts';
 import type { LoadedPolicies } from './policies.ts';
@@ -28,15 +28,15 @@ export interface ClusterSnapshot {
   readonly pods: PodIndex;
   /** False while the watch of pods is interrupted. */
   readonly arePodsCurrent: boolean;
-  readonly context: PoliciesFencesAndHolders;
-  readonly findings: EvidenceForLockFindings;
-  readonly objects: LockwardenHealthObjects;
+  readonly context: LockContext;
+  readonly findings: FindingEvidence;
+  readonly objects: HealthObjects;
   readonly own: LockwardenHealth;
   /** Only about locks that could not be listed or watched. The other parts have their own. */
   readonly lockLimits: readonly UnreadData[];
 }
 
-export interface PoliciesFencesAndHolders {
+export interface LockContext {
   readonly policies: LoadedPolicies;
   /** Whether the shared facts could be read. Without them, lockwarden would wrongly seem to know no holder's pod. */
   readonly hasFacts: boolean;
@@ -48,18 +48,15 @@ export interface PoliciesFencesAndHolders {
   /** Why early releases have been stopped in a namespace, or null if they have not. Absent if that was not read. */
   readonly releaseStops: ReadonlyMap<string, string | null>;
   /** Absent for a lock whose holder's pod is listed, unless the command is about that lock. */
-  readonly holderDetails?: ReadonlyMap<string, HolderProcessDetails>;
+  readonly holderDetails?: ReadonlyMap<string, HolderDetails>;
   readonly limits: readonly UnreadData[];
 }
 
-export interface HolderProcessDetails extends Pick<
-  FailoverForecastInput,
-  'report' | 'fencing' | 'olderKind'
-> {
+export interface HolderDetails extends Pick<FailoverForecastInput, 'report' | 'fencing' | 'olderKind'> {
   readonly process: HolderProcessState;
 }
 
-export interface EvidenceForLockFindings {
+export interface FindingEvidence {
   readonly diagnosed: ReadonlyMap<string, LockDiagnosis>;
   /** Why each lock seems abandoned, such as a deleted workload. */
   readonly abandoned: ReadonlyMap<string, string>;
@@ -75,7 +72,7 @@ export interface LockDiagnosis {
   readonly restarts: string | null;
 }
 
-export const noEvidenceForLockFindings: EvidenceForLockFindings = {
+export const noFindingEvidence: FindingEvidence = {
   diagnosed: new Map(),
   abandoned: new Map(),
   hazards: new Map(),
@@ -83,13 +80,13 @@ export const noEvidenceForLockFindings: EvidenceForLockFindings = {
   limits: [],
 };
 
-export function emptyPoliciesFencesAndHolders(store: PolicyStore): PoliciesFencesAndHolders {
+export function emptyLockContext(store: PolicyStore): LockContext {
   const none = new Map<string, never>();
   const byLock = { fences: none, leaseless: none, accounts: none, releaseStops: none };
   return { ...byLock, policies: { store, statuses: [], errors: [] }, hasFacts: true, limits: [] };
 }
 
-export function unreadDataOfSnapshot({
+export function unreadDataOf({
   lockLimits,
   context,
   findings,
@@ -99,15 +96,15 @@ export function unreadDataOfSnapshot({
 }
 
 /** Derives the health again, so that it always agrees with the objects. */
-export function snapshotWithHealthObjects(
+export function withHealth(
   snapshot: Omit<ClusterSnapshot, 'objects' | 'own'>,
-  objects: LockwardenHealthObjects,
+  objects: HealthObjects,
 ): ClusterSnapshot {
-  return { ...snapshot, objects, own: lockwardenHealthOf(objects, snapshot.context.policies) };
+  return { ...snapshot, objects, own: healthOf(objects, snapshot.context.policies) };
 }
 
 /** Only from reading the policies or lockwarden's own objects. */
-export function firstNonRbacReadError({ objects, context }: ClusterSnapshot): KubeError | null {
+export function firstReadFailure({ objects, context }: ClusterSnapshot): KubeError | null {
   const errors = [...objects.limits.map(({ error }) => error), ...context.policies.errors];
   return errors.find((error) => error !== null && error.kind !== 'forbidden') ?? null;
 }

@@ -3,9 +3,9 @@ import { emptyLockMemory } from '../../core/lock-memory.ts';
 import { describeLock } from '../../core/lock.ts';
 import { builtInDefaults } from '../../core/settings.ts';
 import {
-  describeProtectionGap,
-  protectionGapGroupingKey,
-  type ProtectionGapDescription,
+  describeGap,
+  gapKey,
+  type GapDescription,
   type ProtectionGap,
 } from '../../features/protection/gaps.ts';
 import {
@@ -19,12 +19,12 @@ import type { LockRow } from './rows/lock-rows.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 
 /** Locks that can be stolen for the same reason. The text is worded for the first. */
-interface StealableLockGroup extends ProtectionGapDescription {
+interface StealableLockGroup extends GapDescription {
   readonly cause: ProtectionGap['cause'];
   readonly locks: readonly string[];
 }
 
-export interface LockCountsByProtection {
+export interface LockSurvey {
   /** For a Lease that no policy selects by name or namespace. */
   readonly byDefault: ProtectionState;
   readonly locks: ProtectionCounts;
@@ -38,10 +38,7 @@ export interface LockCountsByProtection {
   readonly exposed: readonly StealableLockGroup[];
 }
 
-export function countLocksByProtection(
-  snapshot: ClusterSnapshot,
-  rows: readonly LockRow[],
-): LockCountsByProtection {
+export function surveyLocks(snapshot: ClusterSnapshot, rows: readonly LockRow[]): LockSurvey {
   const { installation } = snapshot.own;
   const [locks, leftOut, leaseless] = [
     emptyProtectionCounts(),
@@ -60,12 +57,12 @@ export function countLocksByProtection(
       if (row.isAddOn === true) addOns.push(describeLock(row));
     } else if (installation.webhook === 'called' && !installation.isSuspended)
       for (const gap of gaps ?? []) {
-        const exposure = exposed.get(protectionGapGroupingKey(gap)) ?? {
+        const exposure = exposed.get(gapKey(gap)) ?? {
           cause: gap.cause,
-          ...describeProtectionGap(gap),
+          ...describeGap(gap),
           locks: [],
         };
-        exposed.set(protectionGapGroupingKey(gap), exposure);
+        exposed.set(gapKey(gap), exposure);
         exposure.locks.push(describeLock(row));
       }
   }

@@ -7,23 +7,15 @@ import { Watch, type WatchEventHandler } from '../../kube-client/watch.ts';
 import type { PodRef } from '../../core/facts.ts';
 import type { MonotonicMs } from '../../core/time.ts';
 import type { ObservedLockWrite } from '../locks/seen-write.ts';
-import { markHealthObjectsUnread } from './health-objects.ts';
+import { markHealthUnread } from './health-objects.ts';
 import type { UnreadData } from './limits.ts';
 import type { LockLoader } from './lock-loader.ts';
 import { LockStoreWatches, silentLogger } from './lock-watches.ts';
-import {
-  completeSnapshotWithHealth,
-  readPoliciesFencesAndHolders,
-  type SnapshotWithLockLoader,
-} from './read-cluster.ts';
-import { resultOrKubeError, type ClientAndNamespaces } from './read.ts';
-import { BestEffortClusterReader } from './reading.ts';
-import { readEvidenceForLockFindings } from './rows/read-findings.ts';
-import {
-  snapshotWithHealthObjects,
-  type PoliciesFencesAndHolders,
-  type ClusterSnapshot,
-} from './snapshot.ts';
+import { completeSnapshot, readLockContext, type LoadedSnapshot } from './read-cluster.ts';
+import { resultOrKubeError, type ReadScope } from './read.ts';
+import { ClusterReader } from './reading.ts';
+import { readFindingEvidence } from './rows/read-findings.ts';
+import { withHealth, type LockContext, type ClusterSnapshot } from './snapshot.ts';
 import { describeLock } from '../../core/lock.ts';
 
 /** LIMIT: policies, fences and shared facts take few requests, and rarely change. */
@@ -41,7 +33,7 @@ interface ClusterWatchOptions {
 }
 
 export class WatchedCluster {
-  readonly #scope: ClientAndNamespaces;
+  readonly #scope: ReadScope;
   readonly #loader: LockLoader;
   readonly #objectsEveryMs: number;
   readonly #watches: LockStoreWatches;
@@ -54,8 +46,8 @@ export class WatchedCluster {
   #expired = '';
 
   constructor(
-    scope: ClientAndNamespaces,
-    { snapshot, loader }: SnapshotWithLockLoader,
+    scope: ReadScope,
+    { snapshot, loader }: LoadedSnapshot,
     { objectsEveryMs, wrote }: ClusterWatchOptions,
   ) {
     const { client, clock } = scope;
@@ -88,7 +80,7 @@ export class WatchedCluster {
   async next(): Promise<ClusterSnapshot> {
     const at = this.#scope.clock.monotonicMs();
     // This also tests the connection, because a broken watch can stay silent for a long time.
-    const reading = await resultOrKubeError(BestEffortClusterReader.begin(this.#scope));
+    const reading = await resultOrKubeError(ClusterReader.begin(this.#scope));
     this.#isAnswered = !(reading instanceof KubeError);
     const read =
       reading instanceof KubeError ? this.#withoutAnswer(reading) : await this.#readAgain(reading, at);
@@ -111,10 +103,10 @@ export class WatchedCluster {
     // The watches may be hanging too. After reconnecting, the locks count as current only once the missed events have arrived.
     if (error.kind === 'timeout') this.#scope.client.reconnect?.(error);
     this.#readAt.objects = -Infinity;
-    return snapshotWithHealthObjects(this.#snapshot, markHealthObjectsUnread(this.#snapshot.objects, error));
+    return withHealth(this.#snapshot, markHealthUnread(this.#snapshot.objects, error));
   }
 
-  async #readAgain(reading: BestEffortClusterReader, at: MonotonicMs): Promise<ClusterSnapshot> {
+  async #readAgain(reading: ClusterReader, at: MonotonicMs): Promise<ClusterSnapshot> {
     const [last, loader] = [this.#snapshot, this.#loader];
     for (const kind of this.#watches.currentAt(at)) loader.seenAt[kind] = at;
     const context = this.#takeTurn('context', at, contextEveryMs)
@@ -128,19 +120,19 @@ export class WatchedCluster {
       this.#readAt.findings = Math.min(this.#readAt.findings, at + afterExpiryMs - findingsEveryMs);
     this.#expired = expired;
     const findings = this.#takeTurn('findings', at, findingsEveryMs)
-      ? await readEvidenceForLockFindings(reading, loader, context.policies, true)
+      ? await readFindingEvidence(reading, loader, context.policies, true)
       : last.findings;
     return this.#takeTurn('objects', at, this.#objectsEveryMs)
-      ? completeSnapshotWithHealth(reading, loader, { lockLimits: [], context, findings })
-      : snapshotWithHealthObjects({ ...last, context, findings }, last.objects);
+      ? completeSnapshot(reading, loader, { lockLimits: [], context, findings })
+      : withHealth({ ...last, context, findings }, last.objects);
   }
 
   /**
    * After a transient error, the previous policies are kept and marked as uncertain, because a lock without its policies would show false
    * problems.
    */
-  async #readContext(reading: BestEffortClusterReader): Promise<PoliciesFencesAndHolders> {
-    const context = await readPoliciesFencesAndHolders(reading, this.#loader);
+  async #readContext(reading: ClusterReader): Promise<LockContext> {
+    const context = await readLockContext(reading, this.#loader);
     const { errors } = context.policies;
     return errors.some(isTransientError)
       ? { ...context, policies: { ...this.#snapshot.context.policies, errors } }

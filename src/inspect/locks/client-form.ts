@@ -14,14 +14,14 @@ import { annotationOf, labelOf, specOf, type ElectionRecordFields } from '../../
  */
 type JudgesBy = 'what it observed' | 'the recorded time' | 'other rules' | null;
 
-export interface DetectedElectionClient {
+export interface ElectionClient {
   readonly name: string;
   /** `name`: by the user agent or field manager. `form`: guessed from the lock's fields, which other libraries may write alike. */
   readonly by: 'name' | 'form';
   readonly judgesBy: JudgesBy;
 }
 
-export interface ElectionClientEvidence {
+export interface ClientEvidence {
   readonly lock: LockRef;
   /** As last seen while the lock had a holder. */
   readonly object: JsonObject;
@@ -43,7 +43,7 @@ const knownAgents: readonly { agent: RegExp; name: string; judgesBy: JudgesBy }[
   { agent: /^[^/]+\/\S+ \([^)]*\) kubernetes\/\S+/, name: 'client-go', judgesBy: 'what it observed' },
 ];
 
-export function detectElectionClientLibrary(traits: ElectionClientEvidence): DetectedElectionClient | null {
+export function detectClient(traits: ClientEvidence): ElectionClient | null {
   const special = specialForm(traits);
   if (special !== null) return special;
   for (const agent of traits.agents) {
@@ -54,22 +54,22 @@ export function detectElectionClientLibrary(traits: ElectionClientEvidence): Det
 }
 
 /** Any writer can set this label, so it is used only for advice, never to allow a takeover. */
-export function hasApacheCamelLabel(object: unknown): boolean {
+export function hasCamelLabel(object: unknown): boolean {
   return labelOf(object, 'provider') === 'camel';
 }
 
-function form(name: string, judgesBy: JudgesBy = 'other rules'): DetectedElectionClient {
+function form(name: string, judgesBy: JudgesBy = 'other rules'): ElectionClient {
   return { name, by: 'form', judgesBy };
 }
 
 /** Recognises programs that use locks by their own rules, whichever library they use. */
-function specialForm({ lock, object, record }: ElectionClientEvidence): DetectedElectionClient | null {
+function specialForm({ lock, object, record }: ClientEvidence): ElectionClient | null {
   if (asText(specOf(object).strategy) !== '') return form('coordinated leader election', 'the recorded time');
   const istio =
     annotationOf(object, 'leader.istio.io/holder-key') !== undefined ||
     annotatedRecordOf(object).holderKey !== undefined;
   if (istio || (lock.namespace === 'istio-system' && lock.name.startsWith('istio-'))) return form('Istio');
-  if (hasApacheCamelLabel(object)) return form('Apache Camel');
+  if (hasCamelLabel(object)) return form('Apache Camel');
   if (lock.namespace === nodeLeaseNamespace && record.holder === lock.name)
     return form('kubelet heartbeat', null);
   // SOURCE: https://github.com/kubernetes/kubernetes/blob/master/pkg/controlplane/instance.go (IdentityLeaseComponentLabelKey)
@@ -77,12 +77,7 @@ function specialForm({ lock, object, record }: ElectionClientEvidence): Detected
   return null;
 }
 
-function byRecord({
-  lock,
-  object,
-  record,
-  onlyMilliseconds,
-}: ElectionClientEvidence): DetectedElectionClient | null {
+function byRecord({ lock, object, record, onlyMilliseconds }: ClientEvidence): ElectionClient | null {
   const annotated = annotatedRecordOf(object);
   if (annotated.leaseDuration !== undefined) return form('fabric8 (Java)', 'the recorded time');
   if (asText(annotated.leaseDurationSeconds) !== '')

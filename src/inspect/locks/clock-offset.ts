@@ -10,13 +10,13 @@ import { enclosingInterval, intersect, type Interval } from '../../core/time.ts'
 const wholeSecondMs = 1_000;
 
 /** `readAt` is when the holder read its clock, by the API server's. Null if `renewTime` cannot be parsed. */
-export function clockOffsetFromOneRenewal(renewTime: ClientWrittenTime, readAt: Interval): Interval | null {
+export function clockOffsetOf(renewTime: ClientWrittenTime, readAt: Interval): Interval | null {
   if (renewTime.at === null) return null;
   const roundingMs = /[.,]\d/.test(renewTime.raw) ? 0 : wholeSecondMs;
   return { min: renewTime.at - readAt.max, max: renewTime.at + roundingMs - readAt.min };
 }
 
-export class HolderClockOffsetEstimator {
+export class ClockOffsetEstimator {
   #holder: string | null = null;
   #known: Interval | null = null;
   /** Contradicts the earlier samples. The next renewal shows whether a request was slow or the clock was set. */

@@ -2,21 +2,21 @@
 import { createHash } from 'node:crypto';
 import { isExempt } from '../../core/identity.ts';
 import type { LockRef, Requester } from '../../core/lock.ts';
-import { violationReasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
+import { reasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
 import type { Settings } from '../../core/settings.ts';
 import { apiVersion, type ClusterLockPolicySpec } from '../../policy/api.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
 import type { PolicyRef } from '../../policy/policy-ref.ts';
 import { formatAsYaml } from '../../text/print/data.ts';
-import { joinAsEnglishList } from '../../text/print/words.ts';
-import { hasApacheCamelLabel } from './client-form.ts';
+import { joinWords } from '../../text/print/words.ts';
+import { hasCamelLabel } from './client-form.ts';
 
 export interface RejectedWriter {
   readonly user: string;
   readonly reasons: readonly ViolationReason[];
 }
 
-export type PolicyExceptionSettings = Pick<ClusterLockPolicySpec, 'exempt' | 'rules'>;
+export type ExceptionSettings = Pick<ClusterLockPolicySpec, 'exempt' | 'rules'>;
 
 export interface ExceptionPolicy {
   readonly ref: PolicyRef;
@@ -35,8 +35,8 @@ const harmless: readonly ViolationReason[] = [
   'LeaseDurationOutOfBounds',
 ];
 
-export function isKnownViolationReason(text: string): text is ViolationReason {
-  return Object.hasOwn(violationReasonDescriptions, text);
+export function isViolationReason(text: string): text is ViolationReason {
+  return Object.hasOwn(reasonDescriptions, text);
 }
 
 function isServiceAccount(user: string): boolean {
@@ -49,10 +49,10 @@ function isServiceAccount(user: string): boolean {
  *
  * @param kept existing settings to include, because the new policy replaces them
  */
-export function settingsToAllowRejectedWriters(
+export function settingsToAllow(
   writers: readonly RejectedWriter[],
-  kept: PolicyExceptionSettings = {},
-): PolicyExceptionSettings {
+  kept: ExceptionSettings = {},
+): ExceptionSettings {
   const isHarmless = (writer: RejectedWriter): boolean =>
     isServiceAccount(writer.user) && writer.reasons.every((reason) => harmless.includes(reason));
   const users = writers.filter((writer) => !isHarmless(writer)).map(({ user }) => user);
@@ -68,14 +68,14 @@ export function settingsToAllowRejectedWriters(
   };
 }
 
-export function describeExceptionRisks({ exempt, rules = [] }: PolicyExceptionSettings): readonly string[] {
+export function describeExceptionRisks({ exempt, rules = [] }: ExceptionSettings): readonly string[] {
   const users = exempt?.users ?? [];
   const sentences = [];
   const effect = rules.every(({ enforcement }) => enforcement === 'Audit')
     ? 'are only recorded'
     : 'only get a warning';
   if (rules.length > 0)
-    sentences.push(`Writes that break ${joinAsEnglishList(rules.map(({ reason }) => reason))} ${effect}.`);
+    sentences.push(`Writes that break ${joinWords(rules.map(({ reason }) => reason))} ${effect}.`);
   if (users.length > 0) sentences.push('The exempt users only get a warning. Others are still rejected.');
   if (users.some(isServiceAccount))
     sentences.push('Every pod of an exempt ServiceAccount can take the lock early.');
@@ -88,11 +88,7 @@ const nameMax = 243;
 /**
  * The name depends only on the lock and the purpose, so that a later suggestion replaces the earlier one instead of conflicting with it.
  */
-export function exceptionPolicyRefForLock(
-  kind: PolicyRef['kind'],
-  lock: LockRef,
-  purpose = 'allow',
-): PolicyRef {
+export function exceptionRefFor(kind: PolicyRef['kind'], lock: LockRef, purpose = 'allow'): PolicyRef {
   const isLocal = kind === 'LockPolicy';
   // Namespace names have no dots, so two locks never get the same name.
   const name = `${purpose}-${lock.kind.toLowerCase()}-${isLocal ? '' : `${lock.namespace}.`}${lock.name}`;
@@ -104,14 +100,14 @@ export function exceptionPolicyRefForLock(
   };
 }
 
-export function exceptionPolicyForLock(
+export function exceptionPolicyFor(
   kind: PolicyRef['kind'],
   lock: LockRef,
-  settings: PolicyExceptionSettings,
+  settings: ExceptionSettings,
 ): ExceptionPolicy {
   const namespaces = kind === 'LockPolicy' ? {} : { namespaces: [lock.namespace] };
   return {
-    ref: exceptionPolicyRefForLock(kind, lock),
+    ref: exceptionRefFor(kind, lock),
     spec: { match: { kinds: [lock.kind], ...namespaces, names: [lock.name] }, ...settings },
     comments: describeExceptionRisks(settings),
   };
@@ -122,25 +118,24 @@ export function exceptionPolicyForLock(
  * only a label, which any writer can set, tells it from a theft.
  * SOURCE: https://github.com/apache/camel/tree/camel-4.18.0/components/camel-kubernetes (KubernetesLeadershipController.java)
  */
-export const apacheCamelTakeoverExplanation =
-  'Apache Camel takes the lock as soon as its holder’s pod is not ready';
+export const camelExplanation = 'Apache Camel takes the lock as soon as its holder’s pod is not ready';
 
 /** Suggested if the candidates' ServiceAccount is unknown, and so cannot be exempted. */
-export const auditOnlyTakeoverSettings: PolicyExceptionSettings = {
+export const auditTakeoverSettings: ExceptionSettings = {
   rules: [{ reason: 'PrematureTakeover', enforcement: 'Audit' }],
 };
 
-export const policyAppliesToEveryWriterNote =
+export const everyWriterNote =
   'This applies to every writer, because the holder’s ServiceAccount is not known. While a holder’s pod runs, `lockwarden locks` prints a narrower policy.';
 
 /** If `holder` is null, any exempt ServiceAccount of the namespace counts as the holder's. */
-export function wouldRejectApacheCamelTakeover(
+export function wouldRejectCamel(
   lock: LockRef,
   object: unknown,
   { enforcement, exempt }: Settings,
   holder: Requester | null,
 ): boolean {
-  if (lock.kind !== 'Lease' || !hasApacheCamelLabel(object) || enforcement.PrematureTakeover !== 'Deny')
+  if (lock.kind !== 'Lease' || !hasCamelLabel(object) || enforcement.PrematureTakeover !== 'Deny')
     return false;
   if (holder !== null) return !isExempt(holder, exempt);
   const accounts = `system:serviceaccount:${lock.namespace}:`;
@@ -154,24 +149,23 @@ export function wouldRejectApacheCamelTakeover(
 }
 
 /** Null if the lock is not Camel's, or if its early takeovers are already allowed. */
-export function policyYamlForApacheCamelLock(
+export function camelPolicyYaml(
   lock: LockRef,
   object: unknown,
   effective: EffectivePolicy | null,
   holder: Requester | null,
 ): string | null {
-  if (effective === null || !wouldRejectApacheCamelTakeover(lock, object, effective.settings, holder))
-    return null;
+  if (effective === null || !wouldRejectCamel(lock, object, effective.settings, holder)) return null;
   const { usernames, groups } = effective.settings.exempt;
   const kept = { exempt: { users: [...usernames], ...(groups.length > 0 && { groups: [...groups] }) } };
   const settings =
     holder === null
-      ? auditOnlyTakeoverSettings
-      : settingsToAllowRejectedWriters([{ user: holder.username, reasons: ['PrematureTakeover'] }], kept);
+      ? auditTakeoverSettings
+      : settingsToAllow([{ user: holder.username, reasons: ['PrematureTakeover'] }], kept);
   // An existing LockPolicy would override a ClusterLockPolicy.
   const isLocal = effective.policies.some(({ kind }) => kind === 'LockPolicy');
-  const exception = exceptionPolicyForLock(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings);
-  const why = holder === null ? [policyAppliesToEveryWriterNote] : [];
+  const exception = exceptionPolicyFor(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings);
+  const why = holder === null ? [everyWriterNote] : [];
   return formatPolicyAsYaml({ ...exception, comments: [...exception.comments, ...why] });
 }
 

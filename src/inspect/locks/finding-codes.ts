@@ -38,6 +38,6 @@ export interface LockFinding {
 export type LockProblem = LockFinding & { readonly lock: string };
 
 /** Abandoned and excluded (`unguarded`) locks are reported only for information. */
-export function findingNeedsAttention(code: string): boolean {
+export function needsAttention(code: string): boolean {
   return code !== 'abandoned' && code !== 'unguarded';
 }

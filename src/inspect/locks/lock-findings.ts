@@ -1,7 +1,7 @@
 /** Builds a lock's findings, each with its advice. Pure. */
 import { mayBeElectionLock } from '../../features/diagnosis/elections.ts';
-import { twoWorkloadsOneLockAdvice } from '../../features/diagnosis/rivals.ts';
-import { nearlyLostLockAdvice } from '../../features/diagnosis/near-miss.ts';
+import { twoWorkloadsAdvice } from '../../features/diagnosis/rivals.ts';
+import { nearMissAdvice } from '../../features/diagnosis/near-miss.ts';
 import { sharedIdentityRemedy } from '../../features/diagnosis/shared-identity.ts';
 import { findingCodes, type FindingCode, type LockFinding } from './finding-codes.ts';
 import type { LockHistory } from './lock-history.ts';
@@ -13,10 +13,10 @@ const remedies: Readonly<Partial<Record<FindingCode, string>>> = {
   'shared-identity': sharedIdentityRemedy,
   'two-locks':
     'Finish or undo the rollout, so that only one revision runs. To rename a lock, stop all old pods before the new ones start.',
-  'two-workloads': twoWorkloadsOneLockAdvice,
+  'two-workloads': twoWorkloadsAdvice,
   'needs-policy': 'Give this policy to `kubectl apply -f -`.',
   'stuck-rollout': 'If a readiness, liveness or startup probe waits for leadership, make it pass without.',
-  'near-miss': nearlyLostLockAdvice,
+  'near-miss': nearMissAdvice,
   webhook: 'Exclude locks from that webhook’s rules.',
 };
 

@@ -11,26 +11,17 @@ import {
   type ClientWrittenTime,
 } from '../../core/lock.ts';
 import type { LockMemory } from '../../core/lock-memory.ts';
-import { serverTimeOfLastRenewal, lockRecordOf, managedFieldsEntryOfWrite } from '../../core/stamps.ts';
+import { lastRenewalStamp, lockRecordOf, stampOfWrite } from '../../core/stamps.ts';
 import { holderPodOf } from '../../core/stored.ts';
 import { oneSecondIntervalFrom, type Interval, type MonotonicMs } from '../../core/time.ts';
 import type { LockEntry } from '../../webhook/judge/lock-table.ts';
-import { lockWriteEventFromWatch } from '../../features/history/watched-write.ts';
-import { classifyNonHolderFieldManager, type LockWriteEvent } from '../../features/history/event.ts';
-import {
-  mostRecentlyRenewedTerm,
-  applyWriteToLeadershipHistory,
-  emptyLeadershipHistory,
-  termsOfPossibleLeaders,
-} from '../../features/history/history.ts';
+import { watchedWriteOf } from '../../features/history/watched-write.ts';
+import { classifyManager, type LockWriteEvent } from '../../features/history/event.ts';
+import { latestTerm, nextHistory, emptyHistory, leadingTerms } from '../../features/history/history.ts';
 import type { LeadershipTerm } from '../../features/history/term.ts';
-import {
-  detectElectionClientLibrary,
-  type DetectedElectionClient,
-  type ElectionClientEvidence,
-} from './client-form.ts';
-import { HolderClockOffsetEstimator, clockOffsetFromOneRenewal } from './clock-offset.ts';
-import { LockRenewalStatistics } from './lock-renewals.ts';
+import { detectClient, type ElectionClient, type ClientEvidence } from './client-form.ts';
+import { ClockOffsetEstimator, clockOffsetOf } from './clock-offset.ts';
+import { RenewalStatistics } from './lock-renewals.ts';
 import type { OnTimeRenewal } from './routine.ts';
 import type { AuditedRequest, KnownLockState, ObservedLockWrite } from './seen-write.ts';
 import { ViolationCounts } from './verdicts.ts';
@@ -50,8 +41,8 @@ const latencyMs = 1_000;
 
 export class LockHistory {
   readonly entry: LockEntry;
-  readonly renewals = new LockRenewalStatistics();
-  readonly offset = new HolderClockOffsetEstimator();
+  readonly renewals = new RenewalStatistics();
+  readonly offset = new ClockOffsetEstimator();
   readonly verdicts = new ViolationCounts();
   /** The user agents and field managers of the holders. */
   readonly agents = new Set<string>();
@@ -62,7 +53,7 @@ export class LockHistory {
   /** The last on-time renewal, if `entry` already knows its pod. The next one then only updates the time. */
   settled: OnTimeRenewal | null = null;
   /** Reports take the client library and the lease duration from it, even if the lock is free. */
-  lastHeld: Pick<ElectionClientEvidence, 'object' | 'record'> | null = null;
+  lastHeld: Pick<ClientEvidence, 'object' | 'record'> | null = null;
   writes = 0;
   deletions = 0;
   holderChanges = 0;
@@ -82,7 +73,7 @@ export class LockHistory {
 
   constructor(entry: LockEntry, hasTerms: boolean) {
     this.entry = entry;
-    this.#terms = hasTerms ? emptyLeadershipHistory : null;
+    this.#terms = hasTerms ? emptyHistory : null;
   }
 
   get lock(): LockRef {
@@ -127,7 +118,7 @@ export class LockHistory {
     const event =
       request === null ? watchedEvent(before, after, at) : requestEvent(state, request, arrivedAt);
     const term = this.#follow(event, at);
-    const stamp = managedFieldsEntryOfWrite(previous, state);
+    const stamp = stampOfWrite(previous, state);
     const agent = request?.agent ?? '';
     const writer = agent || (stamp?.manager ?? '');
     this.#recordHolder(written, writer);
@@ -158,10 +149,10 @@ export class LockHistory {
     this.renewals.restart();
   }
 
-  client(): DetectedElectionClient | null {
+  client(): ElectionClient | null {
     const { lock, lastHeld, agents } = this;
     const onlyMilliseconds = this.#onlyMilliseconds && this.#renewTimes >= renewTimesMin;
-    return lastHeld && detectElectionClientLibrary({ ...lastHeld, lock, agents, onlyMilliseconds });
+    return lastHeld && detectClient({ ...lastHeld, lock, agents, onlyMilliseconds });
   }
 
   /**
@@ -173,10 +164,10 @@ export class LockHistory {
     const watched = this.offset.bounds();
     if (watched !== null || last === null || record?.holder == null) return watched;
     if (last.state.stamps.entries.some((each) => each.ownsRenewTime && isKubectl(each.manager))) return null;
-    const stamp = serverTimeOfLastRenewal(last.state);
+    const stamp = lastRenewalStamp(last.state);
     return stamp === null
       ? null
-      : record.renewTime && clockOffsetFromOneRenewal(record.renewTime, oneSecondIntervalFrom(stamp));
+      : record.renewTime && clockOffsetOf(record.renewTime, oneSecondIntervalFrom(stamp));
   }
 
   /** Known only from the shared facts. */
@@ -188,12 +179,9 @@ export class LockHistory {
   /** Returns the term that the write has begun or renewed. Null for a release, and for an edit such as a new label. */
   #follow(event: LockWriteEvent | null, at: MonotonicMs): LeadershipTerm | null {
     if (event === null || this.#terms === null) return null;
-    const earlier = mostRecentlyRenewedTerm(this.#terms);
-    this.#terms = applyWriteToLeadershipHistory(
-      this.#terms,
-      this.#isFollowed ? event : { ...event, isNext: false },
-    );
-    const term = termsOfPossibleLeaders(this.#terms).find(
+    const earlier = latestTerm(this.#terms);
+    this.#terms = nextHistory(this.#terms, this.#isFollowed ? event : { ...event, isNext: false });
+    const term = leadingTerms(this.#terms).find(
       (each) => each.record === event.record && each.release === null,
     );
     if (term === undefined) return null;
@@ -216,14 +204,14 @@ export class LockHistory {
   #sampleClock(holder: string, renewTime: ClientWrittenTime, readAt: Interval): void {
     this.#renewTimes += 1;
     this.#onlyMilliseconds &&= /\.\d{3}(000)?Z$/.test(renewTime.raw);
-    const sample = clockOffsetFromOneRenewal(renewTime, readAt);
+    const sample = clockOffsetOf(renewTime, readAt);
     if (sample !== null) this.offset.renewed(holder, sample);
   }
 }
 
 /** A time that a person has typed says nothing about the holder's clock. */
 function isKubectl(writer: string): boolean {
-  return classifyNonHolderFieldManager(writer) === 'person';
+  return classifyManager(writer) === 'person';
 }
 
 /**
@@ -235,8 +223,7 @@ function watchedEvent(
   { stored: after }: LockMemory,
   at: MonotonicMs,
 ): LockWriteEvent | null {
-  const event =
-    after && lockWriteEventFromWatch(before, after, () => lockRecordOf(after.state)?.renewTime?.at ?? at);
+  const event = after && watchedWriteOf(before, after, () => lockRecordOf(after.state)?.renewTime?.at ?? at);
   return event && after.stampedAt === null ? { ...event, isNext: true } : event;
 }
 

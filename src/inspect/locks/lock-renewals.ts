@@ -3,27 +3,27 @@
  * use does not grow with the number of renewals.
  */
 import type { LockState } from '../../core/lock.ts';
-import type { LeadershipTermChange } from '../../features/history/change.ts';
+import type { TermChange } from '../../features/history/change.ts';
 import { medianRenewalIntervalMs, type LeadershipTerm } from '../../features/history/term.ts';
 import {
-  describeNearlyLostLock,
-  measureIntervalBetweenRenewals,
-  isUnusuallyLongRenewalInterval,
-  didRenewalTakeMostOfLease,
-  minSamplesForUsualRenewalInterval,
-  type IntervalBetweenRenewals,
+  describeNearMiss,
+  measureRenewalGap,
+  isUnusualGap,
+  tookMostOfLease,
+  usualGapSamplesMin,
+  type RenewalGap,
 } from '../../features/diagnosis/near-miss.ts';
 import {
   SharedIdentityDetector,
-  evidenceThatTwoPodsShareIdentity,
-  sharedIdentityEvidenceMaxAgeMs,
+  provenSharing,
+  sharingAgeMaxMs,
 } from '../../features/diagnosis/shared-identity.ts';
 import type { LockFinding } from './finding-codes.ts';
 
 /** LIMIT: a near miss is reported for as long as Kubernetes keeps the Event about it. */
-const shownMs = { 'near-miss': 3_600_000, 'shared-identity': sharedIdentityEvidenceMaxAgeMs };
+const shownMs = { 'near-miss': 3_600_000, 'shared-identity': sharingAgeMaxMs };
 
-export class LockRenewalStatistics {
+export class RenewalStatistics {
   count = 0;
   /** Ignores intervals in which writes may have been missed. Null if none was measured. */
   longestMs: number | null = null;
@@ -31,7 +31,7 @@ export class LockRenewalStatistics {
   /** The term that gives the usual interval. A new one replaces it only after a few renewals, because its first may come immediately. */
   #paced: Pick<LeadershipTerm, 'gapsMs'> = { gapsMs: [] };
   /** An interval that used up most of the lease. It is reported only if later renewals show that it is unusual. */
-  #suspect: IntervalBetweenRenewals | null = null;
+  #suspect: RenewalGap | null = null;
   #lastAtMs: number | null = null;
   #sharing = new SharedIdentityDetector();
 
@@ -54,13 +54,8 @@ export class LockRenewalStatistics {
     const { gapsMs, client } = term;
     this.count += 1;
     if (gapsMs.length > 0) this.longestMs = Math.max(this.longestMs ?? 0, ...gapsMs);
-    if (gapsMs.length >= Math.min(this.#paced.gapsMs.length, minSamplesForUsualRenewalInterval))
-      this.#paced = term;
-    const gap = measureIntervalBetweenRenewals(
-      before,
-      after,
-      this.#lastAtMs === null ? null : atMs - this.#lastAtMs,
-    );
+    if (gapsMs.length >= Math.min(this.#paced.gapsMs.length, usualGapSamplesMin)) this.#paced = term;
+    const gap = measureRenewalGap(before, after, this.#lastAtMs === null ? null : atMs - this.#lastAtMs);
     this.#lastAtMs = atMs;
     if (gap !== null) this.#addGap(gap, term, atMs);
     // Guess from the timing only if no audit log names the writing pod.
@@ -68,10 +63,10 @@ export class LockRenewalStatistics {
     if (sign !== null) this.#note('shared-identity', sign.message, atMs);
   }
 
-  shared({ from, to }: LeadershipTermChange, atMs: number): void {
+  shared({ from, to }: TermChange, atMs: number): void {
     const [first, second] = [from.client?.pod, to.client?.pod];
     if (first == null || second == null) return;
-    const { message } = evidenceThatTwoPodsShareIdentity(to.record?.holder ?? '', first.name, second.name);
+    const { message } = provenSharing(to.record?.holder ?? '', first.name, second.name);
     this.#note('shared-identity', message, atMs);
   }
 
@@ -80,12 +75,12 @@ export class LockRenewalStatistics {
     this.#found = [...others, { finding: { code, message }, untilMs: atMs + shownMs[code] }];
   }
 
-  #addGap(gap: IntervalBetweenRenewals, term: LeadershipTerm, atMs: number): void {
-    if (didRenewalTakeMostOfLease(gap) && gap.gapMs > (this.#suspect?.gapMs ?? 0)) this.#suspect = gap;
-    if (this.#suspect === null || term.gapsMs.length <= minSamplesForUsualRenewalInterval) return;
+  #addGap(gap: RenewalGap, term: LeadershipTerm, atMs: number): void {
+    if (tookMostOfLease(gap) && gap.gapMs > (this.#suspect?.gapMs ?? 0)) this.#suspect = gap;
+    if (this.#suspect === null || term.gapsMs.length <= usualGapSamplesMin) return;
     const usualMs = medianRenewalIntervalMs(term) ?? Infinity;
-    if (isUnusuallyLongRenewalInterval(this.#suspect, usualMs))
-      this.#note('near-miss', describeNearlyLostLock(this.#suspect, usualMs), atMs);
+    if (isUnusualGap(this.#suspect, usualMs))
+      this.#note('near-miss', describeNearMiss(this.#suspect, usualMs), atMs);
     this.#suspect = null;
   }
 }

@@ -5,12 +5,7 @@ import type { MonotonicMs } from '../../core/time.ts';
 import { LockTable } from '../../webhook/judge/lock-table.ts';
 import type { JsonObject } from '../../core/locks/json.ts';
 import { LockHistory } from './lock-history.ts';
-import {
-  lockStateAfterWrite,
-  lockStateBeforeWrite,
-  lockStateFromStoredObject,
-  type ObservedLockWrite,
-} from './seen-write.ts';
+import { stateAfterWrite, stateBeforeWrite, knownStateOf, type ObservedLockWrite } from './seen-write.ts';
 
 /** LIMIT: as many locks as a replica remembers. A cluster of 5,000 nodes has fewer. */
 const locksMaxDefault = 100_000;
@@ -42,7 +37,7 @@ export class LockHistoryStore extends LockTable<LockHistory> {
 
   found(lock: LockRef, object: JsonObject, at: MonotonicMs): void {
     this.#found.add(describeLock(lock));
-    this.open(lock).found(lockStateFromStoredObject(lock, object), at);
+    this.open(lock).found(knownStateOf(lock, object), at);
   }
 
   /** Marks as deleted the locks that a complete list did not contain. */
@@ -65,10 +60,10 @@ export class LockHistoryStore extends LockTable<LockHistory> {
   }
 
   /** Passing `after` saves parsing the object again. */
-  wrote(seen: ObservedLockWrite, after = lockStateAfterWrite(seen, this.get(seen.lock)?.last ?? null)): void {
+  wrote(seen: ObservedLockWrite, after = stateAfterWrite(seen, this.get(seen.lock)?.last ?? null)): void {
     const { lock, shows, storedAt } = seen;
     const history = this.open(lock);
-    const before = lockStateBeforeWrite(seen, history.last);
+    const before = stateBeforeWrite(seen, history.last);
     const previous = before === 'unknown' ? null : (before?.state ?? null);
     history.writes += 1;
     if (shows === 'deleted') {

@@ -5,7 +5,7 @@ import type { ClusterLockPolicySpec } from '../../policy/api.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
 import { parsePolicy } from '../../policy/policy.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import { exceptionPolicyForLock, exceptionPolicyRefForLock, formatPolicyAsYaml } from './exception.ts';
+import { exceptionPolicyFor, exceptionRefFor, formatPolicyAsYaml } from './exception.ts';
 
 const settings: ClusterLockPolicySpec = {
   inspectRenewals: true,
@@ -18,12 +18,12 @@ const comments = [
 ];
 
 /** Null if such a policy already applies, or would have no effect. */
-export function onePodPerIdentityPolicyYaml(lock: LockRef, store: PolicyStore): string | null {
+export function onePodPolicyYaml(lock: LockRef, store: PolicyStore): string | null {
   // The control plane has no pod-bound tokens, so lockwarden cannot tell its instances apart.
   if (isControlPlaneLock(lock) || rejectsSecondPod(store.effectiveFor(lock))) return null;
   for (const kind of ['LockPolicy', 'ClusterLockPolicy'] as const) {
-    const ref = exceptionPolicyRefForLock(kind, lock, 'one-pod');
-    const spec = { ...exceptionPolicyForLock(kind, lock, {}).spec, ...settings };
+    const ref = exceptionRefFor(kind, lock, 'one-pod');
+    const spec = { ...exceptionPolicyFor(kind, lock, {}).spec, ...settings };
     const parsed = parsePolicy({ ref, generation: 1, spec });
     if (parsed.ok && rejectsSecondPod(store.resolverWith(parsed.policy)(lock)))
       return formatPolicyAsYaml({

@@ -1,10 +1,10 @@
 /** The warnings of `preflight` and `locks` about misconfigured locks. Each function returns null if its warning does not apply. */
-import { protectedLeaseDurationMaxMs, type LockRecord } from '../../core/lock.ts';
-import { formatDurationInSeconds } from '../../core/message.ts';
+import { protectedLeaseMaxMs, type LockRecord } from '../../core/lock.ts';
+import { formatSeconds } from '../../core/message.ts';
 import { formatTimeSpan } from '../../core/span.ts';
-import { serverTimestampResolutionMs } from '../../core/time.ts';
+import { stampResolutionMs } from '../../core/time.ts';
 import type { LockHistory } from './lock-history.ts';
-import type { LockRenewalStatistics } from './lock-renewals.ts';
+import type { RenewalStatistics } from './lock-renewals.ts';
 
 /** LIMIT: the estimate already allows for a second of uncertainty, and latency cannot explain a further second. */
 const clockOffMs = 1_000;
@@ -14,7 +14,7 @@ export function unreadableLockWarning({ last }: LockHistory): string | null {
   return `its record cannot be read (${last.state.reading.why}), so there is no promise to protect`;
 }
 
-export function missingLeaseTimingWarning(held: LockRecord | null): string | null {
+export function untimedWarning(held: LockRecord | null): string | null {
   if (held === null || (held.renewTime !== null && held.leaseDurationMs !== null)) return null;
   return `it is held without ${held.leaseDurationMs === null ? 'a duration' : 'a renew time'}, so it promises no time: takeovers of it pass, and no setting of lockwarden changes that`;
 }
@@ -23,35 +23,35 @@ export function leaseTooShortWarning(held: LockRecord | null, toleranceMs: numbe
   const leaseDurationMs = held?.leaseDurationMs ?? null;
   if (held?.renewTime == null || leaseDurationMs === null) return null;
   if (leaseDurationMs <= toleranceMs)
-    return `its lease of ${formatDurationInSeconds(leaseDurationMs)} is no longer than the tolerance of ${formatDurationInSeconds(toleranceMs)}, so it is not protected: make it longer`;
-  if (leaseDurationMs <= toleranceMs + serverTimestampResolutionMs)
-    return `of its lease of ${formatDurationInSeconds(leaseDurationMs)} only ${formatDurationInSeconds(leaseDurationMs - toleranceMs)} is protected, and nothing by a replica that has just started: make it longer`;
+    return `its lease of ${formatSeconds(leaseDurationMs)} is no longer than the tolerance of ${formatSeconds(toleranceMs)}, so it is not protected: make it longer`;
+  if (leaseDurationMs <= toleranceMs + stampResolutionMs)
+    return `of its lease of ${formatSeconds(leaseDurationMs)} only ${formatSeconds(leaseDurationMs - toleranceMs)} is protected, and nothing by a replica that has just started: make it longer`;
   return null;
 }
 
 export function leaseTooLongWarning(held: LockRecord | null): string | null {
   const leaseMs = held?.leaseDurationMs ?? 0;
-  if (leaseMs <= protectedLeaseDurationMaxMs) return null;
+  if (leaseMs <= protectedLeaseMaxMs) return null;
   return `its lease lasts ${formatTimeSpan(leaseMs)}, and candidates wait that long for a holder that has died: make it shorter`;
 }
 
-export function renewalAfterExpiryWarning(
-  { longestMs, everyMs }: LockRenewalStatistics,
+export function lateRenewalWarning(
+  { longestMs, everyMs }: RenewalStatistics,
   leaseMs: number | null,
 ): string | null {
   if (longestMs === null || everyMs === null || leaseMs === null || longestMs < leaseMs) return null;
   return everyMs >= leaseMs
-    ? `its holder renews every ${formatDurationInSeconds(everyMs)}, later than its lease of ${formatDurationInSeconds(leaseMs)} expires: anybody may take it in between`
-    : `once its holder did not renew for ${formatDurationInSeconds(longestMs)}, longer than its lease of ${formatDurationInSeconds(leaseMs)}: anybody might have taken it`;
+    ? `its holder renews every ${formatSeconds(everyMs)}, later than its lease of ${formatSeconds(leaseMs)} expires: anybody may take it in between`
+    : `once its holder did not renew for ${formatSeconds(longestMs)}, longer than its lease of ${formatSeconds(leaseMs)}: anybody might have taken it`;
 }
 
 /** `hint` is appended if the clock seems to be behind, but no observed renewal confirms that. */
-export function holderClockSkewWarning(history: LockHistory, hint = ''): string | null {
+export function clockSkewWarning(history: LockHistory, hint = ''): string | null {
   const { min, max } = history.clockOffset() ?? { min: 0, max: 0 };
   if (min > clockOffMs)
-    return `its holder’s clock is ${formatDurationInSeconds(min)} or more ahead of the API server’s`;
+    return `its holder’s clock is ${formatSeconds(min)} or more ahead of the API server’s`;
   if (max >= -clockOffMs) return null;
-  const behind = `its holder’s clock is ${formatDurationInSeconds(-max)} or more behind the API server’s`;
+  const behind = `its holder’s clock is ${formatSeconds(-max)} or more behind the API server’s`;
   const isWatched = history.offset.bounds() !== null;
   return isWatched ? behind : `${behind}, unless its holder has written something else since${hint}`;
 }

@@ -2,11 +2,11 @@
  * Recognises renewals for which `replay` need not evaluate the rules again. The rules only ask who sends a renewal and whether its clock is
  * right, so an on-time renewal gets the same decision as the same client's previous one. Pure.
  */
-import type { Decision, WriteEffectOnLockMemory } from '../../core/decision.ts';
+import type { Decision, WriteEffect } from '../../core/decision.ts';
 import type { LockState, Requester } from '../../core/lock.ts';
 import type { LockMemory } from '../../core/lock-memory.ts';
-import { holderPodOf, isHolderPodFactOutdated, podIfSeenWritingLock } from '../../core/stored.ts';
-import { serverTimeOfLastRenewal, lockRecordOf, managedFieldsEntryOfWrite } from '../../core/stamps.ts';
+import { holderPodOf, isPodFactOutdated, podIfSeen } from '../../core/stored.ts';
+import { lastRenewalStamp, lockRecordOf, stampOfWrite } from '../../core/stamps.ts';
 import { isPlainRenewal } from '../../core/locks/renewal.ts';
 import type { LockStateChange, ObservedLockWrite } from './seen-write.ts';
 
@@ -14,13 +14,13 @@ import type { LockStateChange, ObservedLockWrite } from './seen-write.ts';
 export interface OnTimeRenewal {
   readonly state: LockState;
   readonly requester: Requester;
-  readonly effect: Extract<WriteEffectOnLockMemory, { kind: 'asserted' }>;
+  readonly effect: Extract<WriteEffect, { kind: 'asserted' }>;
 }
 
 /** LIMIT: how far `renewTime` may be from the API server's time: half the skew that causes a warning. */
 const punctualMaxMs = 30_000;
 
-export function onTimeRenewalWithoutViolation(
+export function onTimeRenewalOf(
   seen: ObservedLockWrite,
   change: LockStateChange,
   decision: Decision,
@@ -31,7 +31,7 @@ export function onTimeRenewalWithoutViolation(
 }
 
 /** Null if the write must be checked against the rules. */
-export function nextOnTimeRenewalBySameWriter(
+export function nextOnTimeRenewal(
   routine: OnTimeRenewal | null,
   seen: ObservedLockWrite,
   change: LockStateChange,
@@ -41,13 +41,11 @@ export function nextOnTimeRenewalBySameWriter(
   return next !== null && isSameRequester(next.requester, routine.requester) ? next : null;
 }
 
-export function isRenewingPodAlreadyKnown({ stored, known }: LockMemory, { effect }: OnTimeRenewal): boolean {
+export function isRenewerKnown({ stored, known }: LockMemory, { effect }: OnTimeRenewal): boolean {
   if (stored === null || effect.renews !== true) return false;
   if (effect.pod === null) return true;
-  const isOutdated = effect.refreshes === true && isHolderPodFactOutdated(stored, known.asserted);
-  return (
-    !isOutdated && effect.pod.uid === podIfSeenWritingLock(holderPodOf(stored, known.asserted, Infinity))?.uid
-  );
+  const isOutdated = effect.refreshes === true && isPodFactOutdated(stored, known.asserted);
+  return !isOutdated && effect.pod.uid === podIfSeen(holderPodOf(stored, known.asserted, Infinity))?.uid;
 }
 
 function punctual(
@@ -57,13 +55,12 @@ function punctual(
 ): OnTimeRenewal | null {
   if (shows !== 'stored' || request?.dryRun !== false || before === null || after === null) return null;
   const { state } = after;
-  if (!isPlainRenewal(before.state, state) || managedFieldsEntryOfWrite(before.state, state) === null)
-    return null;
+  if (!isPlainRenewal(before.state, state) || stampOfWrite(before.state, state) === null) return null;
   const { leaseDurationMs, renewTime } = lockRecordOf(state) ?? {};
   const withinMs = Math.min((leaseDurationMs ?? 0) / 3, punctualMaxMs);
   const isRecent = (each: LockState): boolean =>
     Math.abs((lockRecordOf(each)?.renewTime?.at ?? Infinity) - arrivedAt) < withinMs &&
-    Math.abs((serverTimeOfLastRenewal(each) ?? Infinity) - arrivedAt) < withinMs;
+    Math.abs((lastRenewalStamp(each) ?? Infinity) - arrivedAt) < withinMs;
   if (!isRecent(before.state) || !isRecent(state)) return null;
   const own = { replaces: before.state.version, renewTime: renewTime?.raw ?? null };
   return { state, requester: request.requester, effect: { ...effect, ...own } };

@@ -42,7 +42,7 @@ export interface AuditedRequest {
   readonly dryRun: boolean;
 }
 
-export function lockWriteFromWatchEvent(
+export function observedWriteOf(
   lock: LockRef,
   operation: LockWrite['operation'],
   object: JsonObject | null,
@@ -68,7 +68,7 @@ export interface LockStateChange {
 }
 
 /** Keeps no data, of which a ConfigMap may hold a mebibyte. */
-export function lockStateFromStoredObject({ kind }: LockRef, object: JsonObject): KnownLockState {
+export function knownStateOf({ kind }: LockRef, object: JsonObject): KnownLockState {
   if (kind === 'Lease') return leaseState(object);
   const { metadata, spec } = asUnchecked<LockObjectFields>(object);
   const kept = { kind, metadata, ...(!hasRecordInAnnotation(kind) && { spec }) };
@@ -82,36 +82,32 @@ const leaseState = memoizeLast((object: JsonObject): KnownLockState => {
 });
 
 /** Merged logs of several API servers may be out of order. */
-export function isWriteOlderThanKnownState(
-  { shows, object }: ObservedLockWrite,
-  known: KnownLockState | null,
-): boolean {
+export function isOutOfOrder({ shows, object }: ObservedLockWrite, known: KnownLockState | null): boolean {
   return shows === 'stored' && (readResourceVersion(object) ?? Infinity) < (known?.state.version ?? 0);
 }
 
 /** Null for a create, and `unknown` if that state was missed. */
-export function lockStateBeforeWrite(
+export function stateBeforeWrite(
   seen: ObservedLockWrite,
   known: KnownLockState | null,
 ): KnownLockState | null | 'unknown' {
   if (seen.operation === 'CREATE') return null;
-  if (seen.shows === 'deleted' && seen.object !== null)
-    return lockStateFromStoredObject(seen.lock, seen.object);
+  if (seen.shows === 'deleted' && seen.object !== null) return knownStateOf(seen.lock, seen.object);
   if (known === null) return 'unknown';
   const basedOn = seen.request?.basedOn ?? '';
   if (known.isSent || seen.shows !== 'stored' || basedOn === '') return known;
   return basedOn === asText(metadataOf(known.object).resourceVersion) ? known : 'unknown';
 }
 
-export function lockStateAfterWrite(
+export function stateAfterWrite(
   { shows, lock, object }: ObservedLockWrite,
   known: KnownLockState | null,
 ): KnownLockState | null {
   if (shows === 'deleted' || object === null) return null;
-  if (shows === 'stored') return lockStateFromStoredObject(lock, object);
+  if (shows === 'stored') return knownStateOf(lock, object);
   const whole = shows === 'sent' ? object : known && mergePatch(known.object, object);
   if (whole === null) return null;
-  const sent = lockStateFromStoredObject(lock, whole);
+  const sent = knownStateOf(lock, whole);
   // A request body's managedFields and `resourceVersion` describe the object that the client had read.
   const state = { ...withoutStamps(sent.state), uid: (known ?? sent).state.uid, version: null };
   return { ...sent, state, isSent: true };
@@ -119,7 +115,7 @@ export function lockStateAfterWrite(
 
 export const unknownRequester: Requester = { username: '', groups: [], pod: null };
 
-export function lockWriteAsWebhookWouldSee(
+export function asAdmissionWrite(
   { lock, operation, request }: ObservedLockWrite,
   { before, after }: LockStateChange,
 ): LockWrite {

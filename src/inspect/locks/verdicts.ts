@@ -1,8 +1,8 @@
 /** Aggregates the rule violations in one lock's past writes: how often each rule was broken, by whom, and the first message. */
 import type { SpecClauseId, Decision } from '../../core/decision.ts';
-import { isLeaseWithDurationAndTime } from '../../core/expiry.ts';
+import { isTimed } from '../../core/expiry.ts';
 import { enforcementSeverity, type Enforcement, type ViolationReason } from '../../core/reasons.ts';
-import { isSecondPodWithIdentityViolation } from '../../features/diagnosis/shared-identity.ts';
+import { isSecondPodViolation } from '../../features/diagnosis/shared-identity.ts';
 
 export interface RuleViolations {
   readonly enforcement: Enforcement;
@@ -55,9 +55,7 @@ export class ViolationCounts {
     at: string,
     user: string | null,
   ): void {
-    const wanted = violations.find(({ clause: rule, reason }) =>
-      isSecondPodWithIdentityViolation({ rule, reason }),
-    );
+    const wanted = violations.find(({ clause: rule, reason }) => isSecondPodViolation({ rule, reason }));
     if (outcome === 'Deny' && wanted === undefined) this.denied += 1;
     for (const { enforcement, clause: rule, reason, message } of wanted ? [wanted] : violations) {
       const key = `${enforcement} ${rule} ${reason}`;
@@ -67,9 +65,7 @@ export class ViolationCounts {
       const isConditional = outcome === 'Deny' && enforcement === 'Deny' && question !== null;
       // By the lease's lowest possible age, so that a suggested `tolerance` covers the worst case.
       const earlyMs =
-        reason === 'PrematureTakeover' && isLeaseWithDurationAndTime(expiry)
-          ? expiry.leaseDurationMs - expiry.ageMs.min
-          : null;
+        reason === 'PrematureTakeover' && isTimed(expiry) ? expiry.leaseDurationMs - expiry.ageMs.min : null;
       this.#offences.set(key, {
         enforcement,
         rule,

@@ -1,13 +1,9 @@
 import { dryRunHolderIdentity } from '../../core/canary.ts';
-import type { LockLossWithFacts } from '../../features/diagnosis/incident-record.ts';
-import {
-  unverifiedPeriodBeforeBypass,
-  type PeriodMissingFromReport,
-  type ReportTimeCoverage,
-} from '../../features/summary/coverage.ts';
-import { emptyReplicaActivitySummary } from '../../features/summary/summary.ts';
-import { splitLogIntoLinesOrObjects } from '../../text/input/log-pieces.ts';
-import { WrongFileFormatDetector } from '../../text/input/looks-like.ts';
+import type { LossWithFacts } from '../../features/diagnosis/incident-record.ts';
+import { periodBeforeBypass, type CoverageGap, type TimeCoverage } from '../../features/summary/coverage.ts';
+import { emptySummary } from '../../features/summary/summary.ts';
+import { splitLog } from '../../text/input/log-pieces.ts';
+import { WrongFormatDetector } from '../../text/input/looks-like.ts';
 import {
   coverageOfCluster,
   coverageOfFiles,
@@ -20,7 +16,7 @@ import { mayHaveBeenViolation, parseLogLine, type LockLogEntry, type ParsedLogRe
 export interface LogListeners {
   /** Gets every entry, even those outside the requested period and namespace. */
   readonly onEntry: (entry: LockLogEntry) => void;
-  readonly onLoss?: ((loss: LockLossWithFacts) => void) | undefined;
+  readonly onLoss?: ((loss: LossWithFacts) => void) | undefined;
 }
 
 /** Passes on the records from files, pod logs or the read API, and tracks which lines and times were read. */
@@ -33,7 +29,7 @@ export class LogCollector {
   readonly #replicas = new Map<string, ReplicaLog>();
   readonly #files: LogPeriods[] = [];
   readonly #damaged = new Set<LogPeriods>();
-  readonly #bypassed: PeriodMissingFromReport[] = [];
+  readonly #bypassed: CoverageGap[] = [];
 
   constructor(listeners: LogListeners) {
     this.#listeners = listeners;
@@ -54,7 +50,7 @@ export class LogCollector {
     if (this.#replicas.has(log.replica)) this.#replicas.set(log.replica, log);
   }
 
-  coverage(query: CoverageQuery, summary = emptyReplicaActivitySummary()): ReportTimeCoverage {
+  coverage(query: CoverageQuery, summary = emptySummary()): TimeCoverage {
     const gaps = [...this.#bypassed, ...[...this.#damaged].flatMap((log) => log.gaps)];
     const runs = this.#files.flatMap((file) => file.runs);
     if (this.#files.length > 0) return coverageOfFiles(runs, query, gaps);
@@ -64,7 +60,7 @@ export class LogCollector {
   add(record: Exclude<ParsedLogRecord, string>): void {
     if (record.kind === 'incident') this.#listeners.onLoss?.(record.observed);
     else if (record.kind === 'bypass')
-      this.#bypassed.push({ ...unverifiedPeriodBeforeBypass(record.bypass.atMs), cause: 'Bypassed' });
+      this.#bypassed.push({ ...periodBeforeBypass(record.bypass.atMs), cause: 'Bypassed' });
     else if (!isOwnProbe(record)) {
       if (record.kind === 'rejection') this.rejections += 1;
       this.#listeners.onEntry(record);
@@ -73,10 +69,10 @@ export class LogCollector {
 
   /** Resolves to null if the log has any line of lockwarden, and otherwise to a description of what it has. */
   async addLog(chunks: AsyncIterable<Buffer>): Promise<string | null> {
-    const detector = new WrongFileFormatDetector('a log of lockwarden');
+    const detector = new WrongFormatDetector('a log of lockwarden');
     const periods = new LogPeriods();
     if (this.#replicas.size === 0) this.#files.push(periods);
-    for await (const pieces of splitLogIntoLinesOrObjects(chunks))
+    for await (const pieces of splitLog(chunks))
       for (const piece of pieces)
         if ('tooLong' in piece) {
           this.lines += 1;
@@ -86,7 +82,7 @@ export class LogCollector {
     return detector.whyNothing;
   }
 
-  #addLine(line: string, periods: LogPeriods, detector: WrongFileFormatDetector): void {
+  #addLine(line: string, periods: LogPeriods, detector: WrongFormatDetector): void {
     if (line.trim() === '') return;
     this.lines += 1;
     for (const record of parseLogLine(line, (sign) => periods.addLine(sign))) {

@@ -3,19 +3,15 @@
  * logs, and in the *summary*: the ConfigMap `lockwarden-summary`, to which each *run* (one process of a replica) saves its counts. Pure.
  */
 import {
-  clipPeriodsToBounds as clip,
-  computeReportTimeCoverage,
-  smallestPeriodContainingAll,
+  clipPeriods as clip,
+  timeCoverageOf,
+  spanningPeriodOf,
   subtractPeriods as subtract,
-  type PeriodMissingFromReport as Gap,
-  type ReportTimeCoverage,
+  type CoverageGap as Gap,
+  type TimeCoverage,
   type TimePeriod,
 } from '../../features/summary/coverage.ts';
-import {
-  idleSummarySaveIntervalMs,
-  type ReplicaActivitySummary,
-  type ReplicaProcessRun,
-} from '../../features/summary/summary.ts';
+import { idleSaveIntervalMs, type ActivitySummary, type ReplicaRun } from '../../features/summary/summary.ts';
 import type { SignOfLife } from './entry.ts';
 
 /** LIMIT: enough for a restart every five minutes for a month. Later runs count as not covered. */
@@ -77,7 +73,7 @@ export interface ReplicaLog {
 }
 
 interface Records {
-  readonly summary: ReplicaActivitySummary;
+  readonly summary: ActivitySummary;
   /** One for each existing pod of lockwarden. */
   readonly logs: readonly ReplicaLog[];
 }
@@ -94,11 +90,11 @@ export function coverageOfFiles(
   seen: readonly TimePeriod[],
   { fromMs, nowMs }: CoverageQuery,
   gaps: readonly Gap[],
-): ReportTimeCoverage {
+): TimeCoverage {
   // Dated damage widens the default period, so that even a file without a readable line is reported as incomplete.
   const damaged = gaps.filter((gap) => gap.cause === 'Unreadable' && Number.isFinite(gap.toMs - gap.fromMs));
-  const whole = fromMs === null ? smallestPeriodContainingAll([...seen, ...damaged]) : null;
-  return computeReportTimeCoverage(whole ?? { fromMs: fromMs ?? nowMs, toMs: nowMs }, seen, gaps);
+  const whole = fromMs === null ? spanningPeriodOf([...seen, ...damaged]) : null;
+  return timeCoverageOf(whole ?? { fromMs: fromMs ?? nowMs, toMs: nowMs }, seen, gaps);
 }
 
 /**
@@ -109,7 +105,7 @@ export function coverageOfCluster(
   records: Records,
   { fromMs, nowMs, namespace, of }: CoverageQuery & { readonly of: 'violations' | 'incidents' },
   gaps: readonly Gap[] = [],
-): ReportTimeCoverage {
+): TimeCoverage {
   const { summary } = records;
   const seen = [...summary.watched, ...seenByLogsAlone(records)];
   const lost: Gap[] = summary.dropped
@@ -129,8 +125,8 @@ export function coverageOfCluster(
       seen.push(period);
     }
   }
-  fromMs ??= Math.min(nowMs, smallestPeriodContainingAll(seen)?.fromMs ?? nowMs);
-  const coverage = computeReportTimeCoverage({ fromMs, toMs: nowMs }, seen, [...lost, ...gaps]);
+  fromMs ??= Math.min(nowMs, spanningPeriodOf(seen)?.fromMs ?? nowMs);
+  const coverage = timeCoverageOf({ fromMs, toMs: nowMs }, seen, [...lost, ...gaps]);
   return { ...coverage, gaps: blameSuspensions(coverage.gaps, summary.suspended) };
 }
 
@@ -142,7 +138,7 @@ export function areLogsComplete(records: Records, { fromMs, toMs }: TimePeriod):
   });
 }
 
-function loggedPeriodsOf(run: ReplicaProcessRun, { logs }: Records): readonly TimePeriod[] {
+function loggedPeriodsOf(run: ReplicaRun, { logs }: Records): readonly TimePeriod[] {
   return logs.find(({ replica }) => run.isLogging && replica === run.replica)?.periods ?? [];
 }
 
@@ -164,11 +160,11 @@ function blameSuspensions(gaps: readonly Gap[], suspended: readonly TimePeriod[]
 const lateMs = 20_000;
 
 /** The latest time at which a run without a clean shutdown may have answered a request. Infinity if it still runs. */
-function latestEndOf(run: ReplicaProcessRun, { summary, logs }: Records): number {
+function latestEndOf(run: ReplicaRun, { summary, logs }: Records): number {
   const later = summary.runs.filter(({ replica, fromMs }) => replica === run.replica && fromMs > run.fromMs);
   if (later.length === 0 && logs.some((log) => log.replica === run.replica && log.isRunning)) return Infinity;
   // Had it run any longer, it would have saved again, or other replicas would have seen it alive.
-  const dueMs = Math.max(run.aliveMs, run.id === '' ? 0 : run.savedMs + idleSummarySaveIntervalMs);
+  const dueMs = Math.max(run.aliveMs, run.id === '' ? 0 : run.savedMs + idleSaveIntervalMs);
   return Math.min(dueMs + lateMs, ...later.map(({ fromMs }) => fromMs));
 }
 

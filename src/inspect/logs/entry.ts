@@ -11,11 +11,11 @@ import type { RejectionRecord } from '../../webhook/log/record-schema.ts';
 import {
   holderChangedLogMessage,
   processStartLogMessage,
-  violationLogMessageByEnforcement,
+  violationLogMessages,
   type HolderChangeRecord,
 } from '../../webhook/log/record.ts';
-import { findJsonRecordsInText } from '../../text/input/log-records.ts';
-import { parseNumberOrNumericText as number, parseTimestampInAnyFormat } from '../../text/input/spellings.ts';
+import { findJsonRecords } from '../../text/input/log-records.ts';
+import { parseLooseNumber as number, parseLooseTimestamp } from '../../text/input/spellings.ts';
 import { printable } from '../../text/print/text.ts';
 
 type Line = Unchecked<RejectionRecord> &
@@ -40,8 +40,8 @@ export type LoggedLockName = Pick<LockLogEntry['record'], 'lockKind' | 'namespac
 
 export type ParsedLogRecord =
   | LockLogEntry
-  | { readonly kind: 'incident'; readonly observed: incidents.LockLossWithFacts }
-  | { readonly kind: 'bypass'; readonly bypass: bypasses.WriteThatBypassedWebhook }
+  | { readonly kind: 'incident'; readonly observed: incidents.LossWithFacts }
+  | { readonly kind: 'bypass'; readonly bypass: bypasses.Bypass }
   | 'other' // from lockwarden, but not about a lock
   | 'incomplete' // truncated, or without a required key
   | 'foreign'; // from another program
@@ -53,9 +53,9 @@ export interface SignOfLife {
 }
 
 const enforcementByMessage = new Map<unknown, Enforcement>([
-  [violationLogMessageByEnforcement.Deny, 'Deny'],
-  [violationLogMessageByEnforcement.Warn, 'Warn'],
-  [violationLogMessageByEnforcement.Audit, 'Audit'],
+  [violationLogMessages.Deny, 'Deny'],
+  [violationLogMessages.Warn, 'Warn'],
+  [violationLogMessages.Audit, 'Audit'],
   // Version 0.1.0 wrote these, with fewer keys.
   ['lock write allowed with a warning', 'Warn'],
   ['lock write allowed and recorded', 'Audit'],
@@ -71,7 +71,7 @@ const depthMax = 4;
 export function parseLogLine(line: string, onLife?: (sign: SignOfLife) => void): readonly ParsedLogRecord[] {
   const skipped: string[] = [];
   const isRecord = ({ msg }: Line) => typeof msg === 'string' && !msg.includes('{"');
-  const found = findJsonRecordsInText(line, isRecord, (text) => skipped.push(text));
+  const found = findJsonRecords(line, isRecord, (text) => skipped.push(text));
   // A line that has lost its end runs into the next one, so a fragment can stand beside a whole record.
   const hasFragment = skipped.some(isFragment);
   if (typeof found === 'string')
@@ -97,11 +97,11 @@ function parseRecord(raw: Line, loggedMs: number | null): ParsedLogRecord | null
       return parseLoggedHolderChange(raw, loggedMs);
     case incidents.leaderLostLogMessage:
     case incidents.leaderRegainedLogMessage: {
-      const observed = incidents.parseLockLossWithFacts(parseJson(asText(raw.observed)) ?? raw.observed);
+      const observed = incidents.parseLossWithFacts(parseJson(asText(raw.observed)) ?? raw.observed);
       return observed && { kind: 'incident', observed };
     }
-    case bypasses.webhookBypassLogMessage: {
-      const bypass = bypasses.parseWebhookBypass({ newHolder: null, ...raw, atMs: number(raw.atMs) });
+    case bypasses.bypassMessage: {
+      const bypass = bypasses.parseBypass({ newHolder: null, ...raw, atMs: number(raw.atMs) });
       return bypass && { kind: 'bypass', bypass };
     }
   }
@@ -205,7 +205,7 @@ function text(value: unknown): string {
 }
 
 function time(value: unknown): number | null {
-  const parsed = parseTimestampInAnyFormat(value);
+  const parsed = parseLooseTimestamp(value);
   return parsed && Date.parse(parsed.text);
 }
 

@@ -1,18 +1,15 @@
 /** Reads one log as evidence for `diagnose`: lockwarden's, a candidate's, or several mixed by `kubectl logs --prefix`. */
-import {
-  addEvidenceFromHolderChange,
-  addEvidenceFromViolation,
-} from '../../features/diagnosis/checked-writes.ts';
+import { addChangeEvidence, addViolationEvidence } from '../../features/diagnosis/checked-writes.ts';
 import type { DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
-import { addLockLossToEvidence } from '../../features/diagnosis/incident-record.ts';
+import { addLossEvidence } from '../../features/diagnosis/incident-record.ts';
 import {
   CandidateLogReader,
   type CandidateLogStatistics,
-  type LogFileOrPodOrigin,
+  type LogOrigin,
 } from '../../features/diagnosis/logs/candidate-log.ts';
-import { CandidateLockoutLogReader } from '../../features/diagnosis/logs/lockout-log.ts';
+import { LockoutLogReader } from '../../features/diagnosis/logs/lockout-log.ts';
 import type { TimePeriod } from '../../features/summary/coverage.ts';
-import { splitLogIntoLinesOrObjects } from '../../text/input/log-pieces.ts';
+import { splitLog } from '../../text/input/log-pieces.ts';
 import { LogPeriods } from './coverage.ts';
 import { parseLogLine, type ParsedLogRecord } from './entry.ts';
 
@@ -38,13 +35,13 @@ const looksOwn = /lockwarden|"level":"\w{4,5}","time":"/;
 export async function readLogAsEvidence(
   evidence: DiagnosisEvidence,
   chunks: AsyncIterable<Buffer>,
-  origin: LogFileOrPodOrigin,
+  origin: LogOrigin,
 ): Promise<LogStatistics> {
   const candidate = new CandidateLogReader(evidence, origin);
-  const lockouts = new CandidateLockoutLogReader(origin);
+  const lockouts = new LockoutLogReader(origin);
   const periods = new LogPeriods();
   let [lines, own, isOwn] = [0, 0, false];
-  for await (const pieces of splitLogIntoLinesOrObjects(chunks))
+  for await (const pieces of splitLog(chunks))
     for (const piece of pieces) {
       if ('tooLong' in piece || piece.bytes.length === 0) continue;
       const line = piece.bytes.toString();
@@ -69,9 +66,9 @@ export async function readLogAsEvidence(
 /** Returns false, and adds nothing, if the record is not about a lock. */
 export function addToEvidence(evidence: DiagnosisEvidence, record: ParsedLogRecord): boolean {
   if (typeof record === 'string') return false;
-  if (record.kind === 'incident') addLockLossToEvidence(evidence, record.observed);
+  if (record.kind === 'incident') addLossEvidence(evidence, record.observed);
   else if (record.kind === 'bypass') evidence.facts.push({ kind: 'bypass', ...record.bypass });
-  else if (record.kind === 'change') addEvidenceFromHolderChange(evidence, record.record, record.atMs);
-  else addEvidenceFromViolation(evidence, record.record);
+  else if (record.kind === 'change') addChangeEvidence(evidence, record.record, record.atMs);
+  else addViolationEvidence(evidence, record.record);
   return true;
 }

@@ -1,7 +1,7 @@
 /** Reads the logs of lockwarden's pods through the API server, as `kubectl logs` does. */
 import { text } from 'node:stream/consumers';
 import type { KubeClient } from '../../kube-client/client.ts';
-import { isKubeErrorOfKind, KubeError } from '../../kube-client/errors.ts';
+import { isKubeError, KubeError } from '../../kube-client/errors.ts';
 import type { Pod } from '../../kube-client/objects.ts';
 import { objectPath } from '../../kube-client/paths.ts';
 import { pods } from '../../kube-client/resources.ts';
@@ -87,7 +87,7 @@ export function podLogSource(session: LogSession, collector: LogCollector): Repl
         await collector.addLog(trackSinceTime(chunks, pod, onProgress));
         return 'ended';
       } catch (error) {
-        if (isKubeErrorOfKind(error, 'not-found')) return 'deleted';
+        if (isKubeError(error, 'not-found')) return 'deleted';
         throw error;
       }
     },

@@ -3,7 +3,7 @@ import { Agent, request, type IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
 import type { Writable } from 'node:stream';
 import { checkServerIdentity, connect, type ConnectionOptions, type TLSSocket } from 'node:tls';
-import { parseJsonLineStream } from '../../kube-client/json-lines.ts';
+import { parseJsonLines } from '../../kube-client/json-lines.ts';
 import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../core/locks/json.ts';
 import { LockwardenError, messageOf } from '../../runtime/errors.ts';
 import { readApiRoot } from '../../webhook/replica/names.ts';
@@ -83,7 +83,7 @@ export function watchRejections(
   return withConnection(endpoint, query, async (get) => {
     const response = await get({ watch: 'true' });
     onAccepted();
-    for await (const event of parseJsonLineStream(response, lineBytesMax)) {
+    for await (const event of parseJsonLines(response, lineBytesMax)) {
       const type = textAt(event, 'type');
       if (type === 'ERROR') throw statusError(endpoint, objectAt(event, 'object'));
       if (type === 'ADDED' || type === 'MODIFIED') query.onRecord(objectAt(event, 'object'));

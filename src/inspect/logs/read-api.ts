@@ -4,12 +4,12 @@ import { KubeError } from '../../kube-client/errors.ts';
 import { contextNamespace } from '../../kube-client/login/kubeconfig.ts';
 import type { Pod } from '../../kube-client/objects.ts';
 import { openPortForward } from '../../kube-client/port-forward.ts';
-import { hostAndPortOfUrl } from '../../kube-client/proxy.ts';
+import { hostAndPortOf } from '../../kube-client/proxy.ts';
 import { create, get } from '../../kube-client/requests.ts';
 import { serviceAccountTokens, webhookConfigurations } from '../../kube-client/resources.ts';
 import type { JsonObject } from '../../core/locks/json.ts';
 import { enforcementActions } from '../../core/reasons.ts';
-import { ownWebhookConfigurationName } from '../../webhook/registration/webhook-configuration.ts';
+import { webhookConfigurationName } from '../../webhook/registration/webhook-configuration.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import { LockwardenError, messageOf, usageError } from '../../runtime/errors.ts';
@@ -131,7 +131,7 @@ async function findReplicas(session: LogSession, signal: AbortSignal): Promise<r
   const via = (fallback: string) => ({ ca, serverName: serverName ?? host ?? fallback, isRunning: true });
   if (server !== undefined) {
     const url = parseServer(server);
-    const given = hostAndPortOfUrl(url);
+    const given = hostAndPortOf(url);
     const transport = () => ({ host: given.host, port: Number(given.port) });
     return [{ id: url.host, name: url.host, startedMs: null, ...via(given.host), transport }];
   }
@@ -157,7 +157,7 @@ async function fetchToken(session: LogSession): Promise<string> {
 
 /** The webhook configuration says which CA and host name a replica's certificate must have. */
 async function readRegistration({ client }: LogSession): Promise<{ ca: string; host?: string }> {
-  const configuration = await get(client, { ...webhookConfigurations, name: ownWebhookConfigurationName });
+  const configuration = await get(client, { ...webhookConfigurations, name: webhookConfigurationName });
   if (!configuration) {
     const advice = 'run `lockwarden status` to see whether it is installed';
     throw new LockwardenError('StorageFailed', `lockwarden is not registered in this cluster: ${advice}`);
@@ -169,7 +169,7 @@ async function readRegistration({ client }: LogSession): Promise<{ ca: string; h
   }
   const ca = Buffer.from(caBundle, 'base64').toString();
   if (service) return { ca, host: `${service.name ?? ''}.${service.namespace ?? ''}.svc` };
-  return URL.canParse(url) ? { ca, host: hostAndPortOfUrl(new URL(url)).host } : { ca };
+  return URL.canParse(url) ? { ca, host: hostAndPortOf(new URL(url)).host } : { ca };
 }
 
 function isReady(pod: Pod): boolean {

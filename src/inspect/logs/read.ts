@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs';
 import { open, stat } from 'node:fs/promises';
 import { Backoff } from '../../runtime/backoff.ts';
 import { LockwardenError, messageOf, usageError } from '../../runtime/errors.ts';
-import { displayNameOfInputFile, streamLogAsUtf8 } from '../../text/input/files.ts';
+import { inputFileName, streamLogAsUtf8 } from '../../text/input/files.ts';
 import { emptyInputMessage } from '../../text/input/looks-like.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import type { LogCollector } from './collector.ts';
@@ -78,7 +78,7 @@ async function readFiles(session: LogSession, collector: LogCollector, signal: A
   const skipped: string[] = [];
   let hasLog = false;
   for (const file of filesOf(session)) {
-    const name = displayNameOfInputFile(file);
+    const name = inputFileName(file);
     const chunks = file === '-' ? io.stdin(signal) : createReadStream(file);
     const why = await collector.addLog(streamLogAsUtf8(file, chunks));
     if (why === null) hasLog = true;

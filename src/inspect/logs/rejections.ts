@@ -1,8 +1,8 @@
 /** Merges a logged rejection with the later lines that count its repeats, and words it for display. */
 import { asStringList } from '../../core/locks/json.ts';
-import { mergeRecordCountsAndTimes } from '../../webhook/log/record.ts';
-import { isSecondPodWithIdentityViolation } from '../../features/diagnosis/shared-identity.ts';
-import { replicaNameInReplayRecords } from '../past-writes/past-records.ts';
+import { mergeRecords } from '../../webhook/log/record.ts';
+import { isSecondPodViolation } from '../../features/diagnosis/shared-identity.ts';
+import { replayReplicaName } from '../past-writes/past-records.ts';
 import { loggedLockKey, type LockLogEntry, type LoggedViolation } from './entry.ts';
 
 type Violation = LoggedViolation['record'];
@@ -22,7 +22,7 @@ export function mergeRepeats(entries: readonly LockLogEntry[]): readonly LoggedV
 
 function merge(a: LoggedViolation, b: LoggedViolation): LoggedViolation {
   const [first, later] = (a.atMs - b.atMs || a.record.count - b.record.count) <= 0 ? [a, b] : [b, a];
-  const record = mergeRecordCountsAndTimes(first.record, later.record);
+  const record = mergeRecords(first.record, later.record);
   return { ...first, lastMs: Math.max(a.lastMs, b.lastMs), record };
 }
 
@@ -32,7 +32,7 @@ export function countWrites(rejections: readonly LoggedViolation[]): number {
 
 /** Whether `lockwarden replay` found the violation in an audit log. Such a write was not really rejected. */
 export function isReplayed({ instance }: Violation): boolean {
-  return instance === replicaNameInReplayRecords;
+  return instance === replayReplicaName;
 }
 
 export const outcomeLabels = { Deny: 'rejected', Warn: 'warned', Audit: 'recorded' } as const;
@@ -61,5 +61,5 @@ export function isDuplicateIdentityRejection(record: Violation): boolean {
   const isSecondary =
     record.alsoViolated.includes('DuplicateIdentity') &&
     !asStringList(record.neverRefusedFor).includes('DuplicateIdentity');
-  return isSecondPodWithIdentityViolation(record) || (record.enforcement === 'Deny' && isSecondary);
+  return isSecondPodViolation(record) || (record.enforcement === 'Deny' && isSecondary);
 }

@@ -3,33 +3,33 @@ import type { KubeClient } from '../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import { enforcementActions } from '../../core/reasons.ts';
 import * as incidents from '../../features/diagnosis/incident-record.ts';
-import type { ReportTimeCoverage, TimePeriod } from '../../features/summary/coverage.ts';
+import type { TimeCoverage, TimePeriod } from '../../features/summary/coverage.ts';
 import * as stored from '../../features/summary/summary.ts';
 import { summaryConfigMapName } from '../../webhook/replica/names.ts';
-import { readObjectIfPermitted } from '../cluster/installation.ts';
-import { listReplicaPods, type ClientAndNamespaces } from '../cluster/read.ts';
+import { readIfPermitted } from '../cluster/installation.ts';
+import { listReplicaPods, type ReadScope } from '../cluster/read.ts';
 import { areLogsComplete, coverageOfCluster, type ReplicaLog } from './coverage.ts';
 import { entryKey, parseLoggedViolation, type LockLogEntry, type LoggedViolation } from './entry.ts';
 import { readLogPeriods, replicaPodOf } from './pod-logs.ts';
 
-type Summary = stored.ReplicaActivitySummary;
-type Buckets = stored.WriteCountsOverTime;
+type Summary = stored.ActivitySummary;
+type Buckets = stored.WriteTally;
 
 interface Outcome {
   readonly isFound: boolean;
   readonly caveats: readonly string[];
 }
 
-export const noSummary = { summary: stored.emptyReplicaActivitySummary(), isFound: false, caveats: [] };
+export const noSummary = { summary: stored.emptySummary(), isFound: false, caveats: [] };
 
 /** A missing, damaged or forbidden summary counts as empty. @throws KubeError */
 export async function readSummary(
   client: KubeClient,
   namespace: string,
 ): Promise<Outcome & { summary: Summary }> {
-  const read = await readObjectIfPermitted(client, stored.summaryConfigMapRef(namespace));
+  const read = await readIfPermitted(client, stored.summaryConfigMapRef(namespace));
   if (read.kind === 'missing') return noSummary;
-  const summary = read.kind === 'found' && stored.parseReplicaActivitySummary(read.object);
+  const summary = read.kind === 'found' && stored.parseSummary(read.object);
   if (summary) return { summary, isFound: true, caveats: [] };
   const why = read.kind === 'unread' ? read.why : `the ConfigMap ${summaryConfigMapName} is damaged`;
   return { ...noSummary, caveats: [`the records of earlier pods were not read: ${why}`] };
@@ -37,9 +37,9 @@ export async function readSummary(
 
 /** The latest losses of each lock, for a command that also reads the replicas' logs, which may report the same ones. @throws KubeError */
 export async function readStoredLockLosses(
-  { client, namespace, ownNamespace }: Omit<ClientAndNamespaces, 'clock'>,
+  { client, namespace, ownNamespace }: Omit<ReadScope, 'clock'>,
   { fromMs, toMs: nowMs }: TimePeriod,
-): Promise<Outcome & { observed: incidents.LockLossWithFacts[]; coverage: ReportTimeCoverage }> {
+): Promise<Outcome & { observed: incidents.LossWithFacts[]; coverage: TimeCoverage }> {
   const { summary, ...outcome } = await readSummary(client, ownNamespace);
   const pods = (await listReplicaPods(client, ownNamespace).catch(nullOnErrorKind('forbidden'))) ?? [];
   const logs = await Promise.all(
@@ -47,7 +47,7 @@ export async function readStoredLockLosses(
   );
   return {
     ...outcome,
-    observed: summary.incidents.flatMap(({ observed }) => incidents.parseLockLossWithFacts(observed) ?? []),
+    observed: summary.incidents.flatMap(({ observed }) => incidents.parseLossWithFacts(observed) ?? []),
     coverage: coverageOfCluster({ summary, logs }, { fromMs, nowMs, namespace, of: 'incidents' }),
   };
 }
@@ -57,7 +57,7 @@ export class SummaryOverlap {
   readonly #summary: Summary;
   readonly #fromMs: number;
   /** For each row of violations in the summary: the time of its first write, and the logged entries that it already counts. */
-  readonly #rows = new Map<string, { firstMs: number; logged: Map<string, stored.WriteCountInPeriod> }>();
+  readonly #rows = new Map<string, { firstMs: number; logged: Map<string, stored.TallyBucket> }>();
 
   constructor(summary: Summary, fromMs: number | null) {
     this.#summary = summary;
@@ -78,7 +78,7 @@ export class SummaryOverlap {
     row.logged.set(entryKey(entry), [atMs, lastMs, record.count - unsaved]);
   }
 
-  runThatSaved({ record, atMs, lastMs }: LockLogEntry): stored.ReplicaProcessRun | undefined {
+  runThatSaved({ record, atMs, lastMs }: LockLogEntry): stored.ReplicaRun | undefined {
     return this.#summary.runs.find(
       (run) =>
         run.id !== '' && run.replica === record.instance && lastMs >= run.fromMs && atMs <= run.savedMs,
@@ -100,11 +100,11 @@ export class SummaryOverlap {
       const count = total(saved) - total(logged);
       if (count <= 0) return [];
       // Complete logs win: they have exact times, and will report the repeats that are not logged yet.
-      const period = stored.periodOfWriteCounts(saved);
+      const period = stored.tallyPeriodOf(saved);
       const asked = { ...period, fromMs: Math.max(period.fromMs, this.#fromMs) };
       if (logged.length > 0 && areLogsComplete({ summary, logs }, asked)) return [];
 
-      const { fromMs, toMs } = stored.periodOfWriteCounts(withoutLogged(saved, logged));
+      const { fromMs, toMs } = stored.tallyPeriodOf(withoutLogged(saved, logged));
       const [firstSeen, lastSeen] = [fromMs, toMs].map((ms) => new Date(ms).toISOString());
       const enforcement = enforcementActions.find((each) => each === record.enforcement) ?? 'Audit';
       return parseLoggedViolation({ ...record, count, firstSeen, lastSeen }, enforcement, null) ?? [];

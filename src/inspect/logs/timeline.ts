@@ -2,10 +2,10 @@
  * Draws from logs who held a lock when. Changes of holder give the starts and ends, and a rejection shows the holder at that moment. A lock
  * keeps naming a dead holder, so the times without a leader come from the replicas' incidents. Time without evidence is marked unknown.
  */
-import { emptyDiagnosisEvidence, type LockLossCause } from '../../features/diagnosis/evidence.ts';
-import { addLockLossToEvidence, type LockLossWithFacts } from '../../features/diagnosis/incident-record.ts';
-import { lockLossIncidentsInEvidence, type LockLossIncident } from '../../features/diagnosis/incident.ts';
-import { clipPeriodsToBounds, type TimePeriod } from '../../features/summary/coverage.ts';
+import { emptyEvidence, type LockLossCause } from '../../features/diagnosis/evidence.ts';
+import { addLossEvidence, type LossWithFacts } from '../../features/diagnosis/incident-record.ts';
+import { incidentsIn, type LockLossIncident } from '../../features/diagnosis/incident.ts';
+import { clipPeriods, type TimePeriod } from '../../features/summary/coverage.ts';
 import {
   parseLoggedHolderChange,
   type LockLogEntry,
@@ -55,7 +55,7 @@ export interface CurrentHolder {
 }
 
 type Entries = readonly LockLogEntry[];
-type Losses = readonly LockLossWithFacts[];
+type Losses = readonly LossWithFacts[];
 
 /** `entries` and `losses` must all be about `lock`. `now` is the holder at the end of the period. `gaps` were not seen. */
 export function lockTimelineOf(
@@ -104,10 +104,10 @@ export function lockTimelineOf(
 
 /** Leaves out orderly handovers. */
 function diagnose(entries: Entries, losses: Losses): readonly LockLossIncident[] {
-  const evidence = emptyDiagnosisEvidence();
+  const evidence = emptyEvidence();
   for (const entry of entries) addToEvidence(evidence, entry);
-  for (const loss of losses) addLockLossToEvidence(evidence, loss);
-  return lockLossIncidentsInEvidence(evidence).filter(({ cause }) => cause !== 'Released');
+  for (const loss of losses) addLossEvidence(evidence, loss);
+  return incidentsIn(evidence).filter(({ cause }) => cause !== 'Released');
 }
 
 /** A change of holder has no line of its own if the lock is excluded, or the log was rate-limited. The loss still shows it. */
@@ -177,7 +177,7 @@ function withoutGuesses(spans: readonly TimelineSpan[], gaps: readonly TimePerio
   for (const [index, span] of spans.entries()) {
     const isLogged = span.requester !== null && spans[index + 1]?.requester != null;
     let rest = span;
-    for (const { fromMs, toMs } of isLogged ? [] : clipPeriodsToBounds(span, gaps)) {
+    for (const { fromMs, toMs } of isLogged ? [] : clipPeriods(span, gaps)) {
       if (fromMs > rest.fromMs || rest.requester !== null) add({ ...rest, toMs: fromMs, isToKnown: false });
       add(unknownSpan(fromMs, toMs));
       rest = { ...rest, fromMs: toMs, isFromKnown: false, pod: null, requester: null };

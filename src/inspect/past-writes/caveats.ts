@@ -1,18 +1,14 @@
 /** Builds the caveats of `preflight` and `replay`: which input was missing or skipped, and how that limits the result. */
 import { countWithNoun } from '../../text/print/words.ts';
 import { printable } from '../../text/print/text.ts';
-import type { AuditLogReadStatistics } from '../audit-logs/audit-reader.ts';
+import type { AuditLogCounts } from '../audit-logs/audit-reader.ts';
 import type { PastWriteChecker } from './past-write-checker.ts';
 
 /** LIMIT: an audit level comes from the log, and may be any text. */
 const levelMax = 256;
 
 /** These apply to both a watch and an audit log. */
-export function caveatsOfPastWriteChecker({
-  counts,
-  locks,
-  records: { dropped },
-}: PastWriteChecker): readonly string[] {
+export function checkerCaveats({ counts, locks, records: { dropped } }: PastWriteChecker): readonly string[] {
   const { podLookups, writes, elsewhere } = counts;
   return [
     writes === 0 && elsewhere > 0 && otherNamespaces(elsewhere),
@@ -25,26 +21,23 @@ export function caveatsOfPastWriteChecker({
   ].filter((caveat) => caveat !== false);
 }
 
-export function caveatsOfUnreadableInput(read: AuditLogReadStatistics): readonly string[] {
+export function inputCaveats(read: AuditLogCounts): readonly string[] {
   const { tooLong, cut } = read.skipped;
   const notEvents = read.skipped.notEvents - read.damaged.count;
   return [
     ...read.wrongFiles,
     notEvents > 0 && `${countWithNoun(notEvents, 'line is', 'lines are')} no audit events, and left out`,
-    read.damaged.count > 0 && describeDamagedAuditEvents(read),
+    read.damaged.count > 0 && describeDamagedEvents(read),
     tooLong > 0 && `${countWithNoun(tooLong, 'line is', 'lines are')} too long, and left out`,
     cut > 0 && 'the last line of a file is cut, and left out',
   ].filter((caveat) => caveat !== false);
 }
 
-export function caveatsOfAuditLog(
-  read: AuditLogReadStatistics,
-  history: PastWriteChecker,
-): readonly string[] {
+export function auditLogCaveats(read: AuditLogCounts, history: PastWriteChecker): readonly string[] {
   const { sentOnly, withoutStamps } = history.counts;
   const unseen = history.notJudged.gap + history.notJudged.late;
   return [
-    ...caveatsOfUnreadableInput(read),
+    ...inputCaveats(read),
     read.isFromGke &&
       'the log of GKE names neither pods nor groups, so writes by the wrong pod are not found, and exemptions of groups do not apply',
     read.withoutObjects.size > 0 &&
@@ -55,7 +48,7 @@ export function caveatsOfAuditLog(
       `${countWithNoun(withoutStamps, 'object')} had no managedFields (\`omitManagedFields\` of the audit policy?): they were checked with the times of the log alone`,
     unseen > 0 &&
       `${countWithNoun(unseen, 'time')} a lock had been written in between, or in another order than the log has: give the logs of all API servers together`,
-    ...caveatsOfPastWriteChecker(history),
+    ...checkerCaveats(history),
   ].filter((caveat) => caveat !== false);
 }
 
@@ -67,7 +60,7 @@ const leftOutReasons = {
 } as const;
 
 /** These follow a count, as in "3 that were logged out of order". */
-export const uncheckedWriteReasonTexts = {
+export const uncheckedReasons = {
   ...leftOutReasons,
   withoutObjects: 'that were logged without their objects (locks or not)',
   conflict: 'that failed because of a conflict or a missing object',
@@ -77,7 +70,7 @@ export const uncheckedWriteReasonTexts = {
 
 /** Null if all successful writes were checked. Failed writes changed nothing, and do not count. */
 export function describeUncheckedWrites(
-  read: AuditLogReadStatistics,
+  read: AuditLogCounts,
   { notJudged }: PastWriteChecker,
 ): string | null {
   const reasons = Object.keys(leftOutReasons) as (keyof typeof leftOutReasons)[];
@@ -95,38 +88,32 @@ export function describeUncheckedWrites(
 
 const policyAdvice =
   'record leases, configmaps and endpoints at the level RequestResponse (docs/audit-logs.md has a policy)';
-export const managedClusterAuditLogAdvice =
+export const managedClusterAdvice =
   'GKE, EKS and AKS log Leases without their objects, by a policy that cannot be changed. There, `lockwarden diagnose --audit-log` still finds failed renewals in this log, `lockwarden preflight` watches the cluster, and manifests/overlays/audit-only checks every write without rejecting any';
 
-export function whyAuditLogIsUnusable(
-  read: AuditLogReadStatistics,
-  { counts, notJudged }: PastWriteChecker,
-): string | null {
+export function whyLogUnusable(read: AuditLogCounts, { counts, notJudged }: PastWriteChecker): string | null {
   if (counts.judged + notJudged.firstSeen + notJudged.unguarded === 0) {
-    if (read.damaged.count > 0) return describeDamagedAuditEvents(read);
+    if (read.damaged.count > 0) return describeDamagedEvents(read);
     if (read.withoutObjects.size > 0) return withoutObjects(read);
   }
   const writes = [counts.writes, counts.elsewhere, ...Object.values(read.failed)];
   if (writes.some((count) => count > 0)) return null;
-  return `it contains no write to a lock; ${policyAdvice}. ${managedClusterAuditLogAdvice}`;
+  return `it contains no write to a lock; ${policyAdvice}. ${managedClusterAdvice}`;
 }
 
 /**
  * For `--fail-on`. One damaged event is enough to fail, because a faulty export tends to damage all events of one kind, which may be the
  * thefts.
  */
-export function whyAuditLogCannotPassCiCheck(
-  read: AuditLogReadStatistics,
-  history: PastWriteChecker,
-): string | null {
-  if (read.damaged.count > 0) return describeDamagedAuditEvents(read);
+export function whyLogInconclusive(read: AuditLogCounts, history: PastWriteChecker): string | null {
+  if (read.damaged.count > 0) return describeDamagedEvents(read);
   return history.counts.judged > 0 ? null : `no write could be checked: ${whyNothingJudged(read, history)}`;
 }
 
 export const excludedLocksAdvice =
   'to check the locks that are excluded, give -f a ClusterLockPolicy that names their namespace';
 
-function whyNothingJudged(read: AuditLogReadStatistics, history: PastWriteChecker): string {
+function whyNothingJudged(read: AuditLogCounts, history: PastWriteChecker): string {
   const { writes, elsewhere } = history.counts;
   if (writes === 0 && elsewhere > 0) return otherNamespaces(elsewhere);
   if (read.withoutObjects.size > 0) return withoutObjects(read);
@@ -138,17 +125,17 @@ function otherNamespaces(elsewhere: number): string {
   return `no lock of this namespace was written, but there were ${countWithNoun(elsewhere, 'write')} to locks of others: check --namespace`;
 }
 
-function withoutObjects(read: AuditLogReadStatistics): string {
+function withoutObjects(read: AuditLogCounts): string {
   const what = `records writes to locks without their objects (${levelsOf(read)})`;
-  if (read.isFromGke) return `it is an audit log of GKE, which ${what}. ${managedClusterAuditLogAdvice}`;
-  return `it ${what}; ${policyAdvice}. ${managedClusterAuditLogAdvice}`;
+  if (read.isFromGke) return `it is an audit log of GKE, which ${what}. ${managedClusterAdvice}`;
+  return `it ${what}; ${policyAdvice}. ${managedClusterAdvice}`;
 }
 
-export function describeDamagedAuditEvents({ damaged }: AuditLogReadStatistics): string {
+export function describeDamagedEvents({ damaged }: AuditLogCounts): string {
   return `${countWithNoun(damaged.count, 'event')} could not be read; in the first, ${printable(damaged.why)}`;
 }
 
-function levelsOf({ withoutObjects: levels }: AuditLogReadStatistics): string {
+function levelsOf({ withoutObjects: levels }: AuditLogCounts): string {
   return [...levels].map(([level, count]) => `${count} of ${printable(level, levelMax)}`).join(', ');
 }
 

@@ -1,6 +1,6 @@
 /** Collects the rule violations in past writes, in the format of lockwarden's own log. Repetitions are merged into one record. */
 import type { Enforcement } from '../../core/reasons.ts';
-import { mergeRecordCountsAndTimes } from '../../webhook/log/record.ts';
+import { mergeRecords } from '../../webhook/log/record.ts';
 import type { RejectionRecord } from '../../webhook/log/record-schema.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 
@@ -12,7 +12,7 @@ export type PastViolationRecord = RejectionRecord & {
 };
 
 /** No real replica has checked past writes. */
-export const replicaNameInReplayRecords = 'replay';
+export const replayReplicaName = 'replay';
 
 export class PastViolationRecords {
   /** Counted by each write's most severe violation. */
@@ -30,7 +30,7 @@ export class PastViolationRecords {
     this.writes[record.enforcement] += 1;
     const key = keyOf(record);
     const first = this.#records.get(key);
-    const merged = first === undefined ? record : mergeRecordCountsAndTimes(first, record);
+    const merged = first === undefined ? record : mergeRecords(first, record);
     const evicted = setInLruMap(this.#records, key, merged, this.#max);
     if (evicted === undefined) return;
     this.dropped.records += 1;

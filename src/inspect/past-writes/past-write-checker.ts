@@ -8,11 +8,11 @@
 import { decide } from '../../core/decide.ts';
 import type { Decision } from '../../core/decision.ts';
 import type { DecisionFacts } from '../../core/facts.ts';
-import { withForcedReleaseUserGroup } from '../../core/identity.ts';
+import { withReleasersGroup } from '../../core/identity.ts';
 import { lockKindApiInfo, type LockRef, type LockWrite } from '../../core/lock.ts';
-import { strictEnforcementProfile } from '../../core/reasons.ts';
-import { overrideSettingsAndFloors, type Settings } from '../../core/settings.ts';
-import { lockRecordOf, managedFieldsEntryOfWrite } from '../../core/stamps.ts';
+import { strictProfile } from '../../core/reasons.ts';
+import { overrideSettings, type Settings } from '../../core/settings.ts';
+import { lockRecordOf, stampOfWrite } from '../../core/stamps.ts';
 import { lockWriteKindOf } from '../../core/transition.ts';
 import { mayBeLock } from '../../core/locks/registry.ts';
 import { builtInSettings } from '../../policy/built-in.ts';
@@ -20,20 +20,15 @@ import type { PolicyStore } from '../../policy/store.ts';
 import { matchingWebhooks, webhooksForPolicies } from '../admission/webhooks.ts';
 import { printable } from '../../text/print/text.ts';
 import { buildRejectionRecord } from '../../webhook/log/record.ts';
-import type { AuditLoggedLockWrite } from '../audit-logs/audit-event.ts';
+import type { AuditedWrite } from '../audit-logs/audit-event.ts';
 import { LockHistoryStore } from '../locks/lock-store.ts';
-import { PastViolationRecords, replicaNameInReplayRecords } from './past-records.ts';
+import { PastViolationRecords, replayReplicaName } from './past-records.ts';
+import { nextOnTimeRenewal, isRenewerKnown, onTimeRenewalOf, type OnTimeRenewal } from '../locks/routine.ts';
 import {
-  nextOnTimeRenewalBySameWriter,
-  isRenewingPodAlreadyKnown,
-  onTimeRenewalWithoutViolation,
-  type OnTimeRenewal,
-} from '../locks/routine.ts';
-import {
-  isWriteOlderThanKnownState,
-  lockWriteAsWebhookWouldSee,
-  lockStateAfterWrite,
-  lockStateBeforeWrite,
+  isOutOfOrder,
+  asAdmissionWrite,
+  stateAfterWrite,
+  stateBeforeWrite,
   type LockStateChange,
   type ObservedLockWrite,
 } from '../locks/seen-write.ts';
@@ -61,7 +56,7 @@ const recordsMaxDefault = 10_000;
 const agentMax = 256;
 
 const auditAll = Object.fromEntries(
-  Object.keys(strictEnforcementProfile).map((reason) => [reason, 'Audit']),
+  Object.keys(strictProfile).map((reason) => [reason, 'Audit']),
 ) as Settings['enforcement'];
 
 /** A watch does not show the user, so every watched write would break the rules about who may write. */
@@ -116,7 +111,7 @@ export class PastWriteChecker {
   }
 
   /** Checks a write from an audit log, whose timestamp also serves as a reading of the API server's clock. */
-  logged(write: AuditLoggedLockWrite): void {
+  logged(write: AuditedWrite): void {
     if (write.shows !== 'nothing') {
       const at = write.arrivedAt;
       this.locks.addClockSample({ sentAt: at, receivedAt: at, dateMs: Math.floor(at / 1_000) * 1_000 });
@@ -156,20 +151,19 @@ export class PastWriteChecker {
   ): 'judged' | keyof PastWriteChecker['notJudged'] {
     const { lock, operation, request, arrivedAt } = seen;
     const { store } = this.options;
-    if (isWriteOlderThanKnownState(seen, known))
-      return store.effectiveFor(lock)?.settings == null ? 'unguarded' : 'late';
+    if (isOutOfOrder(seen, known)) return store.effectiveFor(lock)?.settings == null ? 'unguarded' : 'late';
     const isStored = request?.dryRun !== true;
     // The lock's deletion was missed.
     if (isStored && operation === 'CREATE' && known !== null) this.locks.vanished(lock, arrivedAt);
-    const before = lockStateBeforeWrite(seen, known);
-    const after = lockStateAfterWrite(seen, known);
+    const before = stateBeforeWrite(seen, known);
+    const after = stateAfterWrite(seen, known);
     if (before !== 'unknown' && this.#takeRoutine(seen, { before, after }, routine)) return 'judged';
     const settings = store.effectiveFor(lock)?.settings ?? null;
     if (settings !== null && before !== 'unknown')
       this.#judge(
         seen,
         { before, after },
-        request === null ? overrideSettingsAndFloors(settings, anyRequester) : settings,
+        request === null ? overrideSettings(settings, anyRequester) : settings,
       );
     if (isStored) this.locks.wrote(seen, after);
     if (settings === null) return 'unguarded';
@@ -179,7 +173,7 @@ export class PastWriteChecker {
 
   /** The fast path for a further on-time renewal by the same client. Returns false for any other write. */
   #takeRoutine(seen: ObservedLockWrite, change: LockStateChange, earlier: OnTimeRenewal | null): boolean {
-    const routine = nextOnTimeRenewalBySameWriter(earlier, seen, change);
+    const routine = nextOnTimeRenewal(earlier, seen, change);
     if (routine === null) return false;
     const history = this.locks.open(seen.lock);
     const { effect, state } = routine;
@@ -190,7 +184,7 @@ export class PastWriteChecker {
         { kind: 'admitted', effect, at: seen.arrivedAt },
         { kind: 'shown', state, source: 'watch', at: seen.storedAt, serverNow: null },
       );
-      history.settled = isRenewingPodAlreadyKnown(after, routine) ? routine : null;
+      history.settled = isRenewerKnown(after, routine) ? routine : null;
     }
     history.last = change.after;
     history.routine = routine;
@@ -200,8 +194,8 @@ export class PastWriteChecker {
 
   #judge(seen: ObservedLockWrite, change: LockStateChange, settings: Settings): void {
     const history = this.locks.open(seen.lock);
-    const sent = lockWriteAsWebhookWouldSee(seen, change);
-    const write = isOfReplica(seen, this.options.ownNamespace) ? withForcedReleaseUserGroup(sent) : sent;
+    const sent = asAdmissionWrite(seen, change);
+    const write = isOfReplica(seen, this.options.ownNamespace) ? withReleasersGroup(sent) : sent;
     const facts = this.locks.factsFor(write, seen.arrivedAt);
     const decision = decideAfterwards(write, facts, settings);
     const isDenied = decision.outcome === 'Deny';
@@ -217,8 +211,7 @@ export class PastWriteChecker {
           : decision;
       if (effect !== null) history.entry.apply({ kind: 'admitted', effect, at: seen.arrivedAt });
     }
-    if (this.options.onlyViolations === true)
-      history.routine = onTimeRenewalWithoutViolation(seen, change, decision);
+    if (this.options.onlyViolations === true) history.routine = onTimeRenewalOf(seen, change, decision);
     else this.#compare({ write, change, facts, settings }, decision, isPlain);
     if (isPlain) return;
     if (decision.question !== null) this.counts.podLookups += 1;
@@ -235,7 +228,7 @@ export class PastWriteChecker {
     // Even plain renewals count, because a policy may turn on `inspectRenewals`, and Strict is recommended only if it would reject nothing.
     if (
       decision.outcome !== 'Deny' &&
-      decide(write, facts, { ...settings, enforcement: strictEnforcementProfile }).outcome === 'Deny'
+      decide(write, facts, { ...settings, enforcement: strictProfile }).outcome === 'Deny'
     )
       verdicts.deniedByStrict += 1;
     const defaults = isPlain ? null : builtInSettings(write.lock, this.options.ownNamespace);
@@ -260,7 +253,7 @@ export class PastWriteChecker {
     const user = request?.requester.username ?? null;
     this.locks.open(lock).verdicts.add(decision, describeWriter(request, manager), at, user);
     const { auditId = '', agent = '' } = request ?? {};
-    const review = { reviewUid: auditId, instance: replicaNameInReplayRecords, atMs: Math.floor(arrivedAt) };
+    const review = { reviewUid: auditId, instance: replayReplicaName, atMs: Math.floor(arrivedAt) };
     const record = buildRejectionRecord(write, decision, review);
     if (record === null) return;
     this.records.add({ ...record, agent: printable(agent, agentMax), manager: printable(manager, agentMax) });
@@ -321,7 +314,7 @@ function describeWriter(request: ObservedLockWrite['request'], manager: string):
 /** Empty if managedFields do not show it. */
 function managerOf({ before, after }: LockWrite): string {
   if (after === null) return '';
-  const written = managedFieldsEntryOfWrite(before, after);
+  const written = stampOfWrite(before, after);
   if (written !== null) return written.manager;
   const known = new Map(before?.stamps.entries.map((entry) => [entry.key, entry.at]));
   return after.stamps.entries.findLast(({ key, at }) => known.get(key) !== at)?.manager ?? '';

@@ -8,15 +8,10 @@ import { KubeConfig } from '@kubernetes/client-node';
 import { LockwardenError } from '../../runtime/errors.ts';
 import { whyFileIsUnreadable } from '../../text/input/files.ts';
 import { impersonationHeaders, trimHeaderValues } from '../client.ts';
-import {
-  getExecPluginCredential,
-  interactiveLoginTimeoutMs,
-  discardCachedCredential,
-  type ExecPlugin,
-} from './exec-plugin.ts';
+import { getPluginCredential, loginTimeoutMs, discardCredential, type ExecPlugin } from './exec-plugin.ts';
 import { asList, asText, fieldsOf, isObject, asUnchecked, type JsonObject } from '../../core/locks/json.ts';
-import { getOrRefreshIdToken, type OidcLogin } from './oidc.ts';
-import { hostAndPortOfUrl, proxyUrlForServer, type EnvironmentVariables } from '../proxy.ts';
+import { getIdToken, type OidcLogin } from './oidc.ts';
+import { hostAndPortOf, proxyUrlFor, type EnvironmentVariables } from '../proxy.ts';
 import {
   parseExecConfig,
   parseOidcSettings,
@@ -27,7 +22,7 @@ import {
 } from './kubeconfig-fields.ts';
 
 /** As written in the kubeconfig, except that file paths are absolute. */
-interface SelectedKubeconfigContext {
+interface ChosenContext {
   readonly name: string;
   readonly context: ContextEntry;
   readonly cluster: ClusterEntry;
@@ -39,13 +34,13 @@ interface SelectedKubeconfigContext {
   readonly isAttended: boolean;
 }
 
-export class KubectlCompatibleConfig extends KubeConfig {
+export class KubectlConfig extends KubeConfig {
   readonly loginMs: number | undefined;
   readonly #plugin: ExecPlugin | null;
   readonly #oidc: OidcLogin | null;
   readonly #impersonation: OutgoingHttpHeaders;
 
-  constructor(chosen: SelectedKubeconfigContext) {
+  constructor(chosen: ChosenContext) {
     super();
     const { name, context, cluster, user, isAttended } = chosen;
     // A context without a user gets a dummy user, because client-node otherwise ignores the cluster's certificate authority.
@@ -67,8 +62,7 @@ export class KubectlCompatibleConfig extends KubeConfig {
       cluster: config.provideClusterInfo ? clusterInformation(cluster) : null,
       isAttended,
     };
-    this.loginMs =
-      isAttended && (this.#plugin ?? this.#oidc) !== null ? interactiveLoginTimeoutMs : undefined;
+    this.loginMs = isAttended && (this.#plugin ?? this.#oidc) !== null ? loginTimeoutMs : undefined;
     this.#impersonation = impersonationOf(user);
   }
 
@@ -76,12 +70,11 @@ export class KubectlCompatibleConfig extends KubeConfig {
   override async applyToHTTPSOptions(options: RequestOptions): Promise<void> {
     const user = this.getCurrentUser();
     if (this.#plugin !== null && user !== null) {
-      const { token, clientCertificateData, clientKeyData } = await getExecPluginCredential(this.#plugin);
+      const { token, clientCertificateData, clientKeyData } = await getPluginCredential(this.#plugin);
       const given = { certData: base64(clientCertificateData), keyData: base64(clientKeyData) };
       this.users = [{ ...user, token, ...(clientCertificateData !== '' && given) }];
     }
-    if (this.#oidc !== null && user !== null)
-      this.users = [{ ...user, token: await getOrRefreshIdToken(this.#oidc) }];
+    if (this.#oidc !== null && user !== null) this.users = [{ ...user, token: await getIdToken(this.#oidc) }];
     // The old certificates of client-node's cached agent would override rotated ones.
     (Reflect.get(this, 'agentCache') as Map<string, unknown>).clear();
     await super.applyToHTTPSOptions(options);
@@ -90,7 +83,7 @@ export class KubectlCompatibleConfig extends KubeConfig {
   }
 
   renewCredentials(sentMs: number): boolean {
-    if (this.#plugin !== null) discardCachedCredential(this.#plugin, sentMs);
+    if (this.#plugin !== null) discardCredential(this.#plugin, sentMs);
     return this.#plugin !== null;
   }
 }
@@ -110,7 +103,7 @@ function adjustProxyAgent({ agent, ca, rejectUnauthorized }: RequestOptions, pro
   if (proxyUrl.startsWith('socks')) Object.assign(agent, { shouldLookup: false });
   if (!proxyUrl.startsWith('https:')) return;
   const url = new URL(proxyUrl);
-  const { host, port } = hostAndPortOfUrl(url);
+  const { host, port } = hostAndPortOf(url);
   const proxyRequestOptions: RequestOptions = {
     // Like kubectl, verify an HTTPS proxy's certificate with the cluster's TLS settings.
     ...(ca !== undefined && { ca: [...getCACertificates(), ...[ca].flat()] }),
@@ -127,7 +120,7 @@ function isOidc(user: UserEntry): boolean {
 }
 
 /** Null if the user has no `oidc` auth provider, or has a static token, which kubectl prefers. */
-function oidcLoginOf({ context, user, userFile, environment }: SelectedKubeconfigContext): OidcLogin | null {
+function oidcLoginOf({ context, user, userFile, environment }: ChosenContext): OidcLogin | null {
   const hasToken = asText(user.token) !== '' || asText(user.tokenFile) !== '';
   if (!isOidc(user) || hasToken) return null;
   return {
@@ -136,13 +129,13 @@ function oidcLoginOf({ context, user, userFile, environment }: SelectedKubeconfi
     routeTo: async (url, settings) => {
       const cluster = {
         server: url.origin,
-        'proxy-url': proxyUrlForServer(url, environment) ?? undefined,
+        'proxy-url': proxyUrlFor(url, environment) ?? undefined,
         'certificate-authority': settings['idp-certificate-authority'] || undefined,
         'certificate-authority-data': settings['idp-certificate-authority-data'] || undefined,
       };
       const anonymous = { context: { cluster: 'provider' }, user: {}, userFile, isAttended: false };
       const options: RequestOptions = {};
-      await new KubectlCompatibleConfig({
+      await new KubectlConfig({
         ...anonymous,
         name: 'provider',
         cluster,

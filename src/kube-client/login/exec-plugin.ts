@@ -32,7 +32,7 @@ interface Run {
 }
 
 /** LIMIT: kubectl waits forever for an interactive login, but the codes of a browser login usually expire within this time. */
-export const interactiveLoginTimeoutMs = 15 * 60_000;
+export const loginTimeoutMs = 15 * 60_000;
 /** LIMIT: a plugin that runs longer is killed, because all requests of the process wait for it. */
 const unattendedMs = 60_000;
 /** LIMIT: a failed login is cached this long, so that the next requests do not prompt a person who has just cancelled it. */
@@ -45,7 +45,7 @@ const clock = systemClock();
 const runs = new Map<string, Run>();
 
 /** Cached until it expires. @throws Error with one sentence for the user */
-export async function getExecPluginCredential(plugin: ExecPlugin): Promise<PluginCredential> {
+export async function getPluginCredential(plugin: ExecPlugin): Promise<PluginCredential> {
   const key = JSON.stringify(plugin);
   const cached = runs.get(key);
   if (cached !== undefined) {
@@ -69,7 +69,7 @@ export async function getExecPluginCredential(plugin: ExecPlugin): Promise<Plugi
 }
 
 /** Call after a 401. Keeps the credential if the plugin has run since the request was sent. */
-export function discardCachedCredential(plugin: ExecPlugin, sentMs: number): void {
+export function discardCredential(plugin: ExecPlugin, sentMs: number): void {
   const key = JSON.stringify(plugin);
   if ((runs.get(key)?.startedMs ?? 0) < sentMs) runs.delete(key);
 }
@@ -97,7 +97,7 @@ async function outputOf(plugin: ExecPlugin, interactive: boolean, information: s
   const env = exec.env.map(({ name, value }) => [name, value] as const);
   const child = spawn(command, exec.args, {
     stdio: [interactive ? 'inherit' : 'ignore', 'pipe', 'pipe'],
-    timeout: isAttended || interactive ? interactiveLoginTimeoutMs : unattendedMs,
+    timeout: isAttended || interactive ? loginTimeoutMs : unattendedMs,
     env: { ...process.env, ...Object.fromEntries(env), KUBERNETES_EXEC_INFO: information },
   });
   // Plugins print their login prompts on stderr.

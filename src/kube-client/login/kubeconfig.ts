@@ -10,10 +10,10 @@ import { LockwardenError } from '../../runtime/errors.ts';
 import { decodeText } from '../../text/input/decode.ts';
 import { whyFileIsUnreadable } from '../../text/input/files.ts';
 import { readYaml } from '../../text/input/yaml.ts';
-import { KubectlCompatibleConfig, loadInClusterConfig } from './client-node.ts';
+import { KubectlConfig, loadInClusterConfig } from './client-node.ts';
 import { redactUrlCredentials } from '../errors.ts';
 import { asList, asText, fieldsOf, isObject, asUnchecked, type JsonObject } from '../../core/locks/json.ts';
-import { proxyUrlForServer, type EnvironmentVariables } from '../proxy.ts';
+import { proxyUrlFor, type EnvironmentVariables } from '../proxy.ts';
 import {
   kubeconfigEntryName,
   type ClusterEntry,
@@ -102,7 +102,7 @@ function chooseContext(
   files: readonly Kubeconfig[],
   source: KubeconfigSource,
   environment: EnvironmentVariables,
-): KubectlCompatibleConfig {
+): KubectlConfig {
   const current = files.map(({ content }) => asText(content['current-context']));
   const name = source.context ?? current.find((each) => each !== '');
   const where = files.map(({ file }) => `\`${file}\``).join(', ');
@@ -127,12 +127,12 @@ function chooseContext(
   // Credentials go over plain HTTP only if the cluster sets `insecure-skip-tls-verify`. kubectl never sends them that way.
   const isSafe = url.protocol === 'https:' || cluster['insecure-skip-tls-verify'] === true;
   const ownProxy = asText(cluster['proxy-url']);
-  const proxy = ownProxy === '' ? proxyUrlForServer(url, environment) : ownProxy;
+  const proxy = ownProxy === '' ? proxyUrlFor(url, environment) : ownProxy;
   checkProxy(
     proxy,
     ownProxy === '' ? 'the environment has the proxy' : `the cluster \`${clusterName}\` has the proxy-url`,
   );
-  return new KubectlCompatibleConfig({
+  return new KubectlConfig({
     name,
     context,
     cluster: { ...cluster, server, 'proxy-url': proxy ?? undefined },

@@ -10,16 +10,11 @@ import { decodeJwt } from 'jose/jwt/decode';
 import { systemClock } from '../../runtime/clock.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import { parseJson, stringFieldsOf } from '../../core/locks/json.ts';
-import {
-  readStoredOidcSettings,
-  storeTokens,
-  type KubeconfigUserLocation,
-  type OidcTokens,
-} from './stored-login.ts';
+import { readOidcSettings, storeTokens, type UserLocation, type OidcTokens } from './stored-login.ts';
 import type { OidcSettings } from './kubeconfig-fields.ts';
 
 export interface OidcLogin {
-  readonly place: KubeconfigUserLocation;
+  readonly place: UserLocation;
   /** As they were when the kubeconfig was loaded. */
   readonly settings: OidcSettings;
   /** The CA and the proxy for a request to the provider. */
@@ -51,7 +46,7 @@ const clock = systemClock();
 const tokens = new Map<string, Promise<string>>();
 
 /** @throws Error with one sentence for the user */
-export async function getOrRefreshIdToken(login: OidcLogin): Promise<string> {
+export async function getIdToken(login: OidcLogin): Promise<string> {
   const key = JSON.stringify(login.place);
   const cached = tokens.get(key);
   const token = cached === undefined ? login.settings['id-token'] : await cached;
@@ -77,7 +72,7 @@ function isFresh(token: string): boolean {
 
 async function refresh({ place, routeTo }: OidcLogin): Promise<string> {
   // Read the file again, because kubectl may have used up the refresh token since it was loaded.
-  const settings = readStoredOidcSettings(place);
+  const settings = readOidcSettings(place);
   if (isFresh(settings['id-token'])) return settings['id-token'];
   for (const key of ['refresh-token', 'idp-issuer-url', 'client-id'] as const)
     if (settings[key] === '')

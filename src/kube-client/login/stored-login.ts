@@ -12,7 +12,7 @@ import {
   type OidcSettings,
 } from './kubeconfig-fields.ts';
 
-export interface KubeconfigUserLocation {
+export interface UserLocation {
   /** The first kubeconfig file that defines the user. */
   readonly file: string;
   readonly user: string;
@@ -30,7 +30,7 @@ const lockPauseMs = 50;
  *
  * @throws Error if refreshed tokens could not be written to the file
  */
-export function readStoredOidcSettings(place: KubeconfigUserLocation): OidcSettings {
+export function readOidcSettings(place: UserLocation): OidcSettings {
   try {
     accessSync(place.file, constants.W_OK);
     const { document, settings } = open(place);
@@ -41,7 +41,7 @@ export function readStoredOidcSettings(place: KubeconfigUserLocation): OidcSetti
 }
 
 /** Like kubectl, overwrites the file in place, which keeps symlinks and permissions. YAML comments are kept too. @throws Error */
-export async function storeTokens(place: KubeconfigUserLocation, tokens: OidcTokens): Promise<void> {
+export async function storeTokens(place: UserLocation, tokens: OidcTokens): Promise<void> {
   const unlock = await lock(place.file);
   try {
     const { document, settings, isJson } = open(place);
@@ -56,7 +56,7 @@ export async function storeTokens(place: KubeconfigUserLocation, tokens: OidcTok
   }
 }
 
-function open({ file, user }: KubeconfigUserLocation): {
+function open({ file, user }: UserLocation): {
   document: Document;
   settings: YAMLMap;
   isJson: boolean;
@@ -72,7 +72,7 @@ function open({ file, user }: KubeconfigUserLocation): {
   return { document, settings, isJson };
 }
 
-function unstorable({ file }: KubeconfigUserLocation, cause: unknown): string {
+function unstorable({ file }: UserLocation, cause: unknown): string {
   return `a new token cannot be stored in \`${file}\` (${systemErrorCodeOf(cause) ?? messageOf(cause)})`;
 }
 

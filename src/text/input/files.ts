@@ -34,7 +34,7 @@ export async function* streamLogAsUtf8(
   }
 }
 
-export function displayNameOfInputFile(path: string): string {
+export function inputFileName(path: string): string {
   return path === '-' ? 'standard input' : path;
 }
 
@@ -43,7 +43,7 @@ export function unreadableFileError(
   error: unknown,
   code: 'UsageInvalid' | 'StorageFailed' = 'UsageInvalid',
 ): LockwardenError {
-  const name = path === '-' ? displayNameOfInputFile(path) : `\`${path}\``;
+  const name = path === '-' ? inputFileName(path) : `\`${path}\``;
   return new LockwardenError(code, `${name} cannot be read: ${whyFileIsUnreadable(error)}`, { cause: error });
 }
 

@@ -27,6 +27,6 @@ function leadsToFolder(link: string): boolean {
 }
 
 /** The files that `kubectl apply -f FOLDER` reads. */
-export function hasYamlOrJsonExtension(path: string): boolean {
+export function isManifestPath(path: string): boolean {
   return /\.(?:ya?ml|json)$/i.test(path);
 }

@@ -3,7 +3,7 @@
  * wrapper such as `{"items": […]}`. A streaming JSON parser would stop at the first error, whereas this splitter gives up only the damaged
  * record, and continues with the next line.
  */
-import { LineOrObjectByteBuffer, type LogLineOrJsonObject } from './piece.ts';
+import { PieceBuffer, type LogPiece } from './piece.ts';
 
 /** The keys under which log APIs and their tools put the array of records. */
 const listKeys: ReadonlySet<string> = new Set([
@@ -23,8 +23,8 @@ const space = 0x20;
 const lineEnd = Buffer.from('\n');
 
 export class JsonSplitter {
-  readonly #emit: (piece: LogLineOrJsonObject) => void;
-  readonly #piece: LineOrObjectByteBuffer;
+  readonly #emit: (piece: LogPiece) => void;
+  readonly #piece: PieceBuffer;
   /** `text` is in a line whose remainder is not a JSON object, and `wrapper` in the fields of a wrapper that follow its array. */
   #place: 'between' | 'record' | 'text' | 'wrapper' = 'between';
   /** The brackets that are still open in the current record. */
@@ -40,9 +40,9 @@ export class JsonSplitter {
   #isAtLineEnd = false;
   #spansLines = false;
 
-  constructor(bytesMax: number, emit: (piece: LogLineOrJsonObject) => void) {
+  constructor(bytesMax: number, emit: (piece: LogPiece) => void) {
     this.#emit = emit;
-    this.#piece = new LineOrObjectByteBuffer(bytesMax);
+    this.#piece = new PieceBuffer(bytesMax);
   }
 
   /** If the line cannot continue the current record, that was truncated, and is emitted as it is. */

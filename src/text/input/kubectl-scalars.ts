@@ -15,7 +15,7 @@ const words: ReadonlyMap<string, boolean | number | null> = new Map<string, bool
   ]),
 ]);
 
-export function parseYamlScalarLikeKubectl(text: string): string | boolean | number | null {
+export function parseKubectlScalar(text: string): string | boolean | number | null {
   const word = words.get(text);
   if (word !== undefined) return word;
   if (!/^[-+.\d]/.test(text)) return text;

@@ -1,21 +1,21 @@
 /** Splits a log into pieces: lines, or JSON objects that span several lines or share one. Memory use is bounded for any input. */
 import { JsonSplitter } from './json-splitter.ts';
-import { LineOrObjectByteBuffer, type LogLineOrJsonObject } from './piece.ts';
+import { PieceBuffer, type LogPiece } from './piece.ts';
 
-export type { LogLineOrJsonObject };
+export type { LogPiece };
 
 /**
  * LIMIT: a longer piece is skipped. An audit event holds the request object and the stored object, each at most 10 MiB. Real events are
  * much smaller, and the API server's own limit (`--audit-log-truncate-max-event-size`) is 10 MiB if it is set.
  */
-export const logLineOrObjectBytesMax = 20 * 2 ** 20;
+export const pieceBytesMax = 20 * 2 ** 20;
 
 /** Yields a batch for each chunk. Yielding pieces singly would dominate the run time if most are skipped. */
-export async function* splitLogIntoLinesOrObjects(
+export async function* splitLog(
   chunks: AsyncIterable<Buffer>,
-  bytesMax = logLineOrObjectBytesMax,
-): AsyncGenerator<readonly LogLineOrJsonObject[], void, void> {
-  const pieces: LogLineOrJsonObject[] = [];
+  bytesMax = pieceBytesMax,
+): AsyncGenerator<readonly LogPiece[], void, void> {
+  const pieces: LogPiece[] = [];
   const lines = new LineSplitter(bytesMax, (piece) => pieces.push(piece));
   for await (const chunk of chunks) {
     lines.push(chunk);
@@ -32,15 +32,15 @@ const wholeLineMax = 2 ** 20;
 
 /** Only JSON that spans several lines or is very long goes through the slower `JsonSplitter`. */
 class LineSplitter {
-  readonly #emit: (piece: LogLineOrJsonObject) => void;
-  readonly #line: LineOrObjectByteBuffer;
+  readonly #emit: (piece: LogPiece) => void;
+  readonly #line: PieceBuffer;
   readonly #json: JsonSplitter;
   /** `unknown` until the line has ended, or has become too long to buffer. */
   #kind: 'unknown' | 'json' | 'text' = 'unknown';
 
-  constructor(bytesMax: number, emit: (piece: LogLineOrJsonObject) => void) {
+  constructor(bytesMax: number, emit: (piece: LogPiece) => void) {
     this.#emit = emit;
-    this.#line = new LineOrObjectByteBuffer(bytesMax);
+    this.#line = new PieceBuffer(bytesMax);
     this.#json = new JsonSplitter(bytesMax, emit);
   }
 

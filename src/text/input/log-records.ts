@@ -13,14 +13,14 @@ interface JsonLogRecord {
 }
 
 /** `torn` if the text has only truncated JSON, and `none` if it has no matching record. */
-type JsonRecordSearchResult = readonly JsonLogRecord[] | 'torn' | 'none';
+type RecordSearch = readonly JsonLogRecord[] | 'torn' | 'none';
 
 /** `onSkipped` gets the text around embedded objects, which may be the remainder of a damaged record. */
-export function findJsonRecordsInText(
+export function findJsonRecords(
   text: string,
   isRecord: (value: JsonObject) => boolean,
   onSkipped?: (text: string) => void,
-): JsonRecordSearchResult {
+): RecordSearch {
   return searchText(text, { isRecord, onSkipped, writtenAt: '', depth: depthMax });
 }
 
@@ -38,7 +38,7 @@ interface Search {
 
 const time = /\b\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[+-]\d\d:?\d\d)/;
 
-function searchText(coloured: string, search: Search): JsonRecordSearchResult {
+function searchText(coloured: string, search: Search): RecordSearch {
   const text = coloured.includes('\u001b') ? stripVTControlCharacters(coloured) : coloured;
   const whole = parseLeniently(text);
   if (whole !== undefined) return searchValue(whole, search);
@@ -109,7 +109,7 @@ function parseEmbedded(text: string): unknown {
   return quotes === '""' ? text.replaceAll('""', '"') : parseLeniently(`"${text}"`);
 }
 
-function searchValue(value: unknown, search: Search): JsonRecordSearchResult {
+function searchValue(value: unknown, search: Search): RecordSearch {
   if (typeof value === 'string') return value.includes('{') ? searchText(value, search) : 'none';
   if (typeof value !== 'object' || value === null || search.depth === 0) return 'none';
   if (isObject(value) && search.isRecord(value)) return [{ value, writtenAt: search.writtenAt }];

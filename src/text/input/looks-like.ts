@@ -59,7 +59,7 @@ const textMax = 4_096;
 export const emptyInputMessage = 'it is empty; check how it was saved';
 
 /** Tracks whether an input file has any log record of the expected kind, and otherwise guesses what the file is. */
-export class WrongFileFormatDetector {
+export class WrongFormatDetector {
   readonly #expected: ExpectedLogKind;
   #hasRecords = false;
   #hasLongLines = false;
@@ -100,7 +100,7 @@ export class WrongFileFormatDetector {
 const emptyList = /\bitems"?\s*:\s*\[\]/;
 
 /** For files in which no policy was found. @throws LockwardenError `UsageInvalid` */
-export function throwUnlessExportOfNoPolicies(files: readonly SourceFile[]): void {
+export function requireEmptyExport(files: readonly SourceFile[]): void {
   if (files.some(({ text }) => emptyList.test(text))) return;
   const names = files.map(({ name }) => `\`${name}\``).join(', ');
   const format = formatOf(files[0]?.text.slice(0, textMax) ?? '');

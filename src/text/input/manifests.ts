@@ -1,12 +1,6 @@
 /** Reads the Kubernetes objects in YAML and JSON files in the same way as kubectl. */
-import { describeFirstLookalikeSpace } from './odd-spaces.ts';
-import {
-  readYaml,
-  type YamlErrorAtPosition,
-  type YamlFieldPath,
-  type LineAndColumn,
-  type YamlDocument,
-} from './yaml.ts';
+import { describeOddSpace } from './odd-spaces.ts';
+import { readYaml, type YamlFault, type FieldPath, type LineAndColumn, type YamlDocument } from './yaml.ts';
 import { asText, isObject, stringFieldsOf, asUnchecked } from '../../core/locks/json.ts';
 
 export interface SourceFile {
@@ -17,7 +11,7 @@ export interface SourceFile {
 export interface Manifest {
   readonly file: string;
   readonly value: Readonly<Record<string, unknown>>;
-  readonly placeOf: (path: YamlFieldPath) => LineAndColumn;
+  readonly placeOf: (path: FieldPath) => LineAndColumn;
 }
 
 type ListFields = Record<'apiVersion' | 'kind' | 'items', unknown>;
@@ -25,13 +19,13 @@ type ListFields = Record<'apiVersion' | 'kind' | 'items', unknown>;
 /** Each List is replaced by its items. */
 export function readManifests(
   file: SourceFile,
-): { manifests: Manifest[] } | { faults: readonly YamlErrorAtPosition[] } {
+): { manifests: Manifest[] } | { faults: readonly YamlFault[] } {
   const yaml = readYaml(file.text, 'kubectl');
   if ('faults' in yaml) return yaml;
   const manifests = yaml.documents.flatMap((document) => objectsOf(file.name, document));
   const faults = manifests.filter(isMisspelledNamespace).map(({ value, placeOf }) => ({
     ...placeOf(['kind']),
-    message: `there is no kind ${quoteValueForMessage(asUnchecked<ListFields>(value).kind)}; did you mean \`Namespace\`?`,
+    message: `there is no kind ${quoteValue(asUnchecked<ListFields>(value).kind)}; did you mean \`Namespace\`?`,
   }));
   return faults.length > 0 ? { faults } : { manifests };
 }
@@ -62,7 +56,7 @@ function objectsOf(file: string, { value, placeOf }: YamlDocument): readonly Man
 }
 
 /** Undefined if the path does not exist. */
-export function valueAtFieldPath(value: unknown, path: YamlFieldPath): unknown {
+export function valueAtFieldPath(value: unknown, path: FieldPath): unknown {
   let current = value;
   for (const key of path)
     current = typeof current === 'object' && current !== null ? Reflect.get(current, key) : undefined;
@@ -73,9 +67,9 @@ export function valueAtFieldPath(value: unknown, path: YamlFieldPath): unknown {
 const quotedLength = 64;
 
 /** Also truncates the value, and points out a Unicode space that looks like an ordinary one. */
-export function quoteValueForMessage(value: unknown): string {
+export function quoteValue(value: unknown): string {
   const text = typeof value === 'string' ? value : JSON.stringify(value ?? null);
-  const space = describeFirstLookalikeSpace(text);
+  const space = describeOddSpace(text);
   const shown = `\`${text.length > quotedLength ? `${text.slice(0, quotedLength)}…` : text}\``;
   return space === null ? shown : `${shown} with ${space}`;
 }

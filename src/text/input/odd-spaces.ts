@@ -10,7 +10,7 @@ const oddSpace = /[\u00a0\u2000-\u200b\u202f\u205f\u3000]/;
 const lineStart = /^([\s\u200b-]*)(?:[a-z][\w./-]*:[\s\u200b])?/;
 
 /** Such as "a no-break space (U+00A0)". Null if there is none. */
-export function describeFirstLookalikeSpace(text: string): string | null {
+export function describeOddSpace(text: string): string | null {
   const found = oddSpace.exec(text)?.[0];
   if (found === undefined) return null;
   const code = found.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0');
@@ -21,7 +21,7 @@ export function describeFirstLookalikeSpace(text: string): string | null {
  * Finds indentation with tabs, and odd spaces. The parser takes those for letters, and then reports a misleading error or silently reads
  * another structure.
  */
-export function findYamlWhitespaceErrors(
+export function findSpaceErrors(
   text: string,
   documents: readonly Document[],
 ): [offset: number, message: string][] {
@@ -38,7 +38,7 @@ export function findYamlWhitespaceErrors(
     if (odd !== undefined)
       faults.push([
         index + odd.index,
-        `this is ${describeFirstLookalikeSpace(odd[0]) ?? ''}; replace it with an ordinary space`,
+        `this is ${describeOddSpace(odd[0]) ?? ''}; replace it with an ordinary space`,
       ]);
     else if (tab !== -1 && roles[index + tab] === role.none)
       faults.push([index + tab, 'this line is indented with a tab; YAML needs spaces']);

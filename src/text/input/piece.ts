@@ -1,11 +1,10 @@
 /** A piece is the unit in which logs are parsed: a line without its ending, or a JSON object. */
 
 /** `complete` is false if the input broke off before the piece's end. */
-export type LogLineOrJsonObject =
-  { readonly bytes: Buffer; readonly complete: boolean } | { readonly tooLong: true };
+export type LogPiece = { readonly bytes: Buffer; readonly complete: boolean } | { readonly tooLong: true };
 
 /** Collects one piece at a time, and discards its bytes if they exceed `bytesMax`. */
-export class LineOrObjectByteBuffer {
+export class PieceBuffer {
   /** Includes the discarded bytes. */
   length = 0;
   readonly #bytesMax: number;
@@ -21,7 +20,7 @@ export class LineOrObjectByteBuffer {
     else if (bytes.length > 0) this.#parts.push(bytes);
   }
 
-  take(complete: boolean): LogLineOrJsonObject {
+  take(complete: boolean): LogPiece {
     const isTooLong = this.length > this.#bytesMax;
     const bytes = this.takeBytes();
     return isTooLong ? { tooLong: true } : { bytes, complete };

@@ -2,7 +2,7 @@
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 
 /** Null unless the value is a finite number or a decimal string such as "15". */
-export function parseNumberOrNumericText(value: unknown): number | null {
+export function parseLooseNumber(value: unknown): number | null {
   const number = typeof value === 'string' && /^-?\d+(?:\.\d+)?$/.test(value) ? Number(value) : value;
   return typeof number === 'number' && Number.isFinite(number) ? number : null;
 }
@@ -21,7 +21,7 @@ const yearFirst =
 const american = /^(\d\d?)\/(\d\d?)\/(\d{4}),? (\d\d?)(:\d\d:\d\d(?:\.\d+)?)\s([AP])M$/;
 
 /** Takes a date with a time, or a Unix time in seconds, milliseconds, microseconds or nanoseconds. Null for anything else. */
-export function parseTimestampInAnyFormat(value: unknown): NormalizedTimestamp | null {
+export function parseLooseTimestamp(value: unknown): NormalizedTimestamp | null {
   if (typeof value !== 'string' && typeof value !== 'number') return null;
   const text = String(value).trim();
   if (microTime.test(text)) return parseTimestampMs(text) === null ? null : { text, isAssumed: false };

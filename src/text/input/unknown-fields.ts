@@ -1,10 +1,10 @@
 /** Finds the fields of a parsed file that its JSON Schema does not define, which are usually typos. */
 import type { JsonSchema } from './json-schema.ts';
 import { didYouMean } from './nearest.ts';
-import type { YamlFieldPath, ErrorAtFieldPath } from './yaml.ts';
+import type { FieldPath, FieldFault } from './yaml.ts';
 
 interface UnknownField {
-  readonly path: YamlFieldPath;
+  readonly path: FieldPath;
   /** The unused names that the schema allows there, for a "did you mean" hint. */
   readonly free: readonly string[];
 }
@@ -13,7 +13,7 @@ interface UnknownField {
 export function* unknownFields(
   value: unknown,
   schema: JsonSchema,
-  path: YamlFieldPath = [],
+  path: FieldPath = [],
 ): Generator<UnknownField> {
   if (Array.isArray(value)) {
     const { items } = schema;
@@ -47,7 +47,7 @@ function propertiesOf(schema: JsonSchema): Readonly<Record<string, JsonSchema>> 
   return forms.length === 0 ? undefined : (Object.assign({}, ...forms) as Record<string, JsonSchema>);
 }
 
-export function unknownFieldErrors(value: unknown, schema: JsonSchema): readonly ErrorAtFieldPath[] {
+export function unknownFieldErrors(value: unknown, schema: JsonSchema): readonly FieldFault[] {
   return Array.from(unknownFields(value, schema), ({ path, free }) => {
     const field = String(path.at(-1));
     return { path, message: `the field \`${field}\` is not known${didYouMean(field, free)}` };

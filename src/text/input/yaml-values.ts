@@ -1,7 +1,7 @@
 /** Converts a YAML syntax tree to values in one pass. The `yaml` library would search the document again for every alias. */
 import { isAlias, isMap, isScalar, isSeq, type Alias, type Node, type Scalar, type YAMLMap } from 'yaml';
 import { isObject } from '../../core/locks/json.ts';
-import { parseYamlScalarLikeKubectl } from './kubectl-scalars.ts';
+import { parseKubectlScalar } from './kubectl-scalars.ts';
 
 /** How unquoted scalars such as `yes`, and the merge key `<<`, are read. */
 export type YamlDialect = 'kubectl' | 'yaml-1.2';
@@ -17,7 +17,7 @@ interface Anchored {
   result: { readonly value: unknown; readonly size: number } | null;
 }
 
-export class YamlToValueConverter {
+export class YamlConverter {
   /** So that errors can be located through aliases. */
   readonly targets = new Map<Alias, Node>();
   readonly #dialect: YamlDialect;
@@ -55,7 +55,7 @@ export class YamlToValueConverter {
   #scalarOf({ value, source = '', type, tag }: Scalar): unknown {
     this.#size += Math.floor(source.length / charactersPerValue);
     return this.#dialect === 'kubectl' && type === 'PLAIN' && tag === undefined
-      ? parseYamlScalarLikeKubectl(source)
+      ? parseKubectlScalar(source)
       : value;
   }
 

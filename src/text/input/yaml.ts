@@ -2,8 +2,8 @@
 import { isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseAllDocuments } from 'yaml';
 import type { Document } from 'yaml';
 import { messageOf } from '../../runtime/errors.ts';
-import { findYamlWhitespaceErrors } from './odd-spaces.ts';
-import { YamlToValueConverter, type YamlDialect } from './yaml-values.ts';
+import { findSpaceErrors } from './odd-spaces.ts';
+import { YamlConverter, type YamlDialect } from './yaml-values.ts';
 
 /** Both start at 1. */
 export interface LineAndColumn {
@@ -12,26 +12,26 @@ export interface LineAndColumn {
 }
 
 /** The message begins in lower case, because it is printed after the position. */
-export interface YamlErrorAtPosition extends LineAndColumn {
+export interface YamlFault extends LineAndColumn {
   readonly message: string;
 }
 
-export type YamlFieldPath = readonly PropertyKey[];
+export type FieldPath = readonly PropertyKey[];
 
 /** The message begins in lower case too. */
-export interface ErrorAtFieldPath {
-  readonly path: YamlFieldPath;
+export interface FieldFault {
+  readonly path: FieldPath;
   readonly message: string;
 }
 
 export interface YamlDocument {
   readonly value: unknown;
   /** The position of a key or list item. For a missing field, that of the nearest existing parent. */
-  readonly placeOf: (path: YamlFieldPath) => LineAndColumn;
+  readonly placeOf: (path: FieldPath) => LineAndColumn;
 }
 
 /** LIMIT: many errors in a file usually have one cause, and the first few show it. */
-export const reportedYamlErrorsMax = 20;
+export const yamlFaultsMax = 20;
 
 /** The library's check for duplicate keys takes minutes for a megabyte of keys. They are detected later. */
 const options = { prettyErrors: false, uniqueKeys: false, schema: 'core', merge: false } as const;
@@ -40,17 +40,17 @@ const options = { prettyErrors: false, uniqueKeys: false, schema: 'core', merge:
 export function readYaml(
   text: string,
   dialect: YamlDialect = 'yaml-1.2',
-): { readonly documents: readonly YamlDocument[] } | { readonly faults: readonly YamlErrorAtPosition[] } {
+): { readonly documents: readonly YamlDocument[] } | { readonly faults: readonly YamlFault[] } {
   const lines = new LineCounter();
   lines.lineStarts = [0, ...Array.from(text.matchAll(/\n/g), ({ index }) => index + 1)];
-  const faults: YamlErrorAtPosition[] = [];
+  const faults: YamlFault[] = [];
   const documents: YamlDocument[] = [];
-  const values = new YamlToValueConverter(dialect);
+  const values = new YamlConverter(dialect);
   try {
     for (const { start, part } of partsOf(text)) {
       const place = (offset: number): LineAndColumn => placeAt(lines, start + offset);
       const parsed: readonly Document[] = parseAllDocuments(part, options);
-      const spaces = findYamlWhitespaceErrors(part, parsed);
+      const spaces = findSpaceErrors(part, parsed);
       for (const [offset, message] of spaces) faults.push({ ...place(offset), message });
       // After invalid whitespace, the parser's own errors only mislead.
       if (spaces.length > 0) continue;
@@ -66,7 +66,7 @@ export function readYaml(
   } catch (error) {
     faults.push({ line: 1, column: 1, message: firstLineUncapitalised(messageOf(error)) });
   }
-  return faults.length > 0 ? { faults: faults.slice(0, reportedYamlErrorsMax) } : { documents };
+  return faults.length > 0 ? { faults: faults.slice(0, yamlFaultsMax) } : { documents };
 }
 
 /** Splits concatenated JSON documents, as `jq` and `kubectl` write them. Any other text is a single part. */
@@ -79,7 +79,7 @@ function partsOf(text: string): readonly { readonly start: number; readonly part
   return starts.map((start, index) => ({ start, part: text.slice(start, starts[index + 1]) }));
 }
 
-function offsetAt(document: Document, path: YamlFieldPath, { targets }: YamlToValueConverter): number {
+function offsetAt(document: Document, path: FieldPath, { targets }: YamlConverter): number {
   let node: unknown = document.contents;
   let offset = offsetOf(node);
   for (const step of path) {

@@ -1,19 +1,19 @@
 /** Formats the values that the commands' tables show in their cells: holders, durations and clock offsets. */
-import { formatDurationInSeconds } from '../../core/message.ts';
+import { formatSeconds } from '../../core/message.ts';
 import { hostInIdentity } from '../../core/pod-names.ts';
 import type { Interval } from '../../core/time.ts';
 
 /** LIMIT: the maximum width of a column. */
-export const tableCellLengthMax = 60;
+export const cellLengthMax = 60;
 export const emptyCell = '-';
 
 /** Of `HOST_UUID`, the host says more than the UUID. */
-export function shortenHolderIdentity(holder: string): string {
+export function shortenHolder(holder: string): string {
   return hostInIdentity(holder) ?? holder;
 }
 
 export function durationCell(ms: number | null): string {
-  return ms === null ? emptyCell : formatDurationInSeconds(ms).replace(' ', '');
+  return ms === null ? emptyCell : formatSeconds(ms).replace(' ', '');
 }
 
 /** LIMIT: an offset this small could be latency. */

@@ -3,16 +3,16 @@
  * terminal, and parsers still get the same data.
  */
 import { Document, visit } from 'yaml';
-import { parseYamlScalarLikeKubectl } from '../input/kubectl-scalars.ts';
+import { parseKubectlScalar } from '../input/kubectl-scalars.ts';
 
 export type DataFormat = 'json' | 'yaml';
 
-export function formatAsJsonOrYaml(data: unknown, format: DataFormat): string {
+export function formatData(data: unknown, format: DataFormat): string {
   return format === 'json' ? `${json(data, 2)}\n` : formatAsYaml(data);
 }
 
 /** One item of streamed output, as with `--watch`. */
-export function formatJsonOrYamlStreamItem(data: unknown, format: DataFormat): string {
+export function formatStreamItem(data: unknown, format: DataFormat): string {
   return format === 'json' ? `${json(data)}\n` : `---\n${formatAsYaml(data)}`;
 }
 
@@ -31,9 +31,7 @@ function json(data: unknown, indent = 0): string {
  */
 function needsQuotes(text: string): boolean {
   return (
-    text.search(unreadable) >= 0 ||
-    parseYamlScalarLikeKubectl(text) !== text ||
-    /^<<$|^\s|\t|^0b[-+]/.test(text)
+    text.search(unreadable) >= 0 || parseKubectlScalar(text) !== text || /^<<$|^\s|\t|^0b[-+]/.test(text)
   );
 }
 

@@ -55,7 +55,7 @@ export function showProgress(stream: ProgressStream): ProgressPrinter {
 export type ProgressOptions = Partial<Pick<ProgressPrinter, 'progress' | 'intervalMs'>>;
 
 /** Shows `line` at the start, again with the elapsed time every `intervalMs`, and finally with the total. */
-export async function runShowingElapsedTime<T>(
+export async function withElapsedTime<T>(
   line: string,
   { progress, intervalMs = logIntervalMs }: ProgressOptions,
   work: () => Promise<T>,

@@ -1,11 +1,11 @@
 /** The text table of all commands, with aligned columns that fit the terminal. */
 import { printable } from './text.ts';
-import { createTextStyler, type TextStyler, type TerminalTextStyle } from './terminal.ts';
+import { createTextStyler, type TextStyler, type TextStyle } from './terminal.ts';
 
 export type Column<Row> = readonly [
   title: string,
   text: (row: Row) => string,
-  style?: (row: Row) => TerminalTextStyle | null,
+  style?: (row: Row) => TextStyle | null,
 ];
 
 export interface TableOptions {
@@ -28,7 +28,7 @@ interface Fit {
 
 interface Cell {
   readonly text: string;
-  readonly style: TerminalTextStyle | null;
+  readonly style: TextStyle | null;
 }
 
 /** LIMIT: a wider column would push the next one off the screen. */

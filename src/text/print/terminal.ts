@@ -18,18 +18,18 @@ export function supportsColour(
 /** LIMIT: a pipe or a log is mostly read in a window that is at least so wide. */
 const usualWidth = 100;
 
-export function terminalWidthOrDefault({ columns = 0 }: Pick<TextOutputStream, 'columns'>): number {
+export function terminalWidth({ columns = 0 }: Pick<TextOutputStream, 'columns'>): number {
   return columns > 0 ? columns : usualWidth;
 }
 
 /** Infinity for a pipe or a file: for tables that people search with grep, whose cells must stay whole. */
 export function terminalWidthOrInfinity(stream: Pick<TextOutputStream, 'columns'>): number {
-  return stream.columns === undefined ? Infinity : terminalWidthOrDefault(stream);
+  return stream.columns === undefined ? Infinity : terminalWidth(stream);
 }
 
-export type TerminalTextStyle = 'green' | 'yellow' | 'red' | 'gray' | 'bold' | 'dim';
+export type TextStyle = 'green' | 'yellow' | 'red' | 'gray' | 'bold' | 'dim';
 
-export type TextStyler = (style: TerminalTextStyle, text: string) => string;
+export type TextStyler = (style: TextStyle, text: string) => string;
 
 export function createTextStyler(colour: boolean): TextStyler {
   return (style, text) => (colour ? styleText(style, text, { validateStream: false }) : text);

@@ -24,7 +24,7 @@ export function printableLines(text: string): string {
  * GitHub's `::` at the start of a line, and `##[` and `##vso[` anywhere.
  * SOURCE: https://github.com/actions/runner/blob/main/src/Runner.Common/ActionCommand.cs
  */
-export function escapeCiWorkflowCommands(line: string): string {
+export function escapeCiCommands(line: string): string {
   return line.replace(/^(\s*):(?=:)/, '$1\\u{3a}').replaceAll(/(?<=#)#(?=(?:vso)?\[)/g, '\\u{23}');
 }
 

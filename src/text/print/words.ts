@@ -9,7 +9,7 @@ export function countWithNoun(count: number, one: string, many = `${one}s`): str
 }
 
 /** `a`, `a and b`, `a, b and c`. */
-export function joinAsEnglishList(items: readonly string[], conjunction: 'and' | 'or' = 'and'): string {
+export function joinWords(items: readonly string[], conjunction: 'and' | 'or' = 'and'): string {
   const last = items.at(-1) ?? '';
   return items.length < 2 ? last : `${items.slice(0, -1).join(', ')} ${conjunction} ${last}`;
 }

@@ -2,9 +2,9 @@
 import { KubeError } from '../../kube-client/errors.ts';
 import type { MonotonicClock } from '../../runtime/ports.ts';
 import { retryOnConflict } from '../../kube-client/retry-on-conflict.ts';
-import { canaryTakeoverIdentities } from '../../core/canary.ts';
-import type { CanaryTakeoverResult, CanaryLeaseClient, CanaryLeaseWithServerTime } from './canary-lease.ts';
-import type { CanaryLeaseTheftAttempt } from './canary-path.ts';
+import { canaryIdentities } from '../../core/canary.ts';
+import type { CanaryTakeoverResult, CanaryLeaseClient, CanaryReading } from './canary-lease.ts';
+import type { CanaryAttempt } from './canary-path.ts';
 
 interface Options {
   readonly config: { readonly canaryFailsOpen: boolean };
@@ -27,14 +27,14 @@ const renewalGapMs = 5_000;
 
 export class CachedCanaryLease {
   readonly #options: Options;
-  #known: (CanaryLeaseWithServerTime & { readonly at: number }) | null = null;
+  #known: (CanaryReading & { readonly at: number }) | null = null;
   #renewedAt = -Infinity;
 
   constructor(options: Options) {
     this.#options = options;
   }
 
-  attempt(options: AttemptOptions): CanaryLeaseTheftAttempt {
+  attempt(options: AttemptOptions): CanaryAttempt {
     return (lease, signal) => {
       const once = () =>
         this.#attempt(lease, options, signal).catch((error: unknown) => {
@@ -52,9 +52,7 @@ export class CachedCanaryLease {
   ): Promise<CanaryTakeoverResult> {
     const { config, clock } = this.#options;
     const reading = this.#remembered() ?? this.#remember(await lease.ensureLive(signal));
-    const thief = asksSuspension
-      ? canaryTakeoverIdentities.unlessSuspended
-      : canaryTakeoverIdentities.routine;
+    const thief = asksSuspension ? canaryIdentities.unlessSuspended : canaryIdentities.routine;
     const attempted = await lease.trySteal(reading, thief, signal);
     const { outcome } = attempted;
     if (outcome === 'proven') return { ...attempted, isUnsuspended: asksSuspension };
@@ -63,7 +61,7 @@ export class CachedCanaryLease {
       // The theft passed without the webhook's warning. lockwarden may just have been suspended, or a proxy may drop warnings. An identity
       // that the webhook rejects outright works in both cases.
       return failure === outcome
-        ? lease.trySteal(reading, canaryTakeoverIdentities.refused, signal)
+        ? lease.trySteal(reading, canaryIdentities.refused, signal)
         : { ...attempted, outcome: failure };
     }
     if (
@@ -76,15 +74,15 @@ export class CachedCanaryLease {
     // whether it has expired. A renewal removes the contradiction.
     const renewed = await lease.renew(await lease.ensureLive(signal), signal);
     this.#renewedAt = clock.monotonicMs();
-    return lease.trySteal(this.#remember(renewed), canaryTakeoverIdentities.routine, signal);
+    return lease.trySteal(this.#remember(renewed), canaryIdentities.routine, signal);
   }
 
-  #remember(reading: CanaryLeaseWithServerTime): CanaryLeaseWithServerTime {
+  #remember(reading: CanaryReading): CanaryReading {
     this.#known = { ...reading, at: this.#options.clock.monotonicMs() };
     return reading;
   }
 
-  #remembered(): CanaryLeaseWithServerTime | null {
+  #remembered(): CanaryReading | null {
     if (this.#known === null) return null;
     const { lease, serverMs, at } = this.#known;
     const ageMs = Math.floor(this.#options.clock.monotonicMs() - at);

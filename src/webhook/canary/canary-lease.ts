@@ -2,15 +2,15 @@
  * The canary: a Lease that lockwarden tries to steal in dry runs, to prove that the API server calls the webhook. Its managedFields show it
  * live, so even a replica that has just started must reject the theft. Any replica renews it, by compare-and-swap.
  */
-import { canaryLeaseName, canaryLeasePolicySettings, canaryTakeoverIdentities } from '../../core/canary.ts';
-import { expiryOf, isLeaseWithDurationAndTime } from '../../core/expiry.ts';
-import { managedFieldsEntriesMax } from '../../core/lock.ts';
-import { renewTimeManagedFieldsTime } from '../../core/stamps.ts';
+import { canaryLeaseName, canarySettings, canaryIdentities } from '../../core/canary.ts';
+import { expiryOf, isTimed } from '../../core/expiry.ts';
+import { stampsMax } from '../../core/lock.ts';
+import { renewTimeStampOf } from '../../core/stamps.ts';
 import { oneSecondIntervalFrom } from '../../core/time.ts';
 import type { KubeClient, KubeResponse } from '../../kube-client/client.ts';
 import { KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
 import type { Lease } from '../../kube-client/objects.ts';
-import type { ObjectApiLocation } from '../../kube-client/paths.ts';
+import type { ObjectLocation } from '../../kube-client/paths.ts';
 import {
   create,
   sendObjectRequest,
@@ -21,23 +21,19 @@ import {
 import { configMaps, leases } from '../../kube-client/resources.ts';
 import { readLock } from '../../core/locks/registry.ts';
 import { formatMicroTime } from '../../core/locks/recorded-time.ts';
-import {
-  heartbeatRenewTimeInRejection,
-  withCachedHeartbeatQuery,
-  type CachedHeartbeatRenewTime,
-} from '../heartbeat/frozen-view.ts';
+import { quotedHeartbeatOf, withHeartbeatQuestion, type SeenHeartbeat } from '../heartbeat/frozen-view.ts';
 import {
   webhookCallFailureOf,
-  canaryFailureOfApiError,
-  canaryFailureOfAllowedTakeover,
+  canaryFailureOf,
+  failureOfAllowedTheft,
   hasWouldRejectWarning,
-  provesWebhookIsNotWorking,
-  isExpectedCanaryRejection,
+  isWebhookFault,
+  isCanaryRejection,
   type CanaryCheckFailure,
 } from './canary-outcome.ts';
 
 /** `serverMs` is the response's `Date` header, which is rounded down to whole seconds. */
-export interface CanaryLeaseWithServerTime {
+export interface CanaryReading {
   readonly lease: Lease;
   readonly serverMs: number;
 }
@@ -61,7 +57,7 @@ const fieldManager = 'lockwarden';
 /** Methods throw a KubeError; concurrent writers cause `conflict`, `already-exists` or `not-found`. */
 export class CanaryLeaseClient {
   readonly #client: KubeClient;
-  readonly #place: ObjectApiLocation<Lease>;
+  readonly #place: ObjectLocation<Lease>;
   readonly #timeoutMs: number;
 
   constructor(client: KubeClient, namespace: string, timeoutMs = timeoutMsDefault) {
@@ -71,13 +67,13 @@ export class CanaryLeaseClient {
   }
 
   /** Writes the canary if it is missing, has another holder, or is past half of its duration. */
-  async ensureLive(signal: AbortSignal): Promise<CanaryLeaseWithServerTime> {
+  async ensureLive(signal: AbortSignal): Promise<CanaryReading> {
     const found = await this.#send({ method: 'GET', signal }).then(readingOf, nullOnErrorKind('not-found'));
     if (found === null) return this.#create(signal);
     return isProvablyLive(found) ? found : this.renew(found, signal);
   }
 
-  async renew(found: CanaryLeaseWithServerTime, signal: AbortSignal): Promise<CanaryLeaseWithServerTime> {
+  async renew(found: CanaryReading, signal: AbortSignal): Promise<CanaryReading> {
     const body = { ...found.lease, spec: specOf(canaryLeaseName, found.serverMs) };
     const renewed = readingOf(await this.#send({ method: 'PUT', body, signal }));
     if (isStamped(renewed)) return renewed;
@@ -87,7 +83,7 @@ export class CanaryLeaseClient {
   }
 
   /** Null if the canary is not live, or cannot be read. */
-  async readLive(signal?: AbortSignal): Promise<CanaryLeaseWithServerTime | null> {
+  async readLive(signal?: AbortSignal): Promise<CanaryReading | null> {
     const found = await this.#send({ method: 'GET', signal })
       .then(readingOf)
       .catch(() => null);
@@ -102,18 +98,18 @@ export class CanaryLeaseClient {
     const found = await this.readLive();
     if (found === null) return null;
     try {
-      const { outcome, warnings } = await this.trySteal(found, canaryTakeoverIdentities.refused, signal);
+      const { outcome, warnings } = await this.trySteal(found, canaryIdentities.refused, signal);
       onWarnings?.(warnings);
       return outcome === 'proven' ? outcome : await this.withCause(outcome, signal);
     } catch (error) {
       if (error instanceof KubeError) onWarnings?.(error.warnings);
-      return canaryFailureOfApiError(error);
+      return canaryFailureOf(error);
     }
   }
 
   /** A dry run. Throws if the response does not show whether the webhook was called. */
   async trySteal(
-    { lease, serverMs }: CanaryLeaseWithServerTime,
+    { lease, serverMs }: CanaryReading,
     thief: string,
     signal: AbortSignal,
   ): Promise<CanaryTakeoverResult> {
@@ -122,7 +118,7 @@ export class CanaryLeaseClient {
     try {
       const { warnings, dateMs } = await this.#send({ method: 'PUT', body, query, signal });
       return {
-        outcome: hasWouldRejectWarning(warnings) ? 'proven' : canaryFailureOfAllowedTakeover(warnings),
+        outcome: hasWouldRejectWarning(warnings) ? 'proven' : failureOfAllowedTheft(warnings),
         dateMs,
         warnings,
       };
@@ -131,10 +127,8 @@ export class CanaryLeaseClient {
       // Two errors are proofs too: earlier releases reject the theft instead of warning, and another webhook may reject what lockwarden
       // allowed with its warning.
       const outcome =
-        isExpectedCanaryRejection(error) || hasWouldRejectWarning(error.warnings)
-          ? 'proven'
-          : canaryFailureOfApiError(error);
-      if (outcome !== 'proven' && !provesWebhookIsNotWorking(outcome)) throw error;
+        isCanaryRejection(error) || hasWouldRejectWarning(error.warnings) ? 'proven' : canaryFailureOf(error);
+      if (outcome !== 'proven' && !isWebhookFault(outcome)) throw error;
       return { outcome, dateMs: null, warnings: error.warnings };
     }
   }
@@ -143,19 +137,16 @@ export class CanaryLeaseClient {
    * The heartbeat's renew time as the stand-in sees it in this API server's cache, quoted in its rejection of a special dry run. Null if
    * the API server skipped the stand-in, and undefined if the response shows neither.
    */
-  async seenHeartbeat(
-    reading: CanaryLeaseWithServerTime,
-    signal: AbortSignal,
-  ): Promise<CachedHeartbeatRenewTime | undefined> {
-    const question = { ...reading, lease: withCachedHeartbeatQuery(reading.lease) };
+  async seenHeartbeat(reading: CanaryReading, signal: AbortSignal): Promise<SeenHeartbeat | undefined> {
+    const question = { ...reading, lease: withHeartbeatQuestion(reading.lease) };
     try {
       // Admission policies run before webhooks, and the stand-in always rejects this question. So if the webhook answers, the stand-in was
       // skipped.
-      const { outcome } = await this.trySteal(question, canaryTakeoverIdentities.routine, signal);
+      const { outcome } = await this.trySteal(question, canaryIdentities.routine, signal);
       return outcome === 'proven' ? null : undefined;
     } catch (error) {
       if (!(error instanceof KubeError)) throw error;
-      return heartbeatRenewTimeInRejection(error.message) ?? undefined;
+      return quotedHeartbeatOf(error.message) ?? undefined;
     }
   }
 
@@ -174,7 +165,7 @@ export class CanaryLeaseClient {
     );
   }
 
-  async #create(signal: AbortSignal): Promise<CanaryLeaseWithServerTime> {
+  async #create(signal: AbortSignal): Promise<CanaryReading> {
     // The renew time must come from the API server's clock.
     const now = dateOf(
       await this.#client.request({ method: 'GET', path: '/version', timeoutMs: this.#timeoutMs, signal }),
@@ -188,7 +179,7 @@ export class CanaryLeaseClient {
     return readingOf(await this.#send({ method: 'POST', body, signal }));
   }
 
-  async #delete({ lease }: CanaryLeaseWithServerTime, signal: AbortSignal): Promise<void> {
+  async #delete({ lease }: CanaryReading, signal: AbortSignal): Promise<void> {
     const { uid = '', resourceVersion = '' } = lease.metadata ?? {};
     const body = { preconditions: { uid, resourceVersion } };
     await remove(this.#client, this.#place, { body, timeoutMs: this.#timeoutMs, signal });
@@ -201,14 +192,14 @@ export class CanaryLeaseClient {
 }
 
 /** Whether managedFields prove to any replica that at least half of the lease is left. */
-function isProvablyLive({ lease, serverMs }: CanaryLeaseWithServerTime): boolean {
+function isProvablyLive({ lease, serverMs }: CanaryReading): boolean {
   const state = readLock('Lease', lease);
   const now = oneSecondIntervalFrom(serverMs);
-  const expiry = expiryOf(state, null, now, canaryLeasePolicySettings.toleranceMs);
+  const expiry = expiryOf(state, null, now, canarySettings.toleranceMs);
   return (
     isStamped({ lease }) &&
     !state.terminating &&
-    isLeaseWithDurationAndTime(expiry) &&
+    isTimed(expiry) &&
     expiry.verdict === 'live' &&
     expiry.holder === canaryLeaseName &&
     expiry.leaseDurationMs === leaseDurationMs &&
@@ -216,9 +207,9 @@ function isProvablyLive({ lease, serverMs }: CanaryLeaseWithServerTime): boolean
   );
 }
 
-function isStamped({ lease }: Pick<CanaryLeaseWithServerTime, 'lease'>): boolean {
+function isStamped({ lease }: Pick<CanaryReading, 'lease'>): boolean {
   const { stamps } = readLock('Lease', lease);
-  return renewTimeManagedFieldsTime(stamps) !== null && stamps.count <= managedFieldsEntriesMax;
+  return renewTimeStampOf(stamps) !== null && stamps.count <= stampsMax;
 }
 
 function specOf(holderIdentity: string, serverMs: number): NonNullable<Lease['spec']> {
@@ -227,7 +218,7 @@ function specOf(holderIdentity: string, serverMs: number): NonNullable<Lease['sp
   return { holderIdentity, leaseDurationSeconds, acquireTime: now, renewTime: now, leaseTransitions: 0 };
 }
 
-function readingOf(answer: ObjectResponse<Lease>): CanaryLeaseWithServerTime {
+function readingOf(answer: ObjectResponse<Lease>): CanaryReading {
   return { lease: answer.object, serverMs: dateOf(answer) };
 }
 

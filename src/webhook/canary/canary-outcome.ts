@@ -5,13 +5,10 @@
  * https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/util/proxy/proxy.go (ResolveEndpoint) and from Go's package net.
  */
 import { KubeError } from '../../kube-client/errors.ts';
-import {
-  canaryLeaseWebhookName,
-  callFailureCauseWebhookName,
-} from '../registration/webhook-configuration.ts';
-import { canaryWouldRejectWarning } from '../../core/canary.ts';
+import { canaryWebhookName, causeWebhookName } from '../registration/webhook-configuration.ts';
+import { canaryWarning } from '../../core/canary.ts';
 
-export const canaryFailureAdviceByCause = {
+export const canaryRemedies = {
   allowed:
     'the API server let the attempt pass without asking lockwarden; look at the ValidatingWebhookConfiguration `lockwarden`, and repeat the command that installed lockwarden where it is missing',
   untrusted:
@@ -33,16 +30,13 @@ export const canaryFailureAdviceByCause = {
 } as const;
 
 /** An unknown cause, which a newer release has stored, gets a generic text. */
-export function canaryFailureAdviceFor(cause: string): string {
-  return (
-    Object.entries(canaryFailureAdviceByCause).find(([known]) => known === cause)?.[1] ??
-    canaryFailureAdviceByCause.callFailed
-  );
+export function canaryRemedyFor(cause: string): string {
+  return Object.entries(canaryRemedies).find(([known]) => known === cause)?.[1] ?? canaryRemedies.callFailed;
 }
 
 /** Why an attempt did not prove that the webhook is called. `detail` is the API server's message. */
 export interface CanaryCheckFailure {
-  readonly cause: keyof typeof canaryFailureAdviceByCause;
+  readonly cause: keyof typeof canaryRemedies;
   readonly detail: string;
   /** Set if the API server itself is in trouble: its `Retry-After`, and whether it did not answer at all. */
   readonly retryAfterMs?: number;
@@ -53,7 +47,7 @@ export interface CanaryCheckFailure {
  * The canary's two webhooks. The patterns match only the first quoted name in a message, because later ones may be part of arbitrary text
  * from another webhook or policy.
  */
-const [entry, causeEntry] = [canaryLeaseWebhookName, callFailureCauseWebhookName].map((name) =>
+const [entry, causeEntry] = [canaryWebhookName, causeWebhookName].map((name) =>
   name.replaceAll('.', String.raw`\.`),
 ) as [string, string];
 const rejectedByCanary = new RegExp(`^[^"]*admission webhook "${entry}" denied the request: `, 'u');
@@ -74,24 +68,24 @@ const callFailures: readonly (readonly [RegExp, CanaryCheckFailure['cause']])[] 
 /** The API server itself is in trouble. These say nothing about lockwarden's permissions or namespace. */
 const unreachableKinds = ['unreachable', 'timeout', 'throttled', 'server-error', 'too-large', 'malformed'];
 
-export function isExpectedCanaryRejection(error: unknown): boolean {
+export function isCanaryRejection(error: unknown): boolean {
   return (
     error instanceof KubeError && rejectedByCanary.test(error.message) && error.message.includes(expectedRule)
   );
 }
 
 export function hasWouldRejectWarning(warnings: readonly string[]): boolean {
-  return warnings.includes(canaryWouldRejectWarning);
+  return warnings.includes(canaryWarning);
 }
 
-export function canaryFailureOfAllowedTakeover(warnings: readonly string[]): CanaryCheckFailure {
+export function failureOfAllowedTheft(warnings: readonly string[]): CanaryCheckFailure {
   const detail = warnings.find((each) => each.startsWith('lockwarden'));
   if (detail !== undefined) return { cause: 'judgedWrongly', detail };
   return { cause: 'allowed', detail: 'the attempt passed without a word' };
 }
 
 /** Rethrows anything that is not a KubeError. */
-export function canaryFailureOfApiError(error: unknown): CanaryCheckFailure {
+export function canaryFailureOf(error: unknown): CanaryCheckFailure {
   if (!(error instanceof KubeError)) throw error;
   const { kind, message: detail } = error;
   if (rejectedByCanary.test(detail)) return { cause: 'judgedWrongly', detail };
@@ -103,10 +97,10 @@ export function canaryFailureOfApiError(error: unknown): CanaryCheckFailure {
 /** Null unless the error says that calling lockwarden's webhook failed. */
 export function webhookCallFailureOf(error: unknown): CanaryCheckFailure | null {
   if (!(error instanceof KubeError)) throw error;
-  return canaryNotCalled.test(error.message) ? canaryFailureOfApiError(error) : null;
+  return canaryNotCalled.test(error.message) ? canaryFailureOf(error) : null;
 }
 
 /** If the attempt could not even be made, the webhook may still work. */
-export function provesWebhookIsNotWorking({ cause }: CanaryCheckFailure): boolean {
+export function isWebhookFault({ cause }: CanaryCheckFailure): boolean {
   return cause !== 'unreachable' && cause !== 'notPossible';
 }

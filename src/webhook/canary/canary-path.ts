@@ -4,33 +4,29 @@
  */
 import type { KubeClient } from '../../kube-client/client.ts';
 import { KubeError } from '../../kube-client/errors.ts';
-import { readApiServerAddressAndTime } from '../../kube-client/greeting.ts';
+import { readGreeting } from '../../kube-client/greeting.ts';
 import type { MonotonicClock } from '../../runtime/ports.ts';
-import { serverClockOffsetBounds, type ServerTimeSample } from '../../kube-client/server-time.ts';
+import { clockOffsetBounds, type ServerTimeSample } from '../../kube-client/server-time.ts';
 import { get } from '../../kube-client/requests.ts';
 import { leases } from '../../kube-client/resources.ts';
 import { parseVersion, type ResourceVersion } from '../../core/resource-version.ts';
 import { builtInDefaults } from '../../core/settings.ts';
 import type { Interval, MonotonicMs } from '../../core/time.ts';
 import type { ReplicaTaskFailure } from '../replica/tasks.ts';
-import type { CachedHeartbeatRenewTime } from '../heartbeat/frozen-view.ts';
-import {
-  CanaryLeaseClient,
-  type CanaryTakeoverResult,
-  type CanaryLeaseWithServerTime,
-} from './canary-lease.ts';
-import { canaryFailureOfApiError, provesWebhookIsNotWorking } from './canary-outcome.ts';
-import { replicaFailuresInWarnings } from '../replica/stored-failures.ts';
+import type { SeenHeartbeat } from '../heartbeat/frozen-view.ts';
+import { CanaryLeaseClient, type CanaryTakeoverResult, type CanaryReading } from './canary-lease.ts';
+import { canaryFailureOf, isWebhookFault } from './canary-outcome.ts';
+import { failuresInWarnings } from '../replica/stored-failures.ts';
 
 /**
  * LIMIT: failures in a row before an API server is blamed. One lost call, say to a replica that has just died, must not wake the stand-in.
  */
-export const failedProbesToBlameApiServer = 2;
+export const failuresToBlame = 2;
 /**
  * LIMIT: one API server is blamed only after this many calls in a row have worked through another, because a hanging replica fails calls
  * from all. By chance, so many calls miss it once in 65,000 times with two replicas, and once in 650 with three.
  */
-export const passedProbesToRuleOutHangingReplica = 16;
+export const proofsToBlameOther = 16;
 
 /**
  * LIMIT: this exceeds the API server's own waits: two seconds for the webhook and, since Kubernetes 1.38, three for its watch cache. Timing
@@ -42,10 +38,7 @@ const timeoutMs = 5_000;
 const nameValidMs = 120_000;
 
 /** @throws KubeError */
-export type CanaryLeaseTheftAttempt = (
-  lease: CanaryLeaseClient,
-  signal: AbortSignal,
-) => Promise<CanaryTakeoverResult>;
+export type CanaryAttempt = (lease: CanaryLeaseClient, signal: AbortSignal) => Promise<CanaryTakeoverResult>;
 
 export interface CanaryProbeResult extends Pick<CanaryTakeoverResult, 'isUnsuspended'> {
   /** `met`: the API server was only asked for its name and time. */
@@ -70,7 +63,7 @@ interface Options {
 }
 
 /** Takes one request at a time. No method throws a KubeError. */
-export class ApiServerProbeConnection {
+export class ProbeConnection {
   readonly #client: KubeClient;
   readonly #options: Options;
   #greeted: { readonly name: string; readonly at: number; readonly opened: number | undefined } | null = null;
@@ -90,10 +83,7 @@ export class ApiServerProbeConnection {
    *
    * @param likelyName assumed on a new connection if the attempt succeeds, which saves the second request
    */
-  async probe(
-    attempt: CanaryLeaseTheftAttempt,
-    likelyName: string | null = null,
-  ): Promise<CanaryProbeResult> {
+  async probe(attempt: CanaryAttempt, likelyName: string | null = null): Promise<CanaryProbeResult> {
     const { clock, namespace, signal } = this.#options;
     const sentAt = clock.monotonicMs();
     const lease = new CanaryLeaseClient(this.#client, namespace, timeoutMs);
@@ -112,7 +102,7 @@ export class ApiServerProbeConnection {
       ...this.#result(outcome, sentAt, date),
       name,
       isUnsuspended,
-      failures: replicaFailuresInWarnings(warnings),
+      failures: failuresInWarnings(warnings),
     };
   }
 
@@ -127,7 +117,7 @@ export class ApiServerProbeConnection {
   }
 
   /** The heartbeat's renew time as this server's admission policies see it. Undefined if the server does not answer. */
-  seenHeartbeat(canary: CanaryLeaseWithServerTime): Promise<CachedHeartbeatRenewTime | undefined> {
+  seenHeartbeat(canary: CanaryReading): Promise<SeenHeartbeat | undefined> {
     const { namespace, signal } = this.#options;
     return new CanaryLeaseClient(this.#client, namespace, timeoutMs).seenHeartbeat(canary, signal);
   }
@@ -142,11 +132,9 @@ export class ApiServerProbeConnection {
   }
 
   async #greet(): Promise<ServerTimeSample | null> {
-    const greeting = await readApiServerAddressAndTime(
-      this.#client,
-      this.#options.clock,
-      this.#options.signal,
-    ).catch(unanswered);
+    const greeting = await readGreeting(this.#client, this.#options.clock, this.#options.signal).catch(
+      unanswered,
+    );
     if (greeting !== null)
       this.#greeted = { name: greeting.name, at: greeting.sentAt, opened: this.#client.opened?.() };
     return greeting;
@@ -164,7 +152,7 @@ export class ApiServerProbeConnection {
       address,
       name,
       date,
-      offsetMs: date && serverClockOffsetBounds(date),
+      offsetMs: date && clockOffsetBounds(date),
       sentAt,
       at: clock.monotonicMs(),
     };
@@ -172,15 +160,15 @@ export class ApiServerProbeConnection {
 }
 
 /** An old time reveals a stale informer cache. Servers that do not answer are left out. */
-export async function fetchHeartbeatsSeenByApiServers(
+export async function fetchSeenHeartbeats(
   client: KubeClient,
   addresses: readonly Options['address'][],
   options: Omit<Options, 'address'>,
-): Promise<readonly CachedHeartbeatRenewTime[]> {
+): Promise<readonly SeenHeartbeat[]> {
   const reading = await new CanaryLeaseClient(client, options.namespace).readLive(options.signal);
   if (reading === null) return [];
   const answers = addresses.map(async (address) => {
-    const connection = new ApiServerProbeConnection(client, { ...options, address });
+    const connection = new ProbeConnection(client, { ...options, address });
     try {
       return await connection.seenHeartbeat(reading);
     } finally {
@@ -196,7 +184,7 @@ function unanswered(error: unknown): null {
 }
 
 function failedAttempt(error: unknown): CanaryTakeoverResult {
-  const failure = canaryFailureOfApiError(error);
+  const failure = canaryFailureOf(error);
   const isInTrouble =
     error instanceof KubeError && ['throttled', 'server-error', 'timeout'].includes(error.kind);
   const trouble = isInTrouble && { retryAfterMs: error.retryAfterMs, isStalled: error.kind === 'timeout' };
@@ -205,9 +193,7 @@ function failedAttempt(error: unknown): CanaryTakeoverResult {
 
 /** A wrong decision is no failed call, because it shows that a replica was called. */
 export function isFailedWebhookCall(outcome: CanaryProbeResult['outcome']): boolean {
-  return (
-    typeof outcome === 'object' && provesWebhookIsNotWorking(outcome) && outcome.cause !== 'judgedWrongly'
-  );
+  return typeof outcome === 'object' && isWebhookFault(outcome) && outcome.cause !== 'judgedWrongly';
 }
 
 /** Bounds on the skew between API servers. Null unless it certainly exceeds the default tolerance. */

@@ -1,30 +1,28 @@
 /**
  * What a replica's probes show: which API servers call the webhook, whether their clocks differ, and whether its Lease watch lags. Pure.
  */
-import type { ApiServerHealthReport } from '../heartbeat/server-report.ts';
+import type { ApiServerReport } from '../heartbeat/server-report.ts';
 import { clockSkewOf } from './canary-path.ts';
 import {
-  isApiServerSuspectedOfFailing,
+  isSuspectedServer,
   probeRoundIntervalMs,
   probeLoopIntervalMs,
-  apiServersReachingWebhook,
+  provenServers,
   type ProbedApiServer,
-  type ApiServerProbeState,
+  type ProbeState,
 } from './probe-state.ts';
 
 /** LIMIT: a proof that lasts four rounds survives one late and one lost probe, as the heartbeat does. */
-export const successfulProbeValidityMs = 4 * probeRoundIntervalMs;
+export const proofValidMs = 4 * probeRoundIntervalMs;
 /** LIMIT: a direct read may show a write shortly before the watch does, so the watch gets two ticks of the probe loop. */
 const graceMs = 1.9 * probeLoopIntervalMs;
 /** LIMIT: time enough to reconnect a lagging watch to another API server before it is reported. */
 const staleMs = 6_000;
 
-export const apiServerAddressOrName = ({
-  address,
-  name,
-}: Pick<ProbedApiServer, 'address' | 'name'>): string => address ?? name ?? '';
+export const addressOrNameOf = ({ address, name }: Pick<ProbedApiServer, 'address' | 'name'>): string =>
+  address ?? name ?? '';
 
-export function summarizeApiServerProbes(view: ApiServerProbeState): ApiServerHealthReport {
+export function summarizeProbes(view: ProbeState): ApiServerReport {
   const { servers, listed, spread, at } = view;
   // Servers of the same name count as one, unless they were reached at different addresses.
   const groups = [...Map.groupBy(servers, ({ name }) => name).values()].flatMap((group) => {
@@ -32,39 +30,38 @@ export function summarizeApiServerProbes(view: ApiServerProbeState): ApiServerHe
     return direct.length > 1 ? direct.map((each) => [each]) : [group];
   });
   const isProven = (group: readonly ProbedApiServer[]): boolean =>
-    group.some((each) => at - each.provenAt < successfulProbeValidityMs) &&
-    group.every((each) => each.blamed === null);
+    group.some((each) => at - each.provenAt < proofValidMs) && group.every((each) => each.blamed === null);
   return {
     count: Math.max(listed.length, groups.length),
     proven: groups.filter(isProven).length,
     uncalled: servers.flatMap((each) =>
-      each.blamed === null ? [] : { name: apiServerAddressOrName(each), cause: each.blamed },
+      each.blamed === null ? [] : { name: addressOrNameOf(each), cause: each.blamed },
     ),
     clockSkewMs: spread?.skewMs ?? null,
-    isViewStale: isLeaseWatchBehindEtcd(view, staleMs),
+    isViewStale: isLeaseWatchBehind(view, staleMs),
   };
 }
 
 /** Whether a direct read has shown a version that the watch has still not delivered after `forMs`. */
-export function isLeaseWatchBehindEtcd({ awaited, at }: ApiServerProbeState, forMs = graceMs): boolean {
+export function isLeaseWatchBehind({ awaited, at }: ProbeState, forMs = graceMs): boolean {
   return awaited !== null && at - awaited.since >= forMs;
 }
 
 /** The `Date` headers disagree, and further probes must show whether all clocks have jumped, or only one. */
-export function hasUnconfirmedClockSkew({ servers, spread, at }: ApiServerProbeState): boolean {
+export function hasUnconfirmedSkew({ servers, spread, at }: ProbeState): boolean {
   const recent = servers.filter(({ answeredAt }) => at - answeredAt < 2 * probeRoundIntervalMs);
   return spread === null && clockSkewOf(recent.map(({ offsetMs }) => offsetMs)) !== null;
 }
 
 /** Calls fail through one API server and work through another, and further probes must confirm the cause. */
-export const hasUnconfirmedApiServerFailure = (view: ApiServerProbeState): boolean =>
-  view.servers.some(isApiServerSuspectedOfFailing) && apiServersReachingWebhook(view).length > 0;
+export const hasUnconfirmedFailure = (view: ProbeState): boolean =>
+  view.servers.some(isSuspectedServer) && provenServers(view).length > 0;
 
 /**
  * A name that all share does not tell which server a connection has reached. Null if the names differ, or if any server was reached at its
  * own address.
  */
-export function nameSharedByAllApiServers({ servers }: ApiServerProbeState): string | null {
+export function sharedServerName({ servers }: ProbeState): string | null {
   const name = servers[0]?.name ?? null;
   return servers.every((each) => each.name === name && each.address === null) ? name : null;
 }

@@ -20,7 +20,7 @@ export function watchApiServerEndpoints(
 }
 
 /** As `IP:PORT`. A single address is omitted, because it leads where the Service does. */
-export function apiServerAddressesInEndpoints(listed: Endpoints | null): readonly string[] {
+export function apiServerAddressesOf(listed: Endpoints | null): readonly string[] {
   const addresses = (listed?.subsets ?? []).flatMap((subset) => {
     const port = subset.ports?.[0]?.port;
     if (port === undefined) return [];

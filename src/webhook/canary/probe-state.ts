@@ -8,19 +8,16 @@ import type { ResourceVersion } from '../../core/resource-version.ts';
 import { enclosingInterval, intersect, type Interval } from '../../core/time.ts';
 import type { CanaryCheckFailure } from './canary-outcome.ts';
 import {
-  failedProbesToBlameApiServer,
+  failuresToBlame,
   isFailedWebhookCall,
-  passedProbesToRuleOutHangingReplica,
+  proofsToBlameOther,
   clockSkewOf,
   type CanaryProbeResult,
 } from './canary-path.ts';
 import { trackedApiServersMax } from './listed-servers.ts';
 
 /** The response to a probe, or to a request for the server's name and time. */
-export interface ApiServerProbeResponse extends Pick<
-  CanaryProbeResult,
-  'address' | 'name' | 'offsetMs' | 'outcome'
-> {
+export interface ProbeResponse extends Pick<CanaryProbeResult, 'address' | 'name' | 'offsetMs' | 'outcome'> {
   readonly kind: 'answer';
   readonly connection: number;
   readonly sentAt: number;
@@ -29,7 +26,7 @@ export interface ApiServerProbeResponse extends Pick<
 
 /** `shown` and `stored` are the resourceVersion of a Lease that lockwarden renews: in the watch, and in etcd. */
 export type ProbeStateEvent =
-  | ApiServerProbeResponse
+  | ProbeResponse
   | {
       readonly kind: 'tick';
       readonly at: number;
@@ -38,7 +35,7 @@ export type ProbeStateEvent =
     }
   | { readonly kind: 'read'; readonly at: number; readonly stored: ResourceVersion };
 
-export interface ProbedApiServer extends Pick<ApiServerProbeResponse, 'address' | 'name' | 'outcome'> {
+export interface ProbedApiServer extends Pick<ProbeResponse, 'address' | 'name' | 'outcome'> {
   /** Null if the connection now leads to a different server. */
   readonly connection: number | null;
   readonly offsetMs: Interval;
@@ -58,18 +55,18 @@ export interface ProbedApiServer extends Pick<ApiServerProbeResponse, 'address' 
   readonly blamed: CanaryCheckFailure['cause'] | null;
 }
 
-export interface ApiServerProbeState {
+export interface ProbeState {
   readonly at: number;
   readonly listed: readonly string[];
   readonly servers: readonly ProbedApiServer[];
   /** The latest response that shows whether the webhook works at all. Failures of only one API server are skipped. */
-  readonly latest: ApiServerProbeResponse | null;
+  readonly latest: ProbeResponse | null;
   readonly provenAt: number;
   /** The range of all clock offsets, and bounds on the largest difference. Null while that is within the tolerance. */
   readonly spread: { readonly offsetMs: Interval; readonly skewMs: Interval } | null;
   readonly shown: { readonly version: ResourceVersion; readonly since: number };
   /** A version that a direct read has returned but the watch has not delivered. Null if the watch is current. */
-  readonly awaited: ApiServerProbeState['shown'] | null;
+  readonly awaited: ProbeState['shown'] | null;
 }
 
 /**
@@ -86,7 +83,7 @@ const forgetMs = 12 * probeRoundIntervalMs;
 /** LIMIT: NTP slews a clock by 500 ppm at most. */
 const driftMax = 0.0005;
 
-export const initialApiServerProbeState: ApiServerProbeState = {
+export const initialProbeState: ProbeState = {
   at: 0,
   listed: [],
   servers: [],
@@ -97,10 +94,7 @@ export const initialApiServerProbeState: ApiServerProbeState = {
   awaited: null,
 };
 
-export function nextApiServerProbeState(
-  before: ApiServerProbeState,
-  sample: ProbeStateEvent,
-): ApiServerProbeState {
+export function nextProbeState(before: ProbeState, sample: ProbeStateEvent): ProbeState {
   const { at } = sample;
   const view = { ...before, at };
   if (sample.kind === 'answer') return withSpread(afterAnswer(view, sample));
@@ -122,24 +116,24 @@ export function nextApiServerProbeState(
   });
 }
 
-export const isApiServerSuspectedOfFailing = ({ failures, blamed, connection }: ProbedApiServer): boolean =>
+export const isSuspectedServer = ({ failures, blamed, connection }: ProbedApiServer): boolean =>
   failures > 0 && blamed === null && connection !== null;
 
-export function apiServersReachingWebhook({ servers, at }: ApiServerProbeState): readonly ProbedApiServer[] {
+export function provenServers({ servers, at }: ProbeState): readonly ProbedApiServer[] {
   return servers.filter(
     ({ outcome, provenAt }) =>
       outcome === 'proven' && at - provenAt < probeRoundIntervalMs + probeLoopIntervalMs,
   );
 }
 
-function afterAnswer(view: ApiServerProbeState, answer: ApiServerProbeResponse): ApiServerProbeState {
+function afterAnswer(view: ProbeState, answer: ProbeResponse): ProbeState {
   const { connection, address, name, outcome, sentAt } = answer;
-  const others = apiServersReachingWebhook(view).filter((each) => each.connection !== connection);
+  const others = provenServers(view).filter((each) => each.connection !== connection);
   const known = view.servers.find(
     (each) => each.connection === connection && (name === null || address !== null || each.name === name),
   );
   const server = afterOutcome(afterClock(known, answer), answer, others);
-  const raisesSuspicion = server?.failures === 1 && !view.servers.some(isApiServerSuspectedOfFailing);
+  const raisesSuspicion = server?.failures === 1 && !view.servers.some(isSuspectedServer);
   const servers = view.servers
     .map((each) =>
       each.connection === connection
@@ -161,10 +155,7 @@ function afterAnswer(view: ApiServerProbeState, answer: ApiServerProbeResponse):
   };
 }
 
-function afterClock(
-  known: ProbedApiServer | undefined,
-  answer: ApiServerProbeResponse,
-): ProbedApiServer | undefined {
+function afterClock(known: ProbedApiServer | undefined, answer: ProbeResponse): ProbedApiServer | undefined {
   const { connection, address, name, offsetMs, outcome, at } = answer;
   if (offsetMs === null || name === null) return known;
   const untried = { provenAt: -Infinity, proofs: 0, workingSince: Infinity, failures: 0, blamed: null };
@@ -184,7 +175,7 @@ function narrowed(server: ProbedApiServer, sample: Interval, at: number): Probed
 
 function afterOutcome(
   server: ProbedApiServer | undefined,
-  { outcome, sentAt, at }: ApiServerProbeResponse,
+  { outcome, sentAt, at }: ProbeResponse,
   others: readonly ProbedApiServer[],
 ): ProbedApiServer | undefined {
   if (server === undefined || outcome === 'met') return server;
@@ -195,11 +186,8 @@ function afterOutcome(
   if (!isFailedWebhookCall(outcome)) return { ...server, outcome };
   const failures = server.failures + 1;
   // The other server's successes must have begun before this probe was sent. Later ones may only show that a general outage has ended.
-  const othersWork = others.some(
-    (each) => each.proofs >= passedProbesToRuleOutHangingReplica && each.workingSince < sentAt,
-  );
-  const blamed =
-    server.blamed !== null || (failures >= failedProbesToBlameApiServer && othersWork) ? outcome.cause : null;
+  const othersWork = others.some((each) => each.proofs >= proofsToBlameOther && each.workingSince < sentAt);
+  const blamed = server.blamed !== null || (failures >= failuresToBlame && othersWork) ? outcome.cause : null;
   return { ...server, outcome, proofs: 0, workingSince: Infinity, failures, blamed };
 }
 
@@ -234,7 +222,7 @@ function isTwin(kept: ProbedApiServer, other: ProbedApiServer): boolean {
   return clockSkewOf([kept.offsetMs, other.offsetMs]) === null && kept.failures > 0 === other.failures > 0;
 }
 
-function withSpread(view: ApiServerProbeState): ApiServerProbeState {
+function withSpread(view: ProbeState): ProbeState {
   // Responses from before the latest clock jump can confirm a skew, but not establish one: all clocks may have jumped together.
   const lastStepAt = Math.max(...view.servers.map(({ offsetSince }) => offsetSince));
   const validFrom = view.spread === null ? lastStepAt + probeLoopIntervalMs / 2 : -Infinity;

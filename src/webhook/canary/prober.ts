@@ -6,40 +6,40 @@ import { KubeError } from '../../kube-client/errors.ts';
 import type { Endpoints } from '../../kube-client/objects.ts';
 import { Loop } from '../../runtime/loop.ts';
 import type { SingleObjectWatch } from '../../kube-client/single-object-watch.ts';
-import { deliberateReconnectErrorReason } from '../../kube-client/watch.ts';
+import { reconnectReason } from '../../kube-client/watch.ts';
 import { skipsCanaryWhileSuspended } from '../registration/webhook-configuration.ts';
-import type { HeartbeatLeaseRenewer } from '../heartbeat/heartbeat.ts';
+import type { HeartbeatRenewer } from '../heartbeat/heartbeat.ts';
 import { heartbeatLeaseName } from '../heartbeat/heartbeat-record.ts';
-import { worseApiServerReportOf, type ApiServerHealthReport } from '../heartbeat/server-report.ts';
-import { provesWebhookIsNotWorking } from './canary-outcome.ts';
+import { worseServerReport, type ApiServerReport } from '../heartbeat/server-report.ts';
+import { isWebhookFault } from './canary-outcome.ts';
 import {
-  ApiServerProbeConnection,
+  ProbeConnection,
   isFailedWebhookCall,
-  passedProbesToRuleOutHangingReplica,
+  proofsToBlameOther,
   type CanaryProbeResult,
 } from './canary-path.ts';
 import { CachedCanaryLease } from './canary-kept.ts';
 import { ownElectionLeaseName } from '../replica/names.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../replica/context.ts';
-import type { WebhookConfigurationWriter } from '../replica/webhook-writer.ts';
+import type { WebhookWriter } from '../replica/webhook-writer.ts';
 import { ProbeResultReporter } from './result-reporter.ts';
 import {
-  nameSharedByAllApiServers,
-  isLeaseWatchBehindEtcd,
-  hasUnconfirmedApiServerFailure,
-  hasUnconfirmedClockSkew,
-  apiServerAddressOrName,
-  successfulProbeValidityMs,
-  summarizeApiServerProbes,
+  sharedServerName,
+  isLeaseWatchBehind,
+  hasUnconfirmedFailure,
+  hasUnconfirmedSkew,
+  addressOrNameOf,
+  proofValidMs,
+  summarizeProbes,
 } from './findings.ts';
-import { apiServerAddressesInEndpoints, watchApiServerEndpoints } from './listed-servers.ts';
+import { apiServerAddressesOf, watchApiServerEndpoints } from './listed-servers.ts';
 import {
-  initialApiServerProbeState,
-  nextApiServerProbeState,
+  initialProbeState,
+  nextProbeState,
   probeRoundIntervalMs,
   probeLoopIntervalMs,
-  apiServersReachingWebhook,
-  type ApiServerProbeResponse,
+  provenServers,
+  type ProbeResponse,
   type ProbeStateEvent,
 } from './probe-state.ts';
 
@@ -54,9 +54,9 @@ interface Options extends PickDependencies<
   | 'sync',
   'canaryFailsOpen' | 'election' | 'namespace' | 'standIn'
 > {
-  readonly webhookWriter: Pick<WebhookConfigurationWriter, 'recheck' | 'registered' | 'configuration'>;
+  readonly webhookWriter: Pick<WebhookWriter, 'recheck' | 'registered' | 'configuration'>;
   readonly heartbeat: Pick<
-    HeartbeatLeaseRenewer,
+    HeartbeatRenewer,
     'proven' | 'failed' | 'surveyed' | 'isInDoubt' | 'report'
   > | null;
 }
@@ -91,9 +91,9 @@ export class ApiServerProber {
   readonly #listed: SingleObjectWatch<Endpoints>;
   readonly #loop: Loop;
   readonly #stopping = new AbortController();
-  readonly #connections = new Map<number, ApiServerProbeConnection>();
-  readonly #busy = new Map<ApiServerProbeConnection, Promise<void>>();
-  #view = initialApiServerProbeState;
+  readonly #connections = new Map<number, ProbeConnection>();
+  readonly #busy = new Map<ProbeConnection, Promise<void>>();
+  #view = initialProbeState;
   #opened = 0;
   #ticks = 0;
   #isRegistered = false;
@@ -114,8 +114,8 @@ export class ApiServerProber {
   }
 
   /** This replica's own report or another replica's, whichever is worse. */
-  get servers(): ApiServerHealthReport | null {
-    return worseApiServerReportOf(this.#report, this.#options.heartbeat?.report ?? null);
+  get servers(): ApiServerReport | null {
+    return worseServerReport(this.#report, this.#options.heartbeat?.report ?? null);
   }
 
   get addresses(): readonly string[] {
@@ -125,10 +125,10 @@ export class ApiServerProber {
   /** True if a recent probe succeeded and no server is known to fail. Null if no recent probe was conclusive. */
   get isProven(): boolean | null {
     const outcome = this.#view.latest?.outcome;
-    if (this.servers?.uncalled.length || (typeof outcome === 'object' && provesWebhookIsNotWorking(outcome)))
+    if (this.servers?.uncalled.length || (typeof outcome === 'object' && isWebhookFault(outcome)))
       return false;
     // If this process was paused, its last probe may be very old.
-    const isRecent = this.#options.clock.monotonicMs() - this.#view.provenAt < successfulProbeValidityMs;
+    const isRecent = this.#options.clock.monotonicMs() - this.#view.provenAt < proofValidMs;
     return (outcome === 'proven' && isRecent) || null;
   }
 
@@ -151,11 +151,9 @@ export class ApiServerProber {
   }
 
   /** Null while no server is proven to call the webhook; the heartbeat then expires by itself. */
-  get #report(): ApiServerHealthReport | null {
+  get #report(): ApiServerReport | null {
     const { at, provenAt, servers } = this.#view;
-    return at - provenAt < successfulProbeValidityMs && servers.length > 0
-      ? summarizeApiServerProbes(this.#view)
-      : null;
+    return at - provenAt < proofValidMs && servers.length > 0 ? summarizeProbes(this.#view) : null;
   }
 
   #tick(): number {
@@ -165,7 +163,7 @@ export class ApiServerProber {
     const shown =
       memories.shown({ kind: 'Lease', namespace: config.namespace, name }, at)?.state.version ?? 0;
     const listedBefore = this.#view.listed;
-    this.#apply({ kind: 'tick', at, listed: apiServerAddressesInEndpoints(this.#listed.object), shown });
+    this.#apply({ kind: 'tick', at, listed: apiServerAddressesOf(this.#listed.object), shown });
     for (const [id, connection] of this.#connections)
       if (!this.#busy.has(connection) && !this.#isKept(id) && this.#connections.delete(id))
         connection.close();
@@ -175,13 +173,9 @@ export class ApiServerProber {
     const round = (this.#ticks++ * probeLoopIntervalMs) / probeRoundIntervalMs;
     // No extra probes follow throttling, a server error or a timeout, so that a struggling API server gets no more than a healthy one.
     const isInDoubt = failure === null ? heartbeat?.isInDoubt : failure.retryAfterMs === undefined;
-    if (
-      Number.isInteger(round) ||
-      hasUnconfirmedApiServerFailure(this.#view) ||
-      hasUnconfirmedClockSkew(this.#view)
-    )
+    if (Number.isInteger(round) || hasUnconfirmedFailure(this.#view) || hasUnconfirmedSkew(this.#view))
       this.#probeAll();
-    else if (isInDoubt === true && summarizeApiServerProbes(this.#view).uncalled.length === 0)
+    else if (isInDoubt === true && summarizeProbes(this.#view).uncalled.length === 0)
       this.#probe(this.#open());
     if (!this.#isRegistered) return probeLoopIntervalMs;
     this.#lookForServers(round, listedBefore);
@@ -192,8 +186,8 @@ export class ApiServerProber {
   /** A connection stays open after a failed probe, so that the next one reaches the same server. */
   #probeAll(): void {
     const { servers } = this.#view;
-    const hasOneName = nameSharedByAllApiServers(this.#view) !== null;
-    if (hasOneName || apiServersReachingWebhook(this.#view).length === 0) this.#probe(this.#open());
+    const hasOneName = sharedServerName(this.#view) !== null;
+    if (hasOneName || provenServers(this.#view).length === 0) this.#probe(this.#open());
     if (hasOneName && servers.length === 1) return;
     for (const { connection } of servers) if (connection !== null) this.#probe(connection);
   }
@@ -201,16 +195,15 @@ export class ApiServerProber {
   #lookForServers(round: number, listedBefore: readonly string[]): void {
     const view = this.#view;
     const { everyRounds, everyRoundsWithOneName } = regularSearch;
-    const isDue =
-      round % (nameSharedByAllApiServers(view) === null ? everyRounds : everyRoundsWithOneName) === 0;
+    const isDue = round % (sharedServerName(view) === null ? everyRounds : everyRoundsWithOneName) === 0;
     for (const address of view.listed.filter((each) => isDue || !listedBefore.includes(each)))
       if (!view.servers.some((each) => each.address === address)) this.#meet(this.#open(address));
     // While no known server passes its probe, more connections would only add to their load.
-    if (!Number.isInteger(round) || (round > 0 && apiServersReachingWebhook(view).length === 0)) return;
+    if (!Number.isInteger(round) || (round > 0 && provenServers(view).length === 0)) return;
     const { count = 0, clockSkewMs = null } = this.#options.heartbeat?.report ?? {};
     const isMissing =
       view.servers.some(({ connection }) => connection === null) ||
-      count > summarizeApiServerProbes(view).count ||
+      count > summarizeProbes(view).count ||
       (clockSkewMs !== null && view.spread === null);
     const { connections } =
       isMissing || round < fullSearch.firstRounds ? fullSearch : isDue ? regularSearch : { connections: 0 };
@@ -223,7 +216,7 @@ export class ApiServerProber {
    */
   #checkWatch(name: string): void {
     const { at, shown } = this.#view;
-    if (isLeaseWatchBehindEtcd(this.#view)) this.#moveWatches('the watch of Leases is behind what is stored');
+    if (isLeaseWatchBehind(this.#view)) this.#moveWatches('the watch of Leases is behind what is stored');
     if (at - Math.max(shown.since, this.#readAt - probeLoopIntervalMs / 2) < quietMs - 1) return;
     this.#readAt = at;
     this.#use(this.#open(), async (connection) => {
@@ -248,21 +241,21 @@ export class ApiServerProber {
   }
 
   /** While another server is failing, the first working one is probed without a pause, to show that the webhook is not at fault. */
-  async #probeOn(id: number, connection: ApiServerProbeConnection): Promise<void> {
+  async #probeOn(id: number, connection: ProbeConnection): Promise<void> {
     const { controls, webhookWriter } = this.#options;
-    for (let probes = 0; probes < passedProbesToRuleOutHangingReplica; probes += 1) {
+    for (let probes = 0; probes < proofsToBlameOther; probes += 1) {
       const asksSuspension =
         controls.suspension === null && skipsCanaryWhileSuspended(webhookWriter.configuration);
       const attempt = this.#canary.attempt({
         asksSuspension,
         mayRenew: this.#view.spread === null || this.isProven !== true,
       });
-      this.#take(id, await connection.probe(attempt, nameSharedByAllApiServers(this.#view)));
-      const [first] = apiServersReachingWebhook(this.#view);
+      this.#take(id, await connection.probe(attempt, sharedServerName(this.#view)));
+      const [first] = provenServers(this.#view);
       if (
-        !hasUnconfirmedApiServerFailure(this.#view) ||
+        !hasUnconfirmedFailure(this.#view) ||
         first?.connection !== id ||
-        first.proofs >= passedProbesToRuleOutHangingReplica
+        first.proofs >= proofsToBlameOther
       )
         return;
     }
@@ -273,14 +266,14 @@ export class ApiServerProber {
     const { serverTime, controls, failures, heartbeat, webhookWriter } = this.#options;
     const { outcome, offsetMs, date, sentAt, at } = probed;
     const before = this.#view.servers.find((each) => each.connection === connection)?.outcome;
-    const answer: ApiServerProbeResponse = { ...probed, kind: 'answer', connection };
+    const answer: ProbeResponse = { ...probed, kind: 'answer', connection };
     this.#apply(answer);
-    const isTimeKnown = !hasUnconfirmedClockSkew(this.#view);
+    const isTimeKnown = !hasUnconfirmedSkew(this.#view);
     if (date !== null && isTimeKnown) serverTime.sampled(date);
     if (outcome === 'met') return;
     // A watch on a hanging connection looks healthy for minutes, so probes reveal an outage sooner.
     if (date !== null) failures.worked('PolicyWatch');
-    else if (at - this.#view.provenAt > successfulProbeValidityMs)
+    else if (at - this.#view.provenAt > proofValidMs)
       failures.failed('PolicyWatch', 'no API server answers it');
     failures.overhear(probed.failures ?? []);
     heartbeat?.surveyed(this.#report);
@@ -297,11 +290,11 @@ export class ApiServerProber {
     // Each watch has its own connection, so any of them may lead to the hanging server.
     const othersWork = this.#provenSince < sentAt && this.#view.provenAt > sentAt;
     if (outcome.isStalled === true && othersWork && !(typeof before === 'object' && before.isStalled))
-      this.#moveWatches(`the API server ${apiServerAddressOrName(answer)} does not answer`);
+      this.#moveWatches(`the API server ${addressOrNameOf(answer)} does not answer`);
   }
 
   #apply(sample: ProbeStateEvent): void {
-    this.#view = nextApiServerProbeState(this.#view, sample);
+    this.#view = nextProbeState(this.#view, sample);
     this.#options.memories.setClockSpread(this.#view.spread?.offsetMs ?? null);
     this.#announcer.show(this.#view, sample.kind === 'answer' ? sample : undefined);
   }
@@ -311,15 +304,15 @@ export class ApiServerProber {
     const [{ at, servers }, last] = [this.#view, this.#lastMove];
     if (at - last.at < last.gapMs) return;
     const count = at - last.at < 2 * last.gapMs + moveGapMs.first ? last.count + 1 : 1;
-    const isQuick = isLeaseWatchBehindEtcd(this.#view) && servers.length > 1 && count <= quickMoves;
+    const isQuick = isLeaseWatchBehind(this.#view) && servers.length > 1 && count <= quickMoves;
     const gapMs = Math.min(Math.max(count > 1 ? 2 * last.gapMs : 0, moveGapMs.first), moveGapMs.max);
     this.#lastMove = { at, gapMs: isQuick ? probeRoundIntervalMs - 1 : gapMs, count };
     metrics.watch.moves.inc();
     logger.warn({ reason }, 'watches moved to new connections');
     // After a timeout, the replica distrusts its watched locks until the watch is back. So only a watch that is behind causes one.
     client.reconnect?.(
-      new KubeError(isLeaseWatchBehindEtcd(this.#view) ? 'timeout' : 'unreachable', reason, {
-        reason: deliberateReconnectErrorReason,
+      new KubeError(isLeaseWatchBehind(this.#view) ? 'timeout' : 'unreachable', reason, {
+        reason: reconnectReason,
       }),
     );
   }
@@ -327,7 +320,7 @@ export class ApiServerProber {
   #open(address: string | null = null): number {
     const { client, clock, config } = this.#options;
     const options = { clock, namespace: config.namespace, address, signal: this.#stopping.signal };
-    this.#connections.set(this.#opened, new ApiServerProbeConnection(client, options));
+    this.#connections.set(this.#opened, new ProbeConnection(client, options));
     return this.#opened++;
   }
 
@@ -336,7 +329,7 @@ export class ApiServerProber {
   }
 
   /** Does nothing if the connection is busy, because a concurrent request would open a second one, perhaps to another API server. */
-  #use(id: number, work: (connection: ApiServerProbeConnection) => Promise<void>): void {
+  #use(id: number, work: (connection: ProbeConnection) => Promise<void>): void {
     const connection = this.#connections.get(id);
     if (connection === undefined || this.#busy.has(connection)) return;
     const done = work(connection).catch((error: unknown) => this.#logDefect(error));

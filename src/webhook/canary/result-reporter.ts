@@ -1,24 +1,19 @@
 /** Reports the results of probes in the log, the metrics and `/readyz`. */
 import { monotonicMs } from '../../core/time.ts';
 import {
-  provesWebhookIsNotWorking,
-  canaryFailureAdviceByCause,
-  canaryFailureAdviceFor,
+  isWebhookFault,
+  canaryRemedies,
+  canaryRemedyFor,
   type CanaryCheckFailure,
 } from './canary-outcome.ts';
 import { printable } from '../../text/print/text.ts';
 import type { PickDependencies } from '../replica/context.ts';
+import { isLeaseWatchBehind, addressOrNameOf, proofValidMs, summarizeProbes } from './findings.ts';
 import {
-  isLeaseWatchBehindEtcd,
-  apiServerAddressOrName,
-  successfulProbeValidityMs,
-  summarizeApiServerProbes,
-} from './findings.ts';
-import {
-  initialApiServerProbeState,
-  type ApiServerProbeResponse,
+  initialProbeState,
+  type ProbeResponse,
   type ProbedApiServer,
-  type ApiServerProbeState,
+  type ProbeState,
 } from './probe-state.ts';
 
 /**
@@ -33,8 +28,8 @@ type Options = PickDependencies<'logger' | 'metrics' | 'readiness'>;
 
 export class ProbeResultReporter {
   readonly #options: Options;
-  #view = initialApiServerProbeState;
-  #report = summarizeApiServerProbes(initialApiServerProbeState);
+  #view = initialProbeState;
+  #report = summarizeProbes(initialProbeState);
   #firstProbeAt = Infinity;
   /** The last logged failure. Null again once a probe succeeds. */
   #logged: { readonly cause: string; readonly at: number } | null = null;
@@ -49,10 +44,10 @@ export class ProbeResultReporter {
     for (const state of ['proven', 'uncalled', 'unknown'] as const)
       apiServers.count.follow(() => this.#view.latest && this.#counts[state], { state });
     apiServers.clockSkewSeconds.follow(() => (this.#report.clockSkewMs?.min ?? 0) / 1000);
-    watch.stale.follow(() => Number(isLeaseWatchBehindEtcd(this.#view)), { kind: 'Lease' });
+    watch.stale.follow(() => Number(isLeaseWatchBehind(this.#view)), { kind: 'Lease' });
   }
 
-  show(view: ApiServerProbeState, answer?: ApiServerProbeResponse): void {
+  show(view: ProbeState, answer?: ProbeResponse): void {
     const { attempts } = this.#options.metrics.canary;
     if (answer !== undefined && answer.outcome !== 'met') {
       const { outcome, sentAt, at } = answer;
@@ -70,7 +65,7 @@ export class ProbeResultReporter {
     return { proven, uncalled: uncalled.length, unknown: Math.max(0, count - proven - uncalled.length) };
   }
 
-  #proven({ sentAt, at }: ApiServerProbeResponse): void {
+  #proven({ sentAt, at }: ProbeResponse): void {
     const { metrics, readiness, logger } = this.#options;
     const unprovenForMs = Math.round(at - this.#view.provenAt);
     metrics.canary.proven.set(1);
@@ -84,7 +79,7 @@ export class ProbeResultReporter {
   #failed({ cause, detail }: CanaryCheckFailure, at: number): void {
     const { metrics, readiness, logger } = this.#options;
     metrics.canary.proven.set(0);
-    const remedy = canaryFailureAdviceByCause[cause];
+    const remedy = canaryRemedies[cause];
     readiness.setDetail('canary', false, `not proven: ${cause}: ${remedy} (${printable(detail, 600)})`);
     // `notPossible` does not depend on whether the API servers have loaded the webhook configuration.
     const isEarly =
@@ -92,7 +87,7 @@ export class ProbeResultReporter {
     if (isEarly || !this.#isNews(cause, at)) return;
     this.#logged = { cause, at };
     // If the probe could not be made, the webhook may still work.
-    const level = provesWebhookIsNotWorking({ cause, detail }) ? 'error' : 'warn';
+    const level = isWebhookFault({ cause, detail }) ? 'error' : 'warn';
     logger[level]({ cause, remedy, detail }, 'canary not proven');
   }
 
@@ -103,22 +98,20 @@ export class ProbeResultReporter {
     return last.cause !== cause && (last.cause === 'callFailed' || at - last.at >= otherCauseMs);
   }
 
-  #logServers(view: ApiServerProbeState): void {
+  #logServers(view: ProbeState): void {
     const { logger } = this.#options;
     const before = this.#report;
-    this.#report = summarizeApiServerProbes(view);
+    this.#report = summarizeProbes(view);
     const { uncalled, clockSkewMs, count, proven } = this.#report;
     const known = before.uncalled.map(({ name }) => name);
     for (const { name: server, cause } of uncalled.filter(({ name }) => !known.includes(name)))
       logger.error(
-        { server, cause, remedy: canaryFailureAdviceFor(cause) },
+        { server, cause, remedy: canaryRemedyFor(cause) },
         'an API server does not call lockwarden',
       );
     if (known.length > 0 && uncalled.length === 0)
       logger.info({ servers: count }, 'no API server fails to call lockwarden');
-    const unproven = labelsOf(
-      view.servers.filter(({ provenAt }) => view.at - provenAt >= successfulProbeValidityMs),
-    );
+    const unproven = labelsOf(view.servers.filter(({ provenAt }) => view.at - provenAt >= proofValidMs));
     if (proven > 0 && proven < before.proven && proven + uncalled.length < count)
       logger.warn({ unproven }, 'an API server is not proven');
     if ((before.clockSkewMs === null) === (clockSkewMs === null)) return;
@@ -129,5 +122,5 @@ export class ProbeResultReporter {
 }
 
 const labelsOf = (servers: readonly ProbedApiServer[]): readonly string[] => [
-  ...new Set(servers.map(apiServerAddressOrName)),
+  ...new Set(servers.map(addressOrNameOf)),
 ];

@@ -5,8 +5,8 @@
  */
 import type { KubeClient } from '../../kube-client/client.ts';
 import {
-  isKubeErrorOfKind,
-  isObjectNotFoundError,
+  isKubeError,
+  isObjectNotFound,
   KubeError,
   nullOnErrorKind,
   describeMissingPermission,
@@ -17,7 +17,7 @@ import { configMaps, pods } from '../../kube-client/resources.ts';
 import { Loop } from '../../runtime/loop.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { ReplicaTask } from '../replica/tasks.ts';
-import { factsConfigMapNames, buildFactsConfigMap, type LabelsAndAnnotations } from './fact-shard.ts';
+import { factShardNames, buildFactShard, type LabelsAndAnnotations } from './fact-shard.ts';
 import type { PickDependencies } from '../replica/context.ts';
 
 /** LIMIT: with one retry and two timeouts, a failure is known within 30 s. */
@@ -34,7 +34,7 @@ const missingPod = { ...pods, namespace: missingName, name: missingName };
 /** Checks have their own key, so that a successful one does not hide a failure of the task's real requests. */
 export const accessCheckFailureKey = 'check';
 
-export function createAccessCheckLoop(
+export function createAccessCheck(
   { failures, sleep }: PickDependencies<'failures' | 'sleep'>,
   task: ReplicaTask,
   attempt: (signal: AbortSignal) => Promise<void>,
@@ -55,7 +55,7 @@ export function createAccessCheckLoop(
   });
 }
 
-export function createPodAccessCheckLoop(
+export function createPodAccessCheck(
   options: PickDependencies<'client' | 'failures' | 'logger' | 'sleep'>,
 ): Loop {
   const { client, failures, logger } = options;
@@ -63,7 +63,7 @@ export function createPodAccessCheckLoop(
   let isLogged = false;
   const attempt = async (signal: AbortSignal): Promise<void> => {
     await getOrThrow(client, missingPod, { timeoutMs, signal }).catch((error: unknown) => {
-      if (!isObjectNotFoundError(error)) throw error;
+      if (!isObjectNotFound(error)) throw error;
     });
     if (successes % watchEvery === 0) {
       // Without a resourceVersion, the API server may wait for seconds until its pod cache is known to be fresh.
@@ -75,7 +75,7 @@ export function createPodAccessCheckLoop(
     successes += 1;
     isLogged = false;
   };
-  return createAccessCheckLoop(
+  return createAccessCheck(
     options,
     'PodLookups',
     (signal) => attempt(signal).catch(rethrowForCluster),
@@ -89,22 +89,21 @@ export function createPodAccessCheckLoop(
 
 /** Drops the made-up namespace from a Forbidden error, or an administrator might grant the permission only there. */
 function rethrowForCluster(error: unknown): never {
-  if (!isKubeErrorOfKind(error, 'forbidden') || error.missing === null) throw error;
+  if (!isKubeError(error, 'forbidden') || error.missing === null) throw error;
   throw new KubeError('forbidden', describeMissingPermission({ ...error.missing, namespace: null }), {
     cause: error,
   });
 }
 
 /** Tries both to create and to update, because a quota or a role may allow only one. @throws KubeError */
-export async function dryRunSharedLockFactsWrites(
+export async function dryRunFactWrites(
   client: KubeClient,
   namespace: string,
   shards: ReadonlyMap<string, { readonly marks?: LabelsAndAnnotations }>,
   signal: AbortSignal,
 ): Promise<void> {
   const query = { fieldManager: 'lockwarden', dryRun: 'All' };
-  const bodyOf = (name: string) =>
-    buildFactsConfigMap(name, namespace, new Map(), '', shards.get(name)?.marks);
+  const bodyOf = (name: string) => buildFactShard(name, namespace, new Map(), '', shards.get(name)?.marks);
   const exists = (name: string) => shards.has(name);
   const send = (method: 'POST' | 'PUT', name: string) =>
     sendObjectRequest(
@@ -112,10 +111,7 @@ export async function dryRunSharedLockFactsWrites(
       { ...configMaps, namespace, name },
       { method, query, body: bodyOf(name), timeoutMs, signal },
     );
-  const [missing, existing] = [
-    factsConfigMapNames.find((name) => !exists(name)),
-    factsConfigMapNames.find(exists),
-  ];
+  const [missing, existing] = [factShardNames.find((name) => !exists(name)), factShardNames.find(exists)];
   if (missing !== undefined) await send('POST', missing).catch(nullOnErrorKind('already-exists'));
   if (existing !== undefined) await send('PUT', existing).catch(nullOnErrorKind('not-found'));
 }

@@ -4,8 +4,8 @@
  */
 import { z } from 'zod';
 import { compareVersions, parseVersion, type ResourceVersion } from '../../core/resource-version.ts';
-import { holderIdentityLengthMax } from '../../core/holder-pod.ts';
-import { podIfSeenWritingLock } from '../../core/stored.ts';
+import { identityLengthMax } from '../../core/holder-pod.ts';
+import { podIfSeen } from '../../core/stored.ts';
 import { parseJson } from '../../core/locks/json.ts';
 import { describeLock, lockKinds, type LockRef } from '../../core/lock.ts';
 import type { HolderPodFact, LockDeletionFact, SharedLockFacts } from '../../core/shared-facts.ts';
@@ -15,13 +15,13 @@ import { readClientWrittenTime } from '../../core/locks/recorded-time.ts';
 /** LIMIT: this fits four holder pods and one deletion, with the longest values that occur together in practice. */
 const lineMax = 4_096;
 /** LIMIT: a restarted replica needs the current holder's pod, the pods that it replaced, and the previous holder. */
-export const storedHolderPodFactsMax = 4;
+export const storedHolderPodsMax = 4;
 
 const text = (max: number): z.ZodString => z.string().min(1).max(max);
 const count = z.int().positive();
 /** A string if the resource version is too large for a number. */
 const versionEntry = count.or(z.string().transform(parseVersion).pipe(z.bigint()));
-const holder = text(holderIdentityLengthMax);
+const holder = text(identityLengthMax);
 /** LIMIT: Go's longest RFC 3339 time has 35 characters. */
 const time = text(64);
 /** LIMIT: a UUID has 36 characters. */
@@ -63,7 +63,7 @@ const deletionEntry = z.tuple([
 const layouts = { numbers: 1, texts: 2 };
 const factsEntry = z.tuple([
   z.literal(Object.values(layouts)),
-  z.array(assertionEntry).max(storedHolderPodFactsMax),
+  z.array(assertionEntry).max(storedHolderPodsMax),
   deletionEntry.nullable(),
 ]);
 
@@ -74,25 +74,25 @@ const factsEntry = z.tuple([
 const foundMark = 'found:';
 
 /** `foreign`: a newer release wrote the line, which must be left unchanged. */
-type ParsedLockFactsLine = { readonly lock: LockRef; readonly facts: SharedLockFacts } | 'foreign' | 'broken';
+type ParsedFactLine = { readonly lock: LockRef; readonly facts: SharedLockFacts } | 'foreign' | 'broken';
 
 /** `dropped` counts the facts that are too large for a line. */
-export function lockFactsThatFitLineFormat({ asserted, deleted }: SharedLockFacts): {
+export function storableFacts({ asserted, deleted }: SharedLockFacts): {
   readonly facts: SharedLockFacts;
   readonly dropped: number;
 } {
   const fit = asserted.filter((each) => assertionEntry.safeParse(entryOfAssertion(each)).success);
   const fits = deletionEntry.nullable().safeParse(entryOfDeletion(deleted)).success;
   return {
-    facts: { asserted: fit.slice(-storedHolderPodFactsMax), deleted: fits ? deleted : null },
+    facts: { asserted: fit.slice(-storedHolderPodsMax), deleted: fits ? deleted : null },
     dropped: asserted.length - fit.length + (fits ? 0 : 1),
   };
 }
 
 /** Null if the line would be too long. */
-export function encodeLockFactsLine(lock: LockRef, { asserted, deleted }: SharedLockFacts): string | null {
+export function encodeFactLine(lock: LockRef, { asserted, deleted }: SharedLockFacts): string | null {
   const kept = asserted
-    .slice(-storedHolderPodFactsMax)
+    .slice(-storedHolderPodsMax)
     .map((each) => (each.pod?.isFound === true ? { ...each, uid: `${foundMark}${each.uid}` } : each));
   const assertions = kept.map((each, index) =>
     entryOfAssertion(each.uid === kept[index - 1]?.uid ? { ...each, uid: '' } : each, lock.namespace),
@@ -103,7 +103,7 @@ export function encodeLockFactsLine(lock: LockRef, { asserted, deleted }: Shared
   return line.length > lineMax ? null : line;
 }
 
-export function parseLockFactsLine(line: string): ParsedLockFactsLine {
+export function parseFactLine(line: string): ParsedFactLine {
   const space = line.indexOf(' ');
   const lock = line.length > lineMax ? null : lockOf(line.slice(0, space));
   const value = lock === null ? null : parseJson(line.slice(space + 1));
@@ -156,7 +156,7 @@ function entryOfDeletion(
   if (deleted === null) return null;
   const { version, attribution, leaseDurationMs, renewTime, stampedAt, spentBy } = deleted;
   // A pod that was only looked up by name is omitted, because the holder's own entry already names it.
-  const pod = entryOfPod(podIfSeenWritingLock(deleted.holderPod), namespace);
+  const pod = entryOfPod(podIfSeen(deleted.holderPod), namespace);
   const promise = [deleted.holder, leaseDurationMs, renewTime.raw, stampedAt, spentBy] as const;
   return [entryOfVersion(version), deleted.uid, attribution, pod, ...promise];
 }

@@ -7,9 +7,9 @@ import type { ConfigMap, ObjectMeta } from '../../kube-client/objects.ts';
 import type { WatchedResource } from '../../kube-client/resource.ts';
 import { configMaps } from '../../kube-client/resources.ts';
 import { parseLockRef, describeLock, type LockRef } from '../../core/lock.ts';
-import { mergeSharedLockFacts, noSharedLockFacts, type SharedLockFacts } from '../../core/shared-facts.ts';
+import { mergeSharedFacts, noSharedLockFacts, type SharedLockFacts } from '../../core/shared-facts.ts';
 import type { MonotonicMs } from '../../core/time.ts';
-import { storedHolderPodFactsMax, encodeLockFactsLine, parseLockFactsLine } from './fact-entry.ts';
+import { storedHolderPodsMax, encodeFactLine, parseFactLine } from './fact-entry.ts';
 import { replicasConfigMapName } from '../replica/presence.ts';
 import { summaryConfigMapName } from '../replica/names.ts';
 
@@ -34,12 +34,12 @@ const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/c
  * Shards are recognised by name, because a mutating webhook may replace their labels. A field selector cannot list names, so it only
  * excludes lockwarden's other ConfigMaps that are large or often written.
  */
-export function factsConfigMapsToWatch(namespace: string): WatchedResource<ConfigMap> {
+export function watchedShards(namespace: string): WatchedResource<ConfigMap> {
   return {
     ...configMaps,
     namespace,
     fieldSelector: `metadata.name!=${summaryConfigMapName},metadata.name!=${replicasConfigMapName}`,
-    passes: (object) => factsConfigMapNames.includes(object.metadata?.name ?? ''),
+    passes: (object) => factShardNames.includes(object.metadata?.name ?? ''),
   };
 }
 
@@ -55,16 +55,16 @@ interface ShardLine {
 }
 
 /** By `lease/namespace/name`. */
-export type FactLinesByLock = ReadonlyMap<string, ShardLine>;
+export type FactLines = ReadonlyMap<string, ShardLine>;
 
 /** Chosen by the lock's FNV-1a hash. Every release must compute the same name. */
-export function factsConfigMapNameOf(lock: LockRef): string {
+export function shardNameOf(lock: LockRef): string {
   let hash = 0x811c9dc5;
   for (const byte of Buffer.from(describeLock(lock))) hash = Math.imul(hash ^ byte, 0x01000193);
   return shardName((hash >>> 0) % shardsMax);
 }
 
-export const factsConfigMapNames: readonly string[] = Array.from({ length: shardsMax }, (_, index) =>
+export const factShardNames: readonly string[] = Array.from({ length: shardsMax }, (_, index) =>
   shardName(index),
 );
 
@@ -73,20 +73,20 @@ function shardName(index: number): string {
 }
 
 /** `lines` has all valid lines, `changed` those that differ from `known`, and `broken` counts the invalid ones. */
-export function parseFactsConfigMap(
+export function parseFactShard(
   name: string,
   object: ConfigMap,
-  known: FactLinesByLock,
+  known: FactLines,
   seenAt: MonotonicMs,
 ): {
-  readonly lines: FactLinesByLock;
+  readonly lines: FactLines;
   readonly changed: readonly LockWithSharedFacts[];
   readonly broken: number;
 } {
   const lines = new Map<string, ShardLine>();
   const changed: LockWithSharedFacts[] = [];
   let broken = 0;
-  for (const piece of factsConfigMapTextOf(object).split('\n')) {
+  for (const piece of shardTextOf(object).split('\n')) {
     if (piece === '') continue;
     const before = known.get(keyOf(piece));
     if (before?.line === piece) {
@@ -95,8 +95,8 @@ export function parseFactsConfigMap(
     }
     // In V8 a substring keeps its whole source in memory. Without a copy, each line would retain another version of the shard.
     const line = Buffer.from(piece).toString();
-    const read = parseLockFactsLine(line);
-    if (read === 'broken' || (read !== 'foreign' && factsConfigMapNameOf(read.lock) !== name)) {
+    const read = parseFactLine(line);
+    if (read === 'broken' || (read !== 'foreign' && shardNameOf(read.lock) !== name)) {
       broken += 1;
       continue;
     }
@@ -107,17 +107,17 @@ export function parseFactsConfigMap(
 }
 
 /** Null if the shard has no readable line for the lock. */
-export function lockFactsInConfigMap(object: ConfigMap | null, lock: LockRef): SharedLockFacts | null {
+export function factsInShard(object: ConfigMap | null, lock: LockRef): SharedLockFacts | null {
   const key = describeLock(lock);
-  const line = factsConfigMapTextOf(object)
+  const line = shardTextOf(object)
     .split('\n')
     .findLast((each) => keyOf(each) === key);
   // Without a copy, substrings would keep the whole shard in memory.
-  const read = parseLockFactsLine(Buffer.from(line ?? '').toString());
+  const read = parseFactLine(Buffer.from(line ?? '').toString());
   return typeof read === 'string' ? null : read.facts;
 }
 
-export function factsConfigMapTextOf(object: ConfigMap | null): string {
+export function shardTextOf(object: ConfigMap | null): string {
   return object?.data?.['facts'] ?? '';
 }
 
@@ -127,19 +127,18 @@ function keyOf(line: string): string {
 
 /** Changed lines move to the end, so that a full shard drops its oldest lines. `dropped` counts the locks that did not fit. */
 export function mergeFactsIntoLines(
-  lines: FactLinesByLock,
+  lines: FactLines,
   added: Iterable<LockWithSharedFacts>,
   seenAt: MonotonicMs,
-): { readonly lines: FactLinesByLock; readonly dropped: number } {
+): { readonly lines: FactLines; readonly dropped: number } {
   const next = new Map(lines);
   let dropped = 0;
   for (const { lock, facts } of added) {
     const key = describeLock(lock);
-    const before = parseLockFactsLine(next.get(key)?.line ?? '');
+    const before = parseFactLine(next.get(key)?.line ?? '');
     // A newer release's line is left unchanged.
     const known = before === 'broken' ? noSharedLockFacts : before === 'foreign' ? null : before.facts;
-    const line =
-      known && encodeLockFactsLine(lock, mergeSharedLockFacts(known, facts, storedHolderPodFactsMax));
+    const line = known && encodeFactLine(lock, mergeSharedFacts(known, facts, storedHolderPodsMax));
     if (line === null) dropped += 1;
     else {
       next.delete(key);
@@ -158,25 +157,25 @@ export function mergeFactsIntoLines(
 }
 
 /** Keeps the line of a deleted lock while its lease may still be live. `serverMs` is a lower bound on the API server's time. */
-export function withoutFactLinesOfGoneLocks(
-  lines: FactLinesByLock,
+export function withoutGoneLocks(
+  lines: FactLines,
   isGone: (lock: LockRef) => boolean,
   at: MonotonicMs,
   serverMs: number,
-): FactLinesByLock {
+): FactLines {
   const isNeeded = (key: string, { line, seenAt }: ShardLine): boolean => {
     if (at - seenAt < unknownLockGraceMs || !isGone(parseLockRef(key))) return true;
-    const read = parseLockFactsLine(line);
+    const read = parseFactLine(line);
     return typeof read === 'string' || serverMs < (read.facts.deleted?.spentBy ?? 0);
   };
   return new Map([...lines].filter(([key, entry]) => isNeeded(key, entry)));
 }
 
 /** With a resource version, writing the object is a compare-and-swap. */
-export function buildFactsConfigMap(
+export function buildFactShard(
   name: string,
   namespace: string,
-  lines: FactLinesByLock,
+  lines: FactLines,
   resourceVersion = '',
   marks: LabelsAndAnnotations = {},
 ): ConfigMap {

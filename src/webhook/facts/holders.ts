@@ -4,27 +4,23 @@
  * holder.
  */
 import { Backoff } from '../../runtime/backoff.ts';
-import { isKubeErrorOfKind } from '../../kube-client/errors.ts';
-import { serviceAccountUserOfPod } from '../../kube-client/holder-requester.ts';
+import { isKubeError } from '../../kube-client/errors.ts';
+import { podUserOf } from '../../kube-client/holder-requester.ts';
 import { Loop, retryAfterOf } from '../../runtime/loop.ts';
-import { summarizePodProcesses, readPodByName } from '../../kube-client/pod-reports.ts';
+import { podProcessesOf, readPodByName } from '../../kube-client/pod-reports.ts';
 import { TokenBucket } from '../../runtime/token-bucket.ts';
 import type { Decision } from '../../core/decision.ts';
 import { expiryOf } from '../../core/expiry.ts';
 import { matchPodToHolder } from '../../core/found-pod.ts';
-import {
-  holderIdentityLengthMax,
-  possiblePodNamesInIdentity,
-  resolveHolderPod,
-} from '../../core/holder-pod.ts';
+import { identityLengthMax, guessPodNames, resolveHolderPod } from '../../core/holder-pod.ts';
 import {
   describeLock,
-  type LockRecordWithHolderUser,
+  type RecordWithRequester,
   type LockRef,
   type LockWrite,
   type Requester,
 } from '../../core/lock.ts';
-import { holderAcquireAndRenewTimesOf } from '../../core/process.ts';
+import { tenancyOf } from '../../core/process.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 import type { ObservedStoredLock } from '../../core/stored.ts';
 import { messageOf } from '../../runtime/errors.ts';
@@ -88,7 +84,7 @@ export class HolderPodResolver extends Loop {
   }
 
   /** Null if the lock has no holder. An unknown user is looked up in the background, for a later call. */
-  holdingOf(lock: LockRef): LockRecordWithHolderUser | null {
+  holdingOf(lock: LockRef): RecordWithRequester | null {
     const record = lockRecordOf(this.#options.memories.memoryOf(lock).stored?.state ?? null);
     if (record?.holder == null) return null;
     const known = this.#knownOf(lock, record.holder);
@@ -114,7 +110,7 @@ export class HolderPodResolver extends Loop {
   }
 
   #remember(lock: LockRef, known: Known): void {
-    if (known.holder.length <= holderIdentityLengthMax)
+    if (known.holder.length <= identityLengthMax)
       setInLruMap(this.#known, describeLock(lock), known, knownMax);
   }
 
@@ -148,7 +144,7 @@ export class HolderPodResolver extends Loop {
   #lookUp(lock: LockRef, isNew: boolean, signal: AbortSignal): Promise<void> | null {
     const { client, memories, clock } = this.#options;
     const [at, holder] = [clock.monotonicMs(), memories.memoryOf(lock).stored?.holder ?? null];
-    if (holder === null || holder.length > holderIdentityLengthMax) return null;
+    if (holder === null || holder.length > identityLengthMax) return null;
     const pod = resolveHolderPod(lock, holder, memories.holderPod(lock));
     if (pod === null) return null;
     const unknown = isNew ? memories.withUnknownAuthor(lock) : null;
@@ -161,28 +157,28 @@ export class HolderPodResolver extends Loop {
     const isWanted = !isNew || (this.#known.size < inAdvanceMax && (pod.uid !== '' || unknown !== null));
     if (!isWanted || this.#knownOf(lock, holder) !== null || !this.#userLookups.take(at)) return null;
     return readPodByName(client, pod, signal).then((object) =>
-      this.#remember(lock, { holder, requester: serviceAccountUserOfPod(object, pod), podUid: pod.uid }),
+      this.#remember(lock, { holder, requester: podUserOf(object, pod), podUid: pod.uid }),
     );
   }
 
   /** Reads each pod whose name the holder identity may contain. @throws KubeError, after queueing the lock again */
   async #search(lock: LockRef, stored: ObservedStoredLock, signal: AbortSignal): Promise<void> {
     const { client, memories } = this.#options;
-    const tenancy = holderAcquireAndRenewTimesOf(stored.state);
+    const tenancy = tenancyOf(stored.state);
     if (tenancy === null) return;
     const [{ namespace }, { holder }] = [lock, tenancy];
-    for (const name of possiblePodNamesInIdentity(holder)) {
+    for (const name of guessPodNames(holder)) {
       const object = await readPodByName(client, { namespace, name }, signal).catch((error: unknown) => {
         this.#enqueue(lock, true);
         throw error;
       });
-      const report = summarizePodProcesses(object, false);
+      const report = podProcessesOf(object, false);
       if (report === null) continue;
       const [match, pod] = [matchPodToHolder(report, tenancy), { namespace, name, uid: report.uid }];
       if (match === 'yes') memories.found(lock, stored, pod);
       if (match === 'not yet') this.#dormant.add(describeLock(lock));
       if (this.#knownOf(lock, holder) === null)
-        this.#remember(lock, { holder, requester: serviceAccountUserOfPod(object, pod), podUid: pod.uid });
+        this.#remember(lock, { holder, requester: podUserOf(object, pod), podUid: pod.uid });
       if (match !== 'no') return;
     }
   }
@@ -191,9 +187,8 @@ export class HolderPodResolver extends Loop {
     const { logger } = this.#options;
     const fields = { reason: messageOf(error) };
     // Other components already report an unreachable API server.
-    if (this.#hasWarned || !isKubeErrorOfKind(error, 'forbidden'))
-      logger.debug(fields, 'holder not looked up');
+    if (this.#hasWarned || !isKubeError(error, 'forbidden')) logger.debug(fields, 'holder not looked up');
     else logger.warn(fields, 'pods cannot be read, so leaders that were there first are not fully protected');
-    this.#hasWarned ||= isKubeErrorOfKind(error, 'forbidden');
+    this.#hasWarned ||= isKubeError(error, 'forbidden');
   }
 }

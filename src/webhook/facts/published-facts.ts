@@ -2,19 +2,19 @@
  * Reads a lock's shared facts directly from their ConfigMap. A watch may lag, which is not good enough for rejecting a second pod with the
  * holder's identity (`core/second-pod.ts`).
  */
-import { admissionLookupDeadlineMs } from '../../kube-client/holder-processes.ts';
+import { lookupDeadlineMs } from '../../kube-client/holder-processes.ts';
 import type { ConfigMap } from '../../kube-client/objects.ts';
 import { get } from '../../kube-client/requests.ts';
 import { configMaps } from '../../kube-client/resources.ts';
 import type { LockRef } from '../../core/lock.ts';
-import { holderPodInSharedFacts } from '../../core/second-pod.ts';
+import { sharedHolderPod } from '../../core/second-pod.ts';
 import { noSharedLockFacts, type SharedLockFacts } from '../../core/shared-facts.ts';
-import { lockFactsInConfigMap, factsConfigMapNameOf } from './fact-shard.ts';
+import { factsInShard, shardNameOf } from './fact-shard.ts';
 import type { PickDependencies } from '../replica/context.ts';
 
 type Options = PickDependencies<'client' | 'clock' | 'memories' | 'sleep', 'namespace'>;
 
-export class LockFactsConfigMapReader {
+export class SharedFactsReader {
   readonly #options: Options;
   /** By ConfigMap. Admission requests share them, so a flood causes only one read of each at a time. */
   readonly #inFlight = new Map<string, Promise<ConfigMap | null>>();
@@ -24,7 +24,7 @@ export class LockFactsConfigMapReader {
   }
 
   /** Null if the read fails or is late. Never throws. */
-  read(lock: LockRef, deadlineMs = admissionLookupDeadlineMs): Promise<SharedLockFacts | null> {
+  read(lock: LockRef, deadlineMs = lookupDeadlineMs): Promise<SharedLockFacts | null> {
     const answered = new AbortController();
     const overdue = this.#options.sleep(deadlineMs, answered.signal).then(() => null);
     return Promise.race([this.#read(lock).catch(() => null), overdue]).finally(() => answered.abort());
@@ -32,11 +32,10 @@ export class LockFactsConfigMapReader {
 
   async #read(lock: LockRef): Promise<SharedLockFacts> {
     const { memories, clock } = this.#options;
-    const facts =
-      lockFactsInConfigMap(await this.#shard(factsConfigMapNameOf(lock)), lock) ?? noSharedLockFacts;
+    const facts = factsInShard(await this.#shard(shardNameOf(lock)), lock) ?? noSharedLockFacts;
     memories.addSharedFacts(lock, facts, clock.monotonicMs());
     // Somebody may have deleted the ConfigMap. Until it names the holder's pod again, no replica rejects a second pod with that identity.
-    if (holderPodInSharedFacts(memories.memoryOf(lock).known)?.uid !== holderPodInSharedFacts(facts)?.uid)
+    if (sharedHolderPod(memories.memoryOf(lock).known)?.uid !== sharedHolderPod(facts)?.uid)
       memories.publishAgain(lock);
     return facts;
   }
@@ -46,7 +45,7 @@ export class LockFactsConfigMapReader {
     const place = { ...configMaps, namespace: config.namespace, name };
     const request =
       this.#inFlight.get(name) ??
-      get(client, place, { timeoutMs: admissionLookupDeadlineMs, isRepeated: false }).finally(() =>
+      get(client, place, { timeoutMs: lookupDeadlineMs, isRepeated: false }).finally(() =>
         this.#inFlight.delete(name),
       );
     this.#inFlight.set(name, request);

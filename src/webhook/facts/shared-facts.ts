@@ -6,43 +6,39 @@
  * Anyone who may write ConfigMaps in the namespace is trusted.
  */
 import { describeLock, type LockRef } from '../../core/lock.ts';
-import { mergeSharedLockFacts, noSharedLockFacts, type SharedLockFacts } from '../../core/shared-facts.ts';
+import { mergeSharedFacts, noSharedLockFacts, type SharedLockFacts } from '../../core/shared-facts.ts';
 import type { MonotonicMs } from '../../core/time.ts';
-import { isKubeErrorOfKind, isPermanentRejection, KubeError } from '../../kube-client/errors.ts';
+import { isKubeError, isPermanentRejection, KubeError } from '../../kube-client/errors.ts';
 import type { ConfigMap } from '../../kube-client/objects.ts';
 import { sendObjectRequest, get } from '../../kube-client/requests.ts';
 import { Loop } from '../../runtime/loop.ts';
-import {
-  isOlderResourceVersion,
-  parseWatchedObject,
-  type WatchedObject,
-} from '../../kube-client/resource.ts';
+import { isOlderVersion, parseWatchedObject, type WatchedObject } from '../../kube-client/resource.ts';
 import { configMaps } from '../../kube-client/resources.ts';
 import { retryOnConflict } from '../../kube-client/retry-on-conflict.ts';
 import { Watch, type WatchEventHandler } from '../../kube-client/watch.ts';
-import { storedHolderPodFactsMax, lockFactsThatFitLineFormat } from './fact-entry.ts';
+import { storedHolderPodsMax, storableFacts } from './fact-entry.ts';
 import {
-  factsConfigMapsToWatch,
+  watchedShards,
   labelsAndAnnotationsOf,
-  parseFactsConfigMap,
-  buildFactsConfigMap,
-  factsConfigMapNameOf,
-  factsConfigMapTextOf,
+  parseFactShard,
+  buildFactShard,
+  shardNameOf,
+  shardTextOf,
   mergeFactsIntoLines,
-  withoutFactLinesOfGoneLocks,
-  type FactLinesByLock,
+  withoutGoneLocks,
+  type FactLines,
   type LabelsAndAnnotations,
   type LockWithSharedFacts,
 } from './fact-shard.ts';
-import type { SharedLockFactsDropCause } from '../metrics/metrics.ts';
+import type { FactDropCause } from '../metrics/metrics.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../replica/context.ts';
 import {
-  createAccessCheckLoop,
+  createAccessCheck,
   accessCheckFailureKey,
   accessCheckRetryMs,
-  dryRunSharedLockFactsWrites,
+  dryRunFactWrites,
 } from './access-checks.ts';
-import { LockFactsWriteScheduler } from './turns.ts';
+import { FactWriteScheduler } from './turns.ts';
 
 /** LIMIT: with 100,000 locks each shard has 400 KiB, and forty such writes a second would keep the API server and all replicas busy. */
 const burstBytesPerMs = (2 * 1024 * 1024) / 1000;
@@ -78,7 +74,7 @@ type Batch = Map<string, Queued>;
 interface Shard {
   /** Empty if the ConfigMap does not exist. */
   version: string;
-  lines: FactLinesByLock;
+  lines: FactLines;
   marks?: LabelsAndAnnotations;
   broken: number;
   watchedVersion: string;
@@ -91,13 +87,13 @@ type Options = PickDependencies<
   'namespace'
 >;
 
-export class LockFactsConfigMapSyncer {
+export class SharedFactsSyncer {
   readonly #options: Options;
   readonly #metrics: Options['metrics']['sharedFacts'];
   readonly #shards = new Map<string, Shard>();
   /** By shard. The oldest batch comes first. */
   readonly #queue = new Map<string, Batch>();
-  readonly #turns = new LockFactsWriteScheduler();
+  readonly #turns = new FactWriteScheduler();
   readonly #watch: Watch<ConfigMap>;
   readonly #loop: Loop;
   readonly #accessCheck: Loop;
@@ -108,7 +104,7 @@ export class LockFactsConfigMapSyncer {
   /** For the rejected shards, on the monotonic clock. */
   #retryAt = -Infinity;
   /** The write in flight, so that its watch event is not mistaken for news from another replica. */
-  #sending: { readonly name: string; readonly lines: FactLinesByLock } | null = null;
+  #sending: { readonly name: string; readonly lines: FactLines } | null = null;
   #nextWriteAt = -Infinity;
   #lastBytes = 0;
   /** Null once writes succeed again. */
@@ -118,14 +114,14 @@ export class LockFactsConfigMapSyncer {
     const { config, client, metrics, sleep } = options;
     this.#options = options;
     this.#metrics = metrics.sharedFacts;
-    const resource = { ...factsConfigMapsToWatch(config.namespace), pageObjects };
+    const resource = { ...watchedShards(config.namespace), pageObjects };
     this.#watch = new Watch(client, resource, this.#sink(), options);
     this.#loop = new Loop({
       check: (signal) => this.#check(signal),
       onError: (error) => this.#failed(error),
       sleep,
     });
-    this.#accessCheck = createAccessCheckLoop(
+    this.#accessCheck = createAccessCheck(
       options,
       'FactWrites',
       (signal) => this.#tryWrites(signal),
@@ -157,7 +153,7 @@ export class LockFactsConfigMapSyncer {
 
   /** Only queues the facts. Never throws. */
   publish(lock: LockRef, all: SharedLockFacts): void {
-    const { facts, dropped } = lockFactsThatFitLineFormat(all);
+    const { facts, dropped } = storableFacts(all);
     this.#drop('size', dropped);
     if (facts.asserted.length === 0 && facts.deleted === null) return;
     if (this.#isStopped) this.#drop('stopped', 1);
@@ -168,14 +164,14 @@ export class LockFactsConfigMapSyncer {
   }
 
   #enqueue({ lock, facts, since }: Queued): boolean {
-    const name = factsConfigMapNameOf(lock);
+    const name = shardNameOf(lock);
     const batch = this.#queue.get(name) ?? new Map<string, Queued>();
     const before = batch.get(describeLock(lock));
     if (before === undefined && batch.size >= batchMax) {
       this.#drop(this.#rejected.has(name) ? 'unavailable' : 'queue', 1);
       return false;
     }
-    const all = mergeSharedLockFacts(before?.facts ?? noSharedLockFacts, facts, storedHolderPodFactsMax);
+    const all = mergeSharedFacts(before?.facts ?? noSharedLockFacts, facts, storedHolderPodsMax);
     batch.set(describeLock(lock), { lock, facts: all, since: before?.since ?? since });
     this.#queue.set(name, batch);
     return true;
@@ -211,12 +207,7 @@ export class LockFactsConfigMapSyncer {
   async #tryWrites(signal: AbortSignal): Promise<void> {
     // While real writes back off, they report their own failure, and the API server needs no more load.
     if (this.#lastWarning === notWrittenYet && this.#queue.size > 0) return;
-    await dryRunSharedLockFactsWrites(
-      this.#options.client,
-      this.#options.config.namespace,
-      this.#shards,
-      signal,
-    );
+    await dryRunFactWrites(this.#options.client, this.#options.config.namespace, this.#shards, signal);
     this.#worked(accessCheckFailureKey);
   }
 
@@ -258,13 +249,13 @@ export class LockFactsConfigMapSyncer {
         if (isRaced) await this.#read(name);
         isRaced = true;
         // A version that has gone backwards means that etcd was restored, which undid the writes that this batch describes.
-        if (isOlderResourceVersion(this.#shards.get(name)?.version ?? known, known)) return;
+        if (isOlderVersion(this.#shards.get(name)?.version ?? known, known)) return;
         await this.#writeOnce(name, batch);
       },
       (error) =>
-        isKubeErrorOfKind(error, 'conflict') ||
-        isKubeErrorOfKind(error, 'already-exists') ||
-        (isKubeErrorOfKind(error, 'not-found') && this.#shards.has(name)),
+        isKubeError(error, 'conflict') ||
+        isKubeError(error, 'already-exists') ||
+        (isKubeError(error, 'not-found') && this.#shards.has(name)),
     );
   }
 
@@ -273,10 +264,10 @@ export class LockFactsConfigMapSyncer {
     const at = clock.monotonicMs();
     const { version = '', lines: known = new Map(), marks } = this.#shards.get(name) ?? {};
     const serverMs = memories.serverTimeAt(at)?.min ?? -Infinity;
-    const needed = withoutFactLinesOfGoneLocks(known, (lock) => memories.isGone(lock), at, serverMs);
+    const needed = withoutGoneLocks(known, (lock) => memories.isGone(lock), at, serverMs);
     const { lines, dropped } = mergeFactsIntoLines(needed, batch.values(), at);
-    const body = buildFactsConfigMap(name, config.namespace, lines, version, marks);
-    const bytes = Buffer.byteLength(factsConfigMapTextOf(body));
+    const body = buildFactShard(name, config.namespace, lines, version, marks);
+    const bytes = Buffer.byteLength(shardTextOf(body));
     this.#nextWriteAt = Math.max(this.#nextWriteAt, at - burstMs) + bytes / bytesPerMs;
     this.#lastBytes = bytes;
     const method = version === '' ? 'POST' : 'PUT';
@@ -315,7 +306,7 @@ export class LockFactsConfigMapSyncer {
     if (stored === null) this.#shards.delete(name);
     const object = parseWatchedObject<ConfigMap>(stored);
     if (object === null) return;
-    if (isOlderResourceVersion(object.resourceVersion, this.#shards.get(name)?.version ?? ''))
+    if (isOlderVersion(object.resourceVersion, this.#shards.get(name)?.version ?? ''))
       this.#shards.delete(name);
     this.#receive(object);
   }
@@ -375,10 +366,10 @@ export class LockFactsConfigMapSyncer {
     const { clock, logger, memories } = this.#options;
     const none: Shard = { version: '', lines: new Map(), broken: 0, watchedVersion: '', written: null };
     const shard = this.#shards.get(name) ?? none;
-    if (shard.version !== '' && !isOlderResourceVersion(shard.version, resourceVersion)) return shard;
+    if (shard.version !== '' && !isOlderVersion(shard.version, resourceVersion)) return shard;
     const at = clock.monotonicMs();
     const known = this.#sending?.name === name ? this.#sending.lines : shard.lines;
-    const { lines, changed, broken } = parseFactsConfigMap(name, object, known, at);
+    const { lines, changed, broken } = parseFactShard(name, object, known, at);
     if (broken > shard.broken)
       logger.warn({ configMap: name, lines: broken }, 'shared facts that cannot be read are ignored');
     Object.assign(shard, { version: resourceVersion, lines, broken, marks: labelsAndAnnotationsOf(object) });
@@ -396,14 +387,13 @@ export class LockFactsConfigMapSyncer {
     const { clock } = this.#options;
     const { written, watchedVersion } = shard;
     // Both the response and the watch event must have arrived. The event often comes first.
-    if (written === null || watchedVersion === '' || isOlderResourceVersion(watchedVersion, written.version))
-      return;
+    if (written === null || watchedVersion === '' || isOlderVersion(watchedVersion, written.version)) return;
     for (const since of written.since)
       this.#metrics.windowSeconds.observe((clock.monotonicMs() - since) / 1000);
     shard.written = null;
   }
 
-  #drop(cause: SharedLockFactsDropCause, count: number): void {
+  #drop(cause: FactDropCause, count: number): void {
     if (count > 0) this.#metrics.dropped.inc({ cause }, count);
   }
 }

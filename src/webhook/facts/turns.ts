@@ -11,7 +11,7 @@ const burstWrites = 32;
 
 type NamedBatch = readonly [name: string, batch: ReadonlyMap<string, LockWithSharedFacts>];
 
-export class LockFactsWriteScheduler {
+export class FactWriteScheduler {
   /** For each waiting namespace, the number of the last write that served it. */
   #turns = new Map<string, number>();
   #turn = 0;

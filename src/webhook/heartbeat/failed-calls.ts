@@ -8,7 +8,7 @@ import { withAnnotations } from '../../kube-client/annotations.ts';
 import type { Lease } from '../../kube-client/objects.ts';
 
 /** Failed probes, with or without successful ones between them. Times are on the monotonic clock. */
-export interface WebhookCallFailureSeries {
+export interface FailedCalls {
   readonly firstAt: number;
   readonly lastAt: number;
   readonly count: number;
@@ -32,31 +32,26 @@ const waitMaxMs = 55_000;
 /** LIMIT: the annotated time is this much later than necessary, so that a series of failures costs only one write in five seconds. */
 const noteAheadMs = 5_000;
 
-export function recordFailedWebhookCall(
-  calls: WebhookCallFailureSeries | null,
-  at: number,
-): WebhookCallFailureSeries {
+export function afterFailedCall(calls: FailedCalls | null, at: number): FailedCalls {
   if (calls === null || at - calls.lastAt > waitMaxMs + noteAheadMs)
     return { firstAt: at, lastAt: at, count: 1, relapses: 0, hasWorkedSince: false };
   const relapses = calls.relapses + Number(calls.hasWorkedSince);
   return { ...calls, lastAt: at, count: calls.count + 1, relapses, hasWorkedSince: false };
 }
 
-export function recordSuccessfulWebhookCall(
-  calls: WebhookCallFailureSeries | null,
-): WebhookCallFailureSeries | null {
+export function afterProvenCall(calls: FailedCalls | null): FailedCalls | null {
   return calls && { ...calls, hasWorkedSince: true };
 }
 
-export function callFailuresCountAsOverAt(calls: WebhookCallFailureSeries | null): number {
+export function failuresOverAt(calls: FailedCalls | null): number {
   return calls === null ? -Infinity : calls.lastAt + Math.min(waitMaxMs, waitStepMs * (1 + calls.relapses));
 }
 
 /** When a successful probe may renew the heartbeat again. */
-export function heartbeatRenewalsResumeAt(calls: WebhookCallFailureSeries | null): number {
+export function renewalsResumeAt(calls: FailedCalls | null): number {
   const isFault =
     calls !== null && calls.count > toleratedCount && calls.lastAt - calls.firstAt > toleratedMs;
-  return isFault ? callFailuresCountAsOverAt(calls) : -Infinity;
+  return isFault ? failuresOverAt(calls) : -Infinity;
 }
 
 /**
@@ -66,15 +61,15 @@ export function heartbeatRenewalsResumeAt(calls: WebhookCallFailureSeries | null
 const awakeUntilKey = 'lockwarden.dev/awake-until';
 
 /** By the API server's clock; 0 if there is no such time. */
-export function readStandInActiveUntilMs(lease: Lease | null, nowMs: number): number {
+export function readAwakeUntilMs(lease: Lease | null, nowMs: number): number {
   const untilMs = Date.parse(lease?.metadata?.annotations?.[awakeUntilKey] ?? '');
   // A time further ahead than any replica would set it was written before a clock was set back.
   return untilMs <= nowMs + waitMaxMs + 2 * noteAheadMs ? untilMs : 0;
 }
 
 /** Whether replicas have released the heartbeat because calls fail on and off. */
-export function hasIntermittentCallFailures(lease: Lease | null, nowMs: number): boolean {
-  return (lease?.spec?.holderIdentity ?? '') === '' && readStandInActiveUntilMs(lease, nowMs) > nowMs;
+export function hasIntermittentCalls(lease: Lease | null, nowMs: number): boolean {
+  return (lease?.spec?.holderIdentity ?? '') === '' && readAwakeUntilMs(lease, nowMs) > nowMs;
 }
 
 /**
@@ -82,18 +77,18 @@ export function hasIntermittentCallFailures(lease: Lease | null, nowMs: number):
  *
  * @param now the same moment on the monotonic clock and on that of the API server
  */
-export function nextStandInActiveUntilMs(
+export function nextAwakeUntilMs(
   notedMs: number,
-  calls: WebhookCallFailureSeries | null,
+  calls: FailedCalls | null,
   now: { readonly at: number; readonly serverMs: number },
 ): number {
-  const leftMs = calls === null || calls.relapses === 0 ? 0 : heartbeatRenewalsResumeAt(calls) - now.at;
+  const leftMs = calls === null || calls.relapses === 0 ? 0 : renewalsResumeAt(calls) - now.at;
   const untilMs = now.serverMs + leftMs;
   return leftMs > 0 && untilMs > notedMs ? Math.floor(untilMs + noteAheadMs) : notedMs;
 }
 
 /** 0 removes the annotation. */
-export function withStandInActiveUntil(lease: Lease, untilMs: number): Lease {
+export function withAwakeUntil(lease: Lease, untilMs: number): Lease {
   if (untilMs === 0 && lease.metadata?.annotations?.[awakeUntilKey] === undefined) return lease;
   return withAnnotations(lease, { [awakeUntilKey]: untilMs > 0 ? new Date(untilMs).toISOString() : null });
 }

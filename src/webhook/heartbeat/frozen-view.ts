@@ -15,41 +15,38 @@ import { all, celList, celString, not } from '../registration/cel.ts';
 import { paramLeaseCel } from '../registration/lease-cel.ts';
 
 /** The heartbeat's renew time in one API server's cache. Empty if it was never renewed; null if the cache lacks it. */
-export type CachedHeartbeatRenewTime = string | null;
+export type SeenHeartbeat = string | null;
 
 /** LIMIT: each API server has one view, and control planes have at most five. */
-export const frozenLeaseViewsMax = 8;
+export const frozenViewsMax = 8;
 
 const noteKey = 'lockwarden.dev/frozen-views';
-const noteSchema = z.array(z.string().max(40).nullable()).max(frozenLeaseViewsMax);
+const noteSchema = z.array(z.string().max(40).nullable()).max(frozenViewsMax);
 
 /** The annotation stays while lockwarden is down, and earlier releases keep it. */
-export function readFrozenLeaseViewsAnnotation(heartbeat: Lease | null): readonly CachedHeartbeatRenewTime[] {
+export function readFrozenViews(heartbeat: Lease | null): readonly SeenHeartbeat[] {
   return noteSchema.safeParse(parseJson(heartbeat?.metadata?.annotations?.[noteKey] ?? '')).data ?? [];
 }
 
-export function withFrozenLeaseViewsAnnotation(
-  heartbeat: Lease,
-  views: readonly CachedHeartbeatRenewTime[],
-): Lease {
+export function withFrozenViews(heartbeat: Lease, views: readonly SeenHeartbeat[]): Lease {
   return withAnnotations(heartbeat, { [noteKey]: views.length === 0 ? null : JSON.stringify(views) });
 }
 
 const questionKey = 'lockwarden.dev/which-heartbeat';
 const answerStart = 'this dry run only asks which heartbeat the API server sees: renewed at (';
 
-export function withCachedHeartbeatQuery(canary: Lease): Lease {
+export function withHeartbeatQuestion(canary: Lease): Lease {
   return withAnnotations(canary, { [questionKey]: '' });
 }
 
 /** Null if the message is no answer to the question. */
-export function heartbeatRenewTimeInRejection(message: string): string | null {
+export function quotedHeartbeatOf(message: string): string | null {
   const [, rest] = message.split(answerStart);
   return rest?.split(')')[0] ?? null;
 }
 
 /** INVARIANT: only a dry run matches, so no real write is rejected. */
-export const isCachedHeartbeatQueryCel = all(
+export const isHeartbeatQuestionCel = all(
   'request.?dryRun.orValue(false)',
   `request.name == ${celString(canaryLeaseName)}`,
   `${celString(questionKey)} in object.metadata.?annotations.orValue({})`,
@@ -58,7 +55,7 @@ export const isCachedHeartbeatQueryCel = all(
 const seenRenewTime = `(type(${paramLeaseCel.renewTime}) == string ? ${paramLeaseCel.renewTime} : '')`;
 
 /** The answer is a rejection, because a policy with the action `Deny` has no other way to reply. */
-export function cachedHeartbeatQueryValidation(ownNamespace: string): {
+export function heartbeatAnswerCel(ownNamespace: string): {
   variables: Record<string, string>;
   validation: Record<'expression' | 'reason' | 'message' | 'messageExpression', string>;
 } {
@@ -74,20 +71,17 @@ export function cachedHeartbeatQueryValidation(ownNamespace: string): {
 }
 
 /** The stand-ins of earlier releases do not. */
-export function answersCachedHeartbeatQuery(policy: AdmissionPolicy | null): boolean {
+export function answersHeartbeatQuestion(policy: AdmissionPolicy | null): boolean {
   return (policy?.spec?.validations ?? []).some((each) => each.messageExpression?.includes(answerStart));
 }
 
 /** Terms for the stand-in's match condition. An API server whose cache lacks the heartbeat skips the stand-in anyway. */
-export function unlessLeaseViewFrozenCel(views: readonly CachedHeartbeatRenewTime[]): readonly string[] {
+export function unlessFrozenCel(views: readonly SeenHeartbeat[]): readonly string[] {
   const renewTimes = views.filter((each) => each !== null);
   return renewTimes.length === 0 ? [] : [not(`${seenRenewTime} in ${celList(renewTimes)}`)];
 }
 
-export function policySkipsFrozenLeaseViews(
-  policy: AdmissionPolicy | null,
-  views: readonly CachedHeartbeatRenewTime[],
-): boolean {
+export function skipsFrozenViews(policy: AdmissionPolicy | null, views: readonly SeenHeartbeat[]): boolean {
   const conditions = (policy?.spec?.matchConditions ?? []).map((each) => each.expression ?? '');
-  return unlessLeaseViewFrozenCel(views).every((term) => conditions.some((each) => each.includes(term)));
+  return unlessFrozenCel(views).every((term) => conditions.some((each) => each.includes(term)));
 }

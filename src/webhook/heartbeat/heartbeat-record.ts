@@ -24,7 +24,7 @@ export interface WebhookOutage {
 }
 
 /** LIMIT: this spans three intervals between probes, so one late and one lost probe do not wake the stand-in. */
-export const heartbeatLeaseDurationSeconds = 10;
+export const heartbeatDurationSeconds = 10;
 /**
  * LIMIT: how old the heartbeat must be before its holder renews it, and before another replica does. Probes come every three seconds, so
  * the holder renews after each, and the others only if it has missed one. Several replicas thus write no more than one would. At worst,
@@ -39,9 +39,9 @@ const othersRenewalMs = 4_000;
 const aheadMaxMs = 10_000;
 
 /** It has no holder, so the stand-in is awake. */
-export const neverRenewedHeartbeatRecord: LeaseRecord = {
+export const emptyHeartbeat: LeaseRecord = {
   holder: '',
-  durationSeconds: heartbeatLeaseDurationSeconds,
+  durationSeconds: heartbeatDurationSeconds,
   acquireTime: '',
   renewTime: '',
   transitions: 0,
@@ -53,7 +53,7 @@ export const neverRenewedHeartbeatRecord: LeaseRecord = {
  * INVARIANT: the renew time never moves back, unless it is in the future because the API server's clock was set back. Such a time would
  * keep the stand-in awake until the clock catches up.
  */
-export function renewedHeartbeatRecord(
+export function renewedHeartbeat(
   stored: LeaseRecord | null,
   renewal: HeartbeatRenewal,
   nowMs: number,
@@ -64,7 +64,7 @@ export function renewedHeartbeatRecord(
 /** As in an election, a renewal keeps the acquire time, and a takeover increments `transitions`. */
 function claimed(stored: LeaseRecord | null, { by, atMs }: HeartbeatRenewal): LeaseRecord {
   const now = formatMicroTime(atMs);
-  const claim = { ...neverRenewedHeartbeatRecord, holder: by, acquireTime: now, renewTime: now };
+  const claim = { ...emptyHeartbeat, holder: by, acquireTime: now, renewTime: now };
   if (stored === null) return claim;
   const { holder, acquireTime, transitions } = stored;
   return holder === by ? { ...claim, acquireTime, transitions } : { ...claim, transitions: transitions + 1 };
@@ -73,7 +73,7 @@ function claimed(stored: LeaseRecord | null, { by, atMs }: HeartbeatRenewal): Le
 function isDue(stored: LeaseRecord, { by, atMs }: HeartbeatRenewal, nowMs: number): boolean {
   const renewedMs = parseTimestampMs(stored.renewTime);
   if (renewedMs === null || renewedMs > nowMs + aheadMaxMs) return true;
-  const isHeld = stored.holder !== '' && stored.durationSeconds === heartbeatLeaseDurationSeconds;
+  const isHeld = stored.holder !== '' && stored.durationSeconds === heartbeatDurationSeconds;
   if (!isHeld) return atMs > renewedMs;
   return atMs - renewedMs >= (stored.holder === by ? ownRenewalMs : othersRenewalMs);
 }
@@ -82,29 +82,23 @@ function isDue(stored: LeaseRecord, { by, atMs }: HeartbeatRenewal, nowMs: numbe
  * The renew time becomes that of the release, and the duration stays, so the spec differs from a renewal only in its holder. Null if the
  * heartbeat is already released.
  */
-export function releasedHeartbeatRecord(stored: LeaseRecord | null, atMs: number): LeaseRecord | null {
+export function releasedHeartbeat(stored: LeaseRecord | null, atMs: number): LeaseRecord | null {
   if (stored?.holder === '') return null;
-  const record = stored ?? neverRenewedHeartbeatRecord;
+  const record = stored ?? emptyHeartbeat;
   const renewTime =
     record.renewTime === '' ? '' : formatMicroTime(Math.max(atMs, parseTimestampMs(record.renewTime) ?? 0));
   return { ...record, holder: '', renewTime };
 }
 
 /** For a deleted heartbeat: the last known spec, renewed if there has been a proof since. */
-export function recreatedHeartbeatRecord(
-  last: LeaseRecord | null,
-  proof: HeartbeatRenewal | null,
-): LeaseRecord {
+export function recreatedHeartbeat(last: LeaseRecord | null, proof: HeartbeatRenewal | null): LeaseRecord {
   if (proof === null || proof.atMs <= (parseTimestampMs(last?.renewTime ?? '') ?? -Infinity))
-    return last ?? neverRenewedHeartbeatRecord;
+    return last ?? emptyHeartbeat;
   return claimed(last, proof);
 }
 
 /** Null if no outage is known. */
-export function outageBeforeHeartbeatRenewal(
-  stored: LeaseRecord | null,
-  { atMs }: HeartbeatRenewal,
-): WebhookOutage | null {
+export function outageBefore(stored: LeaseRecord | null, { atMs }: HeartbeatRenewal): WebhookOutage | null {
   const renewedMs = stored === null ? null : parseTimestampMs(stored.renewTime);
   if (stored === null || renewedMs === null) return null;
   const wasGraceful = stored.holder === '';
@@ -112,8 +106,8 @@ export function outageBeforeHeartbeatRenewal(
   return sinceMs < atMs ? { sinceMs, untilMs: atMs, wasGraceful } : null;
 }
 
-export function isHeartbeatLeaseUnexpired(heartbeat: LeaseRecord | null, nowMs: number): boolean {
+export function isHeartbeatLive(heartbeat: LeaseRecord | null, nowMs: number): boolean {
   const renewedMs =
     heartbeat === null || heartbeat.holder === '' ? null : parseTimestampMs(heartbeat.renewTime);
-  return renewedMs !== null && Math.abs(nowMs - renewedMs) <= heartbeatLeaseDurationSeconds * 1_000;
+  return renewedMs !== null && Math.abs(nowMs - renewedMs) <= heartbeatDurationSeconds * 1_000;
 }

@@ -15,60 +15,56 @@ import type { Logger, Sleep } from '../../runtime/ports.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Loop } from '../../runtime/loop.ts';
 import { SingleObjectWatch } from '../../kube-client/single-object-watch.ts';
-import { isOlderResourceVersion } from '../../kube-client/resource.ts';
+import { isOlderVersion } from '../../kube-client/resource.ts';
 import { retryOnConflict } from '../../kube-client/retry-on-conflict.ts';
 import type { Lease } from '../../kube-client/objects.ts';
 import { leases } from '../../kube-client/resources.ts';
-import type { ApiServerTimeBounds } from '../../core/server-clock.ts';
-import { serverTimestampResolutionMs, type MonotonicMs } from '../../core/time.ts';
+import type { ServerTimeBounds } from '../../core/server-clock.ts';
+import { stampResolutionMs, type MonotonicMs } from '../../core/time.ts';
 import { LeaseConflict, leaseLock, type ElectionLock } from '../../election/lease-lock.ts';
 import { leaseRecordFromSpec, type LeaseRecord, type StoredLease } from '../../election/record.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { LockMemories } from '../judge/lock-memories.ts';
 import {
-  recordFailedWebhookCall,
-  recordSuccessfulWebhookCall,
-  readStandInActiveUntilMs,
-  callFailuresCountAsOverAt,
-  hasIntermittentCallFailures,
-  nextStandInActiveUntilMs,
-  heartbeatRenewalsResumeAt,
-  withStandInActiveUntil,
-  type WebhookCallFailureSeries,
+  afterFailedCall,
+  afterProvenCall,
+  readAwakeUntilMs,
+  failuresOverAt,
+  hasIntermittentCalls,
+  nextAwakeUntilMs,
+  renewalsResumeAt,
+  withAwakeUntil,
+  type FailedCalls,
 } from './failed-calls.ts';
-import {
-  readFrozenLeaseViewsAnnotation,
-  withFrozenLeaseViewsAnnotation,
-  type CachedHeartbeatRenewTime,
-} from './frozen-view.ts';
+import { readFrozenViews, withFrozenViews, type SeenHeartbeat } from './frozen-view.ts';
 import {
   heartbeatLeaseName,
-  outageBeforeHeartbeatRenewal,
-  recreatedHeartbeatRecord,
-  releasedHeartbeatRecord,
-  renewedHeartbeatRecord,
+  outageBefore,
+  recreatedHeartbeat,
+  releasedHeartbeat,
+  renewedHeartbeat,
   type HeartbeatRenewal,
 } from './heartbeat-record.ts';
 import {
-  apiServerReportToStore,
-  readApiServerReportAnnotation,
-  withApiServerReport,
-  type StoredApiServerHealthReport,
-  type ApiServerHealthReport,
+  serverReportToStore,
+  readServerReport,
+  withServerReport,
+  type StoredServerReport,
+  type ApiServerReport,
 } from './server-report.ts';
 import { outageLogFields } from './outage-report.ts';
 
 /** Lower bounds on when the API server called the webhook. `serverAt` is by its clock, and may be a second too early. */
-interface ProofThatWebhookWasCalled {
+interface CallProof {
   readonly serverAt: number;
   readonly sentAt: MonotonicMs;
 }
 
-interface HeartbeatLeaseRenewerOptions {
+interface HeartbeatRenewerOptions {
   readonly config: { readonly namespace: string; readonly replicaName: string };
   readonly controls?: { readonly isTurnedOff: boolean };
   readonly memories: LockMemories;
-  readonly serverTime: { readonly bounds: ApiServerTimeBounds | null };
+  readonly serverTime: { readonly bounds: ServerTimeBounds | null };
   readonly metrics: { readonly heartbeat: Readonly<Record<'renewals' | 'failures', { inc(): void }>> };
   readonly client: KubeClient;
   readonly clock: Clock;
@@ -93,7 +89,7 @@ const overlapMs = 500;
 /** One write of the heartbeat. A null `report` keeps the stored one. */
 interface Change {
   readonly record: LeaseRecord;
-  readonly report: StoredApiServerHealthReport | null;
+  readonly report: StoredServerReport | null;
   /** Default: the stored time stays. */
   readonly awakeUntilMs?: number;
 }
@@ -101,8 +97,8 @@ interface Change {
 const isConflict = (error: unknown): boolean => error instanceof LeaseConflict;
 
 /** Between `start` and `stop`, call `proven` or `failed` after each probe. The last replica to shut down then calls `release`. */
-export class HeartbeatLeaseRenewer {
-  readonly #options: HeartbeatLeaseRenewerOptions;
+export class HeartbeatRenewer {
+  readonly #options: HeartbeatRenewerOptions;
   readonly #lock: ElectionLock;
   readonly #observed: SingleObjectWatch<Lease>;
   readonly #loop: Loop;
@@ -112,15 +108,15 @@ export class HeartbeatLeaseRenewer {
   #lastObject: Lease | null = null;
   /** This replica's last write. The next one starts from it, which saves a read. */
   #written: StoredLease | null = null;
-  #surveyed: ApiServerHealthReport | null = null;
-  #frozen: readonly CachedHeartbeatRenewTime[] | null = null;
-  #failedCalls: WebhookCallFailureSeries | null = null;
+  #surveyed: ApiServerReport | null = null;
+  #frozen: readonly SeenHeartbeat[] | null = null;
+  #failedCalls: FailedCalls | null = null;
   /** Failed calls are ignored until this time, or the first successful call. */
   #startsUntil = Infinity;
   /** Writes are failing, and that was already logged. */
   #isFailing = false;
 
-  constructor(options: HeartbeatLeaseRenewerOptions) {
+  constructor(options: HeartbeatRenewerOptions) {
     const { config, client, metrics, logger, sleep } = options;
     const { namespace, replicaName: identity } = config;
     const labels = { 'app.kubernetes.io/managed-by': 'lockwarden' };
@@ -153,22 +149,22 @@ export class HeartbeatLeaseRenewer {
   }
 
   /** The annotated report on the API servers; null if there is no recent one. */
-  get report(): StoredApiServerHealthReport | null {
+  get report(): StoredServerReport | null {
     const { bounds } = this.#options.serverTime;
-    return bounds && readApiServerReportAnnotation(this.#lastObject, bounds.min);
+    return bounds && readServerReport(this.#lastObject, bounds.min);
   }
 
-  get frozenViews(): readonly CachedHeartbeatRenewTime[] {
-    return readFrozenLeaseViewsAnnotation(this.#lastObject);
+  get frozenViews(): readonly SeenHeartbeat[] {
+    return readFrozenViews(this.#lastObject);
   }
 
   get isIntermittent(): boolean {
-    return hasIntermittentCallFailures(this.#lastObject, this.#options.serverTime.bounds?.min ?? Infinity);
+    return hasIntermittentCalls(this.#lastObject, this.#options.serverTime.bounds?.min ?? Infinity);
   }
 
   /** A call has failed so recently that the replica should probe more often. */
   get isInDoubt(): boolean {
-    return this.#options.clock.monotonicMs() < callFailuresCountAsOverAt(this.#failedCalls);
+    return this.#options.clock.monotonicMs() < failuresOverAt(this.#failedCalls);
   }
 
   start(): void {
@@ -177,14 +173,13 @@ export class HeartbeatLeaseRenewer {
     this.#loop.start();
   }
 
-  proven({ serverAt, sentAt }: ProofThatWebhookWasCalled): void {
+  proven({ serverAt, sentAt }: CallProof): void {
     const { config, controls, memories } = this.#options;
     this.#startsUntil = -Infinity;
     if (controls?.isTurnedOff === true) this.#failedCalls = null;
     // While one API server fails to call the webhook, a success of another is no recovery.
-    else if (!this.#surveyed?.uncalled.length)
-      this.#failedCalls = recordSuccessfulWebhookCall(this.#failedCalls);
-    if (sentAt < heartbeatRenewalsResumeAt(this.#failedCalls)) return;
+    else if (!this.#surveyed?.uncalled.length) this.#failedCalls = afterProvenCall(this.#failedCalls);
+    if (sentAt < renewalsResumeAt(this.#failedCalls)) return;
     // `serverAt` is cut to whole seconds, which would cost up to one of the heartbeat's ten. So the replica's finer estimate is used, if it
     // lies in the same second.
     const estimate = memories.serverTimeAt(sentAt);
@@ -202,18 +197,18 @@ export class HeartbeatLeaseRenewer {
     const at = clock.monotonicMs();
     if (at < this.#startsUntil || controls?.isTurnedOff === true) return;
     if (sentAt < (this.#failedCalls?.lastAt ?? -Infinity) + overlapMs) return;
-    this.#failedCalls = recordFailedWebhookCall(this.#failedCalls, at);
+    this.#failedCalls = afterFailedCall(this.#failedCalls, at);
     this.#loop.wake();
   }
 
   /** Takes this replica's report on the API servers, to be annotated. Null if it has none. */
-  surveyed(report: ApiServerHealthReport | null): void {
+  surveyed(report: ApiServerReport | null): void {
     this.#surveyed = report;
     this.#loop.wake();
   }
 
   /** Takes the frozen views that this replica has found as leader. Null leaves the annotation as it is. */
-  foundFrozen(views: readonly CachedHeartbeatRenewTime[] | null): void {
+  foundFrozen(views: readonly SeenHeartbeat[] | null): void {
     this.#frozen = views;
     if (this.#isNoteDue) this.#loop.wake();
   }
@@ -234,7 +229,7 @@ export class HeartbeatLeaseRenewer {
     if (neverExisted || this.#last?.holder === '') return;
     const atMs = serverTime.bounds?.min ?? 0;
     const change = (stored: LeaseRecord | null): Change | null => {
-      const record = releasedHeartbeatRecord(stored ?? this.#last, atMs);
+      const record = releasedHeartbeat(stored ?? this.#last, atMs);
       return record && { record, report: null };
     };
     const attempt = () => this.#update(change, signal);
@@ -263,18 +258,17 @@ export class HeartbeatLeaseRenewer {
     const { bounds } = serverTime;
     const own = bounds &&
       this.#surveyed && { ...this.#surveyed, by: config.replicaName, atMs: Math.floor(bounds.min) };
-    const { report, isDue } = apiServerReportToStore(this.report, own);
-    const nowMs =
-      bounds?.isSpread === true ? bounds.min + serverTimestampResolutionMs : (bounds?.max ?? Infinity);
+    const { report, isDue } = serverReportToStore(this.report, own);
+    const nowMs = bounds?.isSpread === true ? bounds.min + stampResolutionMs : (bounds?.max ?? Infinity);
     const { awakeUntilMs, isLater } = this.#awakeUntil();
     const isTooEarly = awakeUntilMs > (proof?.atMs ?? bounds?.min ?? 0);
     const mustWake = ((report?.uncalled.length ?? 0) > 0 || isTooEarly) && controls?.isTurnedOff !== true;
     const renewal = () =>
       stored === null
-        ? recreatedHeartbeatRecord(this.#last, proof)
-        : proof && renewedHeartbeatRecord(stored, proof, nowMs);
+        ? recreatedHeartbeat(this.#last, proof)
+        : proof && renewedHeartbeat(stored, proof, nowMs);
     const record =
-      (mustWake ? releasedHeartbeatRecord(stored, bounds?.min ?? 0) : renewal()) ??
+      (mustWake ? releasedHeartbeat(stored, bounds?.min ?? 0) : renewal()) ??
       (isDue || isLater || this.#isNoteDue ? stored : null);
     return (
       record && {
@@ -291,8 +285,8 @@ export class HeartbeatLeaseRenewer {
     if (serverMs === undefined || controls?.isTurnedOff === true) return { awakeUntilMs: 0, isLater: false };
     // The annotation counts only on a released heartbeat, because an earlier release may renew the Lease and leave it there.
     const isReleased = leaseRecordFromSpec(this.#lastObject?.spec).holder === '';
-    const notedMs = readStandInActiveUntilMs(this.#lastObject, serverMs);
-    const untilMs = nextStandInActiveUntilMs(notedMs, this.#failedCalls, {
+    const notedMs = readAwakeUntilMs(this.#lastObject, serverMs);
+    const untilMs = nextAwakeUntilMs(notedMs, this.#failedCalls, {
       at: clock.monotonicMs(),
       serverMs,
     });
@@ -317,18 +311,16 @@ export class HeartbeatLeaseRenewer {
     this.#written = null;
     const isOutdated =
       this.#observed.object === null ||
-      isOlderResourceVersion(own?.object.metadata?.resourceVersion ?? '', this.#observed.resourceVersion);
+      isOlderVersion(own?.object.metadata?.resourceVersion ?? '', this.#observed.resourceVersion);
     const stored = own === null || isOutdated ? await this.#lock.read(limits) : own;
     const before = stored?.record ?? this.#last;
     this.#lastObject = stored?.object ?? this.#lastObject;
     const { record: written = null, report = null, awakeUntilMs } = change(stored?.record ?? null) ?? {};
     if (written === null) this.#last = before;
     else if (stored !== null) {
-      const noted = this.#isNoteDue
-        ? withFrozenLeaseViewsAnnotation(stored.object, this.#frozen ?? [])
-        : stored.object;
-      const reported = report === null ? noted : withApiServerReport(noted, report);
-      const object = awakeUntilMs === undefined ? reported : withStandInActiveUntil(reported, awakeUntilMs);
+      const noted = this.#isNoteDue ? withFrozenViews(stored.object, this.#frozen ?? []) : stored.object;
+      const reported = report === null ? noted : withServerReport(noted, report);
+      const object = awakeUntilMs === undefined ? reported : withAwakeUntil(reported, awakeUntilMs);
       this.#written = await this.#lock.replace({ ...stored, object }, written, limits);
       this.#know(this.#written.object);
     } else {
@@ -342,7 +334,7 @@ export class HeartbeatLeaseRenewer {
     const { config, metrics, logger, memories } = this.#options;
     metrics.heartbeat.renewals.inc();
     if (before === null || before.renewTime === '') logger.info({}, 'switch asleep');
-    const outage = outageBeforeHeartbeatRenewal(before, proof);
+    const outage = outageBefore(before, proof);
     if (outage === null) return;
     // Whoever stopped the last replica knows of it, but a crash may have gone unnoticed.
     const level = outage.wasGraceful ? 'info' : 'warn';

@@ -1,7 +1,7 @@
 /** The log record after an outage: how long the stand-in was awake, and which Leases were acquired meanwhile. Pure. */
 import { describeLock, type LockState } from '../../core/lock.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
-import { serverTimestampResolutionMs } from '../../core/time.ts';
+import { stampResolutionMs } from '../../core/time.ts';
 import type { LockMemories } from '../judge/lock-memories.ts';
 import type { WebhookOutage } from './heartbeat-record.ts';
 
@@ -30,5 +30,5 @@ function wasAcquiredDuring(state: LockState, { sinceMs, untilMs }: WebhookOutage
   const at = record?.acquireTime?.at ?? null;
   if (record?.holder == null || at === null || at < sinceMs || at > untilMs) return false;
   const stamps = state.stamps.entries.flatMap((each) => (each.ownsHolder ? (each.at ?? []) : []));
-  return stamps.length === 0 || Math.max(...stamps) + serverTimestampResolutionMs > sinceMs;
+  return stamps.length === 0 || Math.max(...stamps) + stampResolutionMs > sinceMs;
 }

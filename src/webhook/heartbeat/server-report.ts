@@ -29,8 +29,8 @@ const reportSchema = z.object({
 /** `atMs` is by the slowest API server's clock. */
 const notedSchema = reportSchema.extend({ by: z.string(), atMs: z.number() });
 
-export type ApiServerHealthReport = z.infer<typeof reportSchema>;
-export type StoredApiServerHealthReport = z.infer<typeof notedSchema>;
+export type ApiServerReport = z.infer<typeof reportSchema>;
+export type StoredServerReport = z.infer<typeof notedSchema>;
 
 /** LIMIT: how often an unchanged report is written again, if no renewal carries it along. Renewals come about twice as often. */
 const refreshMs = 5_000;
@@ -38,10 +38,7 @@ const refreshMs = 5_000;
 const validMs = 20_000;
 
 /** Null if no report is recent at `nowMs`, the time of any API server. */
-export function readApiServerReportAnnotation(
-  lease: Lease | null,
-  nowMs: number,
-): StoredApiServerHealthReport | null {
+export function readServerReport(lease: Lease | null, nowMs: number): StoredServerReport | null {
   const { data } = notedSchema.safeParse(parseJson(lease?.metadata?.annotations?.[reportKey] ?? ''));
   if (data === undefined) return null;
   return Math.abs(nowMs - data.atMs) <= validMs + (data.clockSkewMs?.max ?? 0) ? data : null;
@@ -53,16 +50,16 @@ export function annotatedClockSkewMs(lease: Lease | null): number {
   return new RegExp(clockSkewAnnotationPattern, 'u').test(noted) ? Number.parseInt(noted, 10) * 1000 : 0;
 }
 
-export function withApiServerReport(lease: Lease, report: StoredApiServerHealthReport): Lease {
+export function withServerReport(lease: Lease, report: StoredServerReport): Lease {
   const skew = report.clockSkewMs ? `${Math.ceil(report.clockSkewMs.max / 1000)}s` : null;
   return withAnnotations(lease, { [reportKey]: JSON.stringify(report), [clockSkewAnnotationKey]: skew });
 }
 
 /** `isDue`: the heartbeat must be written just to store the report. */
-export function apiServerReportToStore(
-  stored: StoredApiServerHealthReport | null,
-  own: StoredApiServerHealthReport | null,
-): { readonly report: StoredApiServerHealthReport | null; readonly isDue: boolean } {
+export function serverReportToStore(
+  stored: StoredServerReport | null,
+  own: StoredServerReport | null,
+): { readonly report: StoredServerReport | null; readonly isDue: boolean } {
   if (own === null || stored === null) return { report: own ?? stored, isDue: own !== null };
   const order = compare(own, stored);
   if (order < 0 && stored.by !== own.by) return { report: stored, isDue: false };
@@ -70,16 +67,16 @@ export function apiServerReportToStore(
 }
 
 /** `a` if both are equally bad. */
-export function worseApiServerReportOf(
-  a: ApiServerHealthReport | null,
-  b: ApiServerHealthReport | null,
-): ApiServerHealthReport | null {
+export function worseServerReport(
+  a: ApiServerReport | null,
+  b: ApiServerReport | null,
+): ApiServerReport | null {
   return a === null || (b !== null && compare(b, a) > 0) ? b : a;
 }
 
 /** Positive if `a` shows worse problems than `b`. Between equally good reports, the one with more API servers ranks higher. */
-function compare(a: ApiServerHealthReport, b: ApiServerHealthReport): number {
-  const measures: readonly ((report: ApiServerHealthReport) => number)[] = [
+function compare(a: ApiServerReport, b: ApiServerReport): number {
+  const measures: readonly ((report: ApiServerReport) => number)[] = [
     ({ uncalled }) => uncalled.length,
     ({ clockSkewMs }) => Number(clockSkewMs !== null),
     ({ isViewStale }) => Number(isViewStale),

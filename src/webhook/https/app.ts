@@ -15,15 +15,15 @@ import { canaryLeaseName } from '../../core/canary.ts';
 import type { WebhookMetrics, MalformedRequestCause } from '../metrics/metrics.ts';
 import type { Log } from '../log/logger.ts';
 import { BodyReader, type BufferedRequestBody } from './body.ts';
-import type { AdmissionRequestHandler } from '../judge/handler.ts';
+import type { AdmissionHandler } from '../judge/handler.ts';
 import type { JudgeDependencies } from '../judge/judge.ts';
 import type { RequestLimits } from './limits.ts';
 import { errorResponse, type AdmissionReviewResponse } from '../judge/response.ts';
-import { findRequestUidInRawBody, parseReview, type AdmissionRequest } from '../judge/review.ts';
-import { responseForUncheckedWrite } from './unchecked.ts';
+import { findRequestUid, parseReview, type AdmissionRequest } from '../judge/review.ts';
+import { answerUnchecked } from './unchecked.ts';
 
 export interface AdmissionAppOptions {
-  readonly judge: AdmissionRequestHandler;
+  readonly judge: AdmissionHandler;
   /** The settings say whether a write passes if its check fails or times out. */
   readonly settingsFor: JudgeDependencies['settingsFor'];
   readonly ownNamespace: string;
@@ -97,11 +97,11 @@ function readReview(
   if (failure === 'gone') {
     options.metrics.malformed.inc({ cause: 'gone' });
   } else if (failure !== null) {
-    const uid = failure === 'overload' ? '' : findRequestUidInRawBody(bytes);
+    const uid = failure === 'overload' ? '' : findRequestUid(bytes);
     reject(options, response, failure, { uid, ...bodyFailures[failure] });
   } else if (!isJson(response.req)) {
     const message = 'reviews are sent as application/json';
-    reject(options, response, 'contentType', { uid: findRequestUidInRawBody(bytes), status: 415, message });
+    reject(options, response, 'contentType', { uid: findRequestUid(bytes), status: 415, message });
   } else {
     const parsed = parseReview(bytes);
     if (parsed.ok) return parsed.request;
@@ -141,11 +141,7 @@ async function waitFor(
 ): Promise<AdmissionReviewResponse | null> {
   const { settingsFor, limits, metrics, log } = options;
   const { promise: interrupted, resolve } = Promise.withResolvers<'late' | 'gone'>();
-  const timer = setTimeout(
-    resolve,
-    admissionDecisionTimeoutMs(response.req.url ?? '', limits.judgeTimeoutMs),
-    'late',
-  );
+  const timer = setTimeout(resolve, decisionTimeoutMs(response.req.url ?? '', limits.judgeTimeoutMs), 'late');
   response.once('close', () => resolve('gone'));
   try {
     const result = await Promise.race([answer, interrupted]);
@@ -156,7 +152,7 @@ async function waitFor(
     }
     metrics.unjudged.inc({ cause: 'late' });
     log.warn({ reviewUid: review.uid }, 'judgement took too long');
-    return responseForUncheckedWrite(review, 'it took too long', settingsFor);
+    return answerUnchecked(review, 'it took too long', settingsFor);
   } catch (error) {
     return answerFailed(options, review, error);
   } finally {
@@ -171,7 +167,7 @@ function answerFailed(
 ): AdmissionReviewResponse {
   options.metrics.unjudged.inc({ cause: 'failed' });
   options.log.error({ reviewUid: review.uid, err: error }, 'judgement failed');
-  return responseForUncheckedWrite(review, 'internal error', options.settingsFor);
+  return answerUnchecked(review, 'internal error', options.settingsFor);
 }
 
 /**
@@ -179,7 +175,7 @@ function answerFailed(
  * response.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/admission/plugin/webhook/validating/dispatcher.go (callHook)
  */
-export function admissionDecisionTimeoutMs(url: string, maxMs: number): number {
+export function decisionTimeoutMs(url: string, maxMs: number): number {
   const match = /[?&]timeout=(?:(\d{1,3})m)?(?:(\d{1,5})s)?(?:&|$)/.exec(url);
   const givenMs = (Number(match?.[1] ?? 0) * 60 + Number(match?.[2] ?? 0)) * 1000;
   return givenMs > 0 ? Math.min(maxMs, givenMs * 0.8) : maxMs;

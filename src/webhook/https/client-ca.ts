@@ -59,10 +59,7 @@ export class ClientCaFile {
 const repeatMs = 60_000;
 
 /** A rejected API server may see only a closed connection, so the log must say why. */
-export function createClientAuthFailureLogger(
-  logger: Logger,
-  clock: MonotonicClock,
-): (reason: string) => void {
+export function createAuthFailureLog(logger: Logger, clock: MonotonicClock): (reason: string) => void {
   const loggedAt = new Map<string, number>();
   return (reason) => {
     const now = clock.monotonicMs();

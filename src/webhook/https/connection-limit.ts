@@ -17,14 +17,14 @@ export function limitConnections(server: Pick<Server, 'on'>, max: number, onClos
   const open = new Map<string, Connection>();
   let answers = 0;
   server.on('connection', (socket: Socket) => {
-    const peer = remoteAddressAndPortOf(socket);
+    const peer = peerOf(socket);
     const connection = { socket, answering: 0, latestAnswer: 0 };
     if (open.size >= max) {
       const [longestIdle] = [...open.values()]
         .filter(({ answering }) => answering === 0)
         .sort((a, b) => a.latestAnswer - b.latestAnswer);
       const { socket: closed } = longestIdle ?? connection;
-      open.delete(remoteAddressAndPortOf(closed));
+      open.delete(peerOf(closed));
       closed.destroy();
       onClosed?.();
       if (closed === socket) return;
@@ -35,7 +35,7 @@ export function limitConnections(server: Pick<Server, 'on'>, max: number, onClos
     });
   });
   server.on('request', ({ socket }: { readonly socket: Socket }, response: ServerResponse) => {
-    const connection = open.get(remoteAddressAndPortOf(socket));
+    const connection = open.get(peerOf(socket));
     if (connection === undefined) return;
     connection.answering += 1;
     response.once('close', () => {
@@ -46,6 +46,6 @@ export function limitConnections(server: Pick<Server, 'on'>, max: number, onClos
 }
 
 /** The key of a connection. With TLS, the `request` and `connection` events have different socket objects. */
-export function remoteAddressAndPortOf({ remoteAddress, remotePort }: Socket): string {
+export function peerOf({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress ?? ''} ${String(remotePort)}`;
 }

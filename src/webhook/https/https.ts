@@ -14,7 +14,7 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import { LockwardenError, messageOf, systemErrorCodeOf } from '../../runtime/errors.ts';
-import { limitConnections, remoteAddressAndPortOf } from './connection-limit.ts';
+import { limitConnections, peerOf } from './connection-limit.ts';
 import type { ConnectionLimits } from './limits.ts';
 import { listenOn } from './listen.ts';
 import type { WebhookMetrics } from '../metrics/metrics.ts';
@@ -112,7 +112,7 @@ export class HttpsListener {
   trustClients(caPem: string): void {
     this.#server.setSecureContext({ ...this.#tls, ca: caPem });
     this.#clientCaPem = caPem;
-    this.#peersOfOldCas = new Set([...this.#sockets].map(remoteAddressAndPortOf));
+    this.#peersOfOldCas = new Set([...this.#sockets].map(peerOf));
     this.#retireConnections();
   }
 
@@ -153,7 +153,7 @@ export class HttpsListener {
     this.#server.on('secureConnection', (socket) => {
       // A connection gets its certificate when it is accepted, and a reload may have happened during the handshake.
       if (this.#phase !== 'serving' || socket.getX509Certificate()?.fingerprint256 !== this.#served) return;
-      if (this.#peersOfOldCas.delete(remoteAddressAndPortOf(socket))) return;
+      if (this.#peersOfOldCas.delete(peerOf(socket))) return;
       this.#current.set(socket, null);
       socket.once('close', () => this.#current.delete(socket));
     });

@@ -5,7 +5,7 @@ type ReadinessCondition = 'certificate' | 'caches' | 'webhook' | 'serving';
  * `/readyz` lists these, but they never make a replica unready, because they fail on all replicas at once. The Service would lose its
  * endpoints, and an easily fixed CA bundle or NetworkPolicy would become an outage.
  */
-export type InformationalReadyzCheck = 'election' | 'webhook' | 'canary' | 'watch' | 'suspension';
+export type ReadyzDetailName = 'election' | 'webhook' | 'canary' | 'watch' | 'suspension';
 
 interface ReadinessState {
   readonly name: ReadinessCondition;
@@ -13,15 +13,15 @@ interface ReadinessState {
   readonly why: string;
 }
 
-interface InformationalReadyzResult {
-  readonly name: InformationalReadyzCheck;
+interface ReadyzDetail {
+  readonly name: ReadyzDetailName;
   readonly fine: boolean;
   readonly why: string;
 }
 
 export class Readiness {
   readonly #states = new Map<ReadinessCondition, ReadinessState>();
-  readonly #details = new Map<InformationalReadyzCheck, InformationalReadyzResult>();
+  readonly #details = new Map<ReadyzDetailName, ReadyzDetail>();
 
   constructor(conditions: readonly ReadinessCondition[]) {
     for (const name of conditions) this.#states.set(name, { name, ready: false, why: 'not ready yet' });
@@ -31,7 +31,7 @@ export class Readiness {
     if (this.#states.has(name)) this.#states.set(name, { name, ready, why });
   }
 
-  setDetail(name: InformationalReadyzCheck, fine: boolean, why: string): void {
+  setDetail(name: ReadyzDetailName, fine: boolean, why: string): void {
     this.#details.set(name, { name, fine, why });
   }
 
@@ -43,7 +43,7 @@ export class Readiness {
     return [...this.#states.values()];
   }
 
-  details(): readonly InformationalReadyzResult[] {
+  details(): readonly ReadyzDetail[] {
     return [...this.#details.values()];
   }
 }

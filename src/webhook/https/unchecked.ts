@@ -2,30 +2,30 @@
  * Answers a write whose check has failed or timed out. The lock's policy decides; by default the write passes with a warning. Deletions by
  * Kubernetes' own controllers always pass.
  */
-import { controlPlaneDeleterUsers } from '../../core/identity.ts';
+import { controlPlaneDeleters } from '../../core/identity.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { responsiblePolicyFor, type Settings } from '../../core/settings.ts';
 import { lockKindOf } from '../../core/locks/registry.ts';
 import { requestedNameOf } from '../../core/locks/write.ts';
 import {
   allowedResponse,
-  allowedWithoutCheckResponse,
+  uncheckedResponse,
   rejectedResponse,
   type AdmissionReviewResponse,
 } from '../judge/response.ts';
 import type { AdmissionRequest } from '../judge/review.ts';
 
 /** `why` is a lower-case clause for the message. Never throws. */
-export function responseForUncheckedWrite(
+export function answerUnchecked(
   request: AdmissionRequest,
   why: string,
   settingsFor: (lock: LockRef) => Settings | null,
 ): AdmissionReviewResponse {
   const kind = lockKindOf(request.kind);
-  if (kind === null) return allowedWithoutCheckResponse(request.uid, why);
+  if (kind === null) return uncheckedResponse(request.uid, why);
   const lock: LockRef = { kind, namespace: request.namespace, name: requestedNameOf(request) };
   const isHousekeeping =
-    request.operation === 'DELETE' && controlPlaneDeleterUsers.includes(request.userInfo.username);
+    request.operation === 'DELETE' && controlPlaneDeleters.includes(request.userInfo.username);
   const settings = isHousekeeping ? null : settingsOf(lock, settingsFor);
   switch (settings?.enforcement.CouldNotJudge) {
     case 'Deny': {
@@ -37,7 +37,7 @@ export function responseForUncheckedWrite(
       return allowedResponse(request.uid, { auditAnnotations: { reason: 'CouldNotJudge' } });
     case 'Warn':
     case undefined:
-      return allowedWithoutCheckResponse(request.uid, why);
+      return uncheckedResponse(request.uid, why);
   }
 }
 

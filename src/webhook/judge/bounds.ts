@@ -20,10 +20,10 @@ export const reviewBytesMax = 20 * 1024 * 1024;
  * LIMIT: a thousand managedFields entries in the old and new object are 40,000 values, and Endpoints with 5,000 addresses 80,000. Twice
  * that parses in about 100 ms at worst (all keys different), and takes some 15 MB.
  */
-export const admissionReviewJsonValuesMax = 160_000;
+export const reviewValuesMax = 160_000;
 
 /** LIMIT: a body of this size parses within 20 ms whatever it holds. */
-export const bytesParsedWithoutValueCountMax = 64 * 1024;
+export const uncountedBytesMax = 64 * 1024;
 
 const quote = 0x22;
 const comma = 0x2c;
@@ -41,7 +41,7 @@ const loopBytes = 64;
  * Counts opening brackets and commas outside strings, and stops after `max`. Accepts any bytes. Takes about 2 ns per byte outside long
  * strings, and almost nothing inside them.
  */
-export function hasMoreJsonValuesThan(json: Buffer, max: number): boolean {
+export function exceedsJsonValues(json: Buffer, max: number): boolean {
   let values = 0;
   for (let at = 0; at < json.length; at++) {
     const byte = json[at];

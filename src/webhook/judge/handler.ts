@@ -1,5 +1,5 @@
 /** Handles one admission request: reads it as a write to a lock, decides on the write, reports the decision and builds the response. */
-import { isWarnOnlyCanaryTakeover, canaryWouldRejectWarning } from '../../core/canary.ts';
+import { isWarnOnlyProbe, canaryWarning } from '../../core/canary.ts';
 import type { Decision } from '../../core/decision.ts';
 import type { LockWrite } from '../../core/lock.ts';
 import { toLockWrite } from '../../core/locks/write.ts';
@@ -7,14 +7,14 @@ import { apiGroup } from '../../policy/api.ts';
 import type { Judge } from './judge.ts';
 import {
   allowedResponse,
-  allowedWithoutCheckResponse,
+  uncheckedResponse,
   rejectedResponse,
   type AdmissionReviewResponse,
 } from './response.ts';
 import type { AdmissionRequest } from './review.ts';
 
 /** It is never cancelled, so slow steps need their own timeouts. */
-export type AdmissionRequestHandler = (
+export type AdmissionHandler = (
   request: AdmissionRequest,
   bytes?: number,
 ) => AdmissionReviewResponse | Promise<AdmissionReviewResponse>;
@@ -29,12 +29,12 @@ export type PolicyWarnings = (request: AdmissionRequest) => readonly string[];
  * Answers synchronously unless it must look up a pod, or wait for a watch event or another replica. Throws only on a bug, and `app.ts` then
  * answers.
  */
-export function createAdmissionRequestHandler(
+export function createAdmissionHandler(
   judge: Judge,
   report?: DecisionListener,
   warn: PolicyWarnings = () => [],
   canaryWarnings: () => readonly string[] = () => [],
-): AdmissionRequestHandler {
+): AdmissionHandler {
   function conclude(uid: string, write: LockWrite, decision: Decision | null): AdmissionReviewResponse {
     if (decision === null) return allowedResponse(uid);
     if (judge.isCanary(write)) return answerCanary(uid, write, decision, canaryWarnings());
@@ -45,7 +45,7 @@ export function createAdmissionRequestHandler(
   return (request, bytes) => {
     if (request.kind.group === apiGroup) return allowedResponse(request.uid, { warnings: warn(request) });
     const write = toLockWrite(request);
-    if ('notALock' in write) return allowedWithoutCheckResponse(request.uid, write.notALock);
+    if ('notALock' in write) return uncheckedResponse(request.uid, write.notALock);
     const judged = judge.judge(write, bytes);
     if (!(judged instanceof Promise)) return conclude(request.uid, write, judged);
     return judged.then((decision) => conclude(request.uid, write, decision));
@@ -56,14 +56,14 @@ export function createAdmissionRequestHandler(
  * Says until when `lockwarden test --cluster` stages thefts on the lock. Clients cannot forge it, because only a webhook can write audit
  * annotations under its own name.
  */
-export const policyTestAuditAnnotationKey = 'tested-until';
+export const testedUntilKey = 'tested-until';
 
 function withTestMark(review: AdmissionReviewResponse, untilMs: number | null): AdmissionReviewResponse {
   if (untilMs === null) return review;
   const { response } = review;
   const auditAnnotations = {
     ...response.auditAnnotations,
-    [policyTestAuditAnnotationKey]: new Date(untilMs).toISOString(),
+    [testedUntilKey]: new Date(untilMs).toISOString(),
   };
   return { ...review, response: { ...response, auditAnnotations } };
 }
@@ -76,8 +76,8 @@ function answerCanary(
   warnings: readonly string[],
 ): AdmissionReviewResponse {
   const isExpected = decision.outcome === 'Deny' && decision.violations[0]?.reason === 'PrematureTakeover';
-  if (isExpected && isWarnOnlyCanaryTakeover(write))
-    return allowedResponse(uid, { warnings: [canaryWouldRejectWarning, ...warnings] });
+  if (isExpected && isWarnOnlyProbe(write))
+    return allowedResponse(uid, { warnings: [canaryWarning, ...warnings] });
   if (decision.outcome === 'Deny') return answer(uid, decision, warnings);
   const why = decision.violations[0]?.message ?? 'it found nothing wrong';
   return allowedResponse(uid, { warnings: [`lockwarden did not reject an attempt on its canary: ${why}`] });

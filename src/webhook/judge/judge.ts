@@ -3,23 +3,23 @@
  * needed, and remembers an allowed write. An admission request waits only for that lookup, for a read that confirms which of two pods with
  * the same identity is the holder, or for news from a watch or another replica (`update-waiter.ts`).
  */
-import type { HolderProcessLookupResult } from '../../kube-client/holder-processes.ts';
-import { canaryLeasePolicySettings, isDryRunTakeoverOfCanary } from '../../core/canary.ts';
-import { whoEndedLeaseAfterPodLookup, decide, processLookupForEarlyTakeover } from '../../core/decide.ts';
+import type { HolderProcessAnswer } from '../../kube-client/holder-processes.ts';
+import { canarySettings, isCanaryProbe } from '../../core/canary.ts';
+import { lateAttributionOf, decide, takeoverLookupFor } from '../../core/decide.ts';
 import type { Decision } from '../../core/decision.ts';
-import type { DecisionFacts, HolderProcessLookup } from '../../core/facts.ts';
-import { withForcedReleaseUserGroup } from '../../core/identity.ts';
+import type { DecisionFacts, ProcessLookup } from '../../core/facts.ts';
+import { withReleasersGroup } from '../../core/identity.ts';
 import { describeLock, type LockRef, type LockWrite } from '../../core/lock.ts';
 import type { HolderProcessState } from '../../core/process.ts';
-import { holderPodInSharedFacts } from '../../core/second-pod.ts';
+import { sharedHolderPod } from '../../core/second-pod.ts';
 import type { Settings } from '../../core/settings.ts';
 import type { SharedLockFacts } from '../../core/shared-facts.ts';
 import type { MonotonicMs } from '../../core/time.ts';
-import type { LockUpdateWaiter, PendingAdmissionRequest } from './update-waiter.ts';
+import type { LockUpdateWaiter, PendingReview } from './update-waiter.ts';
 import type { LockMemories } from './lock-memories.ts';
 import { PodLookupRateLimiter } from './lookup-limiter.ts';
 
-export function resolvedHolderProcessLookup(state: HolderProcessState): HolderProcessLookupResult {
+export function resolvedLookup(state: HolderProcessState): HolderProcessAnswer {
   const given = Promise.resolve(state);
   return { soon: given, late: given };
 }
@@ -37,7 +37,7 @@ export interface JudgeDependencies {
    */
   readonly isReleaser?: (write: LockWrite) => boolean;
   /** Looks up whether the holder's process still runs. It must limit the duration and number of lookups. */
-  readonly processOf: (question: HolderProcessLookup, deadlineMs?: number) => HolderProcessLookupResult;
+  readonly processOf: (question: ProcessLookup, deadlineMs?: number) => HolderProcessAnswer;
   /**
    * Reads the lock's shared facts from the API server; null if that took too long. If absent, this replica's own knowledge is taken to be
    * up to date.
@@ -67,7 +67,7 @@ export class Judge {
 
   isCanary(write: LockWrite): boolean {
     const { ownNamespace } = this.#ports;
-    return ownNamespace !== undefined && isDryRunTakeoverOfCanary(write, ownNamespace);
+    return ownNamespace !== undefined && isCanaryProbe(write, ownNamespace);
   }
 
   testedUntilMs({ lock }: LockWrite): number | null {
@@ -77,9 +77,9 @@ export class Judge {
   /** Null if the lock is excluded. `bytes` is the size of the AdmissionReview. */
   judge(given: LockWrite, bytes = 0): Decision | null | Promise<Decision> {
     const { memories, monotonicNow, settingsFor, isReleaser, processOf, waits } = this.#ports;
-    const write = isReleaser?.(given) === true ? withForcedReleaseUserGroup(given) : given;
+    const write = isReleaser?.(given) === true ? withReleasersGroup(given) : given;
     const isCanary = this.isCanary(write);
-    const settings = isCanary ? canaryLeasePolicySettings : settingsFor(write.lock);
+    const settings = isCanary ? canarySettings : settingsFor(write.lock);
     if (settings === null) return null;
     const at = monotonicNow();
     const review = { write, facts: memories.factsFor(write, at), settings, at, bytes };
@@ -89,7 +89,7 @@ export class Judge {
     return waits.untilKnown(review)?.then(decideAgain) ?? this.#decide(review, processOf);
   }
 
-  #decide(review: PendingAdmissionRequest, lookUp: LookUp): Decision | Promise<Decision> {
+  #decide(review: PendingReview, lookUp: LookUp): Decision | Promise<Decision> {
     const { memories, monotonicNow, metrics, waits } = this.#ports;
     const { write, facts, settings, at } = review;
     const conclude = (decision: Decision): Decision => {
@@ -124,10 +124,7 @@ export class Judge {
    * For a write by a second pod with the holder's identity: whether the first pod still runs, and whether shared facts confirm it as the
    * holder.
    */
-  async #confirmed(
-    review: PendingAdmissionRequest,
-    process: Promise<HolderProcessState>,
-  ): Promise<DecisionFacts> {
+  async #confirmed(review: PendingReview, process: Promise<HolderProcessState>): Promise<DecisionFacts> {
     const { memories, publishedFacts, waits } = this.#ports;
     const { write, at } = review;
     const [state, published] = await Promise.all([
@@ -139,7 +136,7 @@ export class Judge {
     const uid = facts.bindings.holderPod?.uid;
     const holderProcess = uid === review.facts.bindings.holderPod?.uid ? state : 'unknown';
     const isConfirmed =
-      published === undefined || (published !== null && holderPodInSharedFacts(published)?.uid === uid);
+      published === undefined || (published !== null && sharedHolderPod(published)?.uid === uid);
     return {
       ...facts,
       bindings: { ...facts.bindings, holderProcess, ...(!isConfirmed && { isUnconfirmed: true }) },
@@ -149,11 +146,11 @@ export class Judge {
   /** Decides on an early takeover again if the holder's process has ended. Null if no lookup is made. */
   #forDeadHolder(
     decision: Decision,
-    { write, facts, settings, at }: PendingAdmissionRequest,
+    { write, facts, settings, at }: PendingReview,
     lookUp: LookUp,
   ): Promise<Decision> | null {
     if (!decision.violations.some(({ clause }) => clause === 'U15')) return null;
-    const question = processLookupForEarlyTakeover(write, facts, settings);
+    const question = takeoverLookupFor(write, facts, settings);
     if (question === null) return null;
     const key = `${describeLock(write.lock)} ${question.pod.uid}`;
     if (!this.#lookups.spend(key, at)) return null;
@@ -173,7 +170,7 @@ export class Judge {
    */
   #attribute(write: LockWrite, facts: DecisionFacts, settings: Settings): void {
     const { memories, monotonicNow } = this.#ports;
-    const attribution = whoEndedLeaseAfterPodLookup(write, facts, settings);
+    const attribution = lateAttributionOf(write, facts, settings);
     if (attribution !== null && write.before !== null)
       memories.attributed(write.lock, write.before, attribution, monotonicNow());
   }

@@ -2,18 +2,18 @@
  * A replica's memories of all locks. It takes in allowed writes, watch events and shared facts, tracks which watches are up to date, and
  * forgets deleted locks.
  */
-import type { LeaseEndedBy, WriteEffectOnLockMemory } from '../../core/decision.ts';
-import { isEndedByHolderOrSystem } from '../../core/ending.ts';
+import type { LeaseEndedBy, WriteEffect } from '../../core/decision.ts';
+import { isLegitimateEnd } from '../../core/ending.ts';
 import type { PodRef } from '../../core/facts.ts';
 import type { LockMemoryEvent, LockMemory } from '../../core/lock-memory.ts';
 import {
   describeLock,
-  protectedLeaseDurationMaxMs,
+  protectedLeaseMaxMs,
   type LockKind,
   type LockRef,
   type LockState,
 } from '../../core/lock.ts';
-import { lockMemoryCaughtUpToRequest } from '../../core/recall.ts';
+import { caughtUpMemory } from '../../core/recall.ts';
 import type { ResourceVersion } from '../../core/resource-version.ts';
 import type { SharedLockFacts } from '../../core/shared-facts.ts';
 import { holderPodsOf, type ObservedStoredLock } from '../../core/stored.ts';
@@ -37,7 +37,7 @@ const heapShare = 0.6;
 const unknownLockGraceMs = 60_000;
 
 /** Running out of memory would crash all replicas at once, and again after each restart. */
-export function lockCountThatFitsInHeap(heapBytesMax: number): number {
+export function locksMaxForHeap(heapBytesMax: number): number {
   return Math.min(locksMax, Math.floor((heapShare * heapBytesMax) / lockBytes));
 }
 
@@ -138,7 +138,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     );
   }
 
-  admitted(lock: LockRef, effect: WriteEffectOnLockMemory, at: MonotonicMs): void {
+  admitted(lock: LockRef, effect: WriteEffect, at: MonotonicMs): void {
     this.#change(lock, { kind: 'admitted', effect, at: this.pauses.earliestArrival(at) });
   }
 
@@ -196,7 +196,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
 
   /** True only if the watch is up to date, and nothing suggests a deletion that it has yet to show. */
   exists(lock: LockRef, at: MonotonicMs): boolean {
-    return this.isWatched(lock) && lockMemoryCaughtUpToRequest(this.memoryOf(lock), null, at).stored !== null;
+    return this.isWatched(lock) && caughtUpMemory(this.memoryOf(lock), null, at).stored !== null;
   }
 
   /** Whether a lock is known not to exist. False for an evicted one. */
@@ -266,9 +266,9 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
 function isUnguarded({ ending, known }: LockMemory, at: MonotonicMs, serverNow: Interval | null): boolean {
   if (ending === null) {
     const { attribution = 'system', spentBy = 0 } = known.deleted ?? {};
-    return isEndedByHolderOrSystem(attribution) || (serverNow !== null && serverNow.min >= spentBy);
+    return isLegitimateEnd(attribution) || (serverNow !== null && serverNow.min >= spentBy);
   }
   const { state, since } = ending.promise;
   const durationMs = state.reading.kind === 'record' ? state.reading.record.leaseDurationMs : null;
-  return durationMs === null || at - since.max >= Math.min(durationMs, protectedLeaseDurationMaxMs);
+  return durationMs === null || at - since.max >= Math.min(durationMs, protectedLeaseMaxMs);
 }

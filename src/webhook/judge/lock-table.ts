@@ -4,12 +4,7 @@
  */
 import { whoEndedLease } from '../../core/admitted.ts';
 import { wasLockNeverHeld } from '../../core/ending.ts';
-import type {
-  DecisionFacts,
-  SameNamedLockOfOtherKind,
-  RenewalObservation,
-  PodRef,
-} from '../../core/facts.ts';
+import type { DecisionFacts, Namesake, RenewalObservation, PodRef } from '../../core/facts.ts';
 import {
   emptyLockMemory,
   nextLockMemory,
@@ -23,13 +18,13 @@ import {
   type LockState,
   type LockWrite,
 } from '../../core/lock.ts';
-import { decisionFactsFromLockMemory } from '../../core/recall.ts';
+import { recallFacts } from '../../core/recall.ts';
 import {
   withDateHeaderSample,
   serverTimeAt,
-  unknownApiServerClock,
-  type ApiServerClockEstimate,
-  type ApiServerTimeBounds,
+  unknownServerClock,
+  type ServerClockEstimate,
+  type ServerTimeBounds,
 } from '../../core/server-clock.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 import { holderPodOf, renewalObservationOf } from '../../core/stored.ts';
@@ -87,7 +82,7 @@ export abstract class LockTable<Notes> {
   /** The longest without an event comes first, and is evicted first. */
   readonly #entries = new Map<string, LockEntry<Notes>>();
   readonly #locksMax: number;
-  #clock: ApiServerClockEstimate = unknownApiServerClock;
+  #clock: ServerClockEstimate = unknownServerClock;
 
   constructor(locksMax: number) {
     this.#locksMax = locksMax;
@@ -131,13 +126,7 @@ export abstract class LockTable<Notes> {
     const known = this.memoryOf(write.lock);
     const memory =
       this.isStale?.(write.lock) === true ? { ...emptyLockMemory, admitted: known.admitted } : known;
-    const facts = decisionFactsFromLockMemory(
-      memory,
-      write,
-      at,
-      this.serverTimeAt(at),
-      this.#clock.steppedAt,
-    );
+    const facts = recallFacts(memory, write, at, this.serverTimeAt(at), this.#clock.steppedAt);
     const isNewLease = write.lock.kind === 'Lease' && wasLockNeverHeld(lockRecordOf(write.before));
     const namesakes = isNewLease ? this.#namesakesOf(write, at) : [];
     return namesakes.length === 0 ? facts : { ...facts, namesakes };
@@ -158,7 +147,7 @@ export abstract class LockTable<Notes> {
   }
 
   /** Bounds on the API server's time, in Unix milliseconds, or null before anything is known. */
-  serverTimeAt(at: MonotonicMs): ApiServerTimeBounds | null {
+  serverTimeAt(at: MonotonicMs): ServerTimeBounds | null {
     return serverTimeAt(this.#clock, at);
   }
 
@@ -187,7 +176,7 @@ export abstract class LockTable<Notes> {
    * The ConfigMap and Endpoints locks with the Lease's name. One that the new holder has just taken, or that was just deleted, is omitted,
    * because the watch may not have shown that yet.
    */
-  #namesakesOf({ lock, after }: LockWrite, at: MonotonicMs): readonly SameNamedLockOfOtherKind[] {
+  #namesakesOf({ lock, after }: LockWrite, at: MonotonicMs): readonly Namesake[] {
     return annotationLockKinds.flatMap((kind) => {
       const other = { ...lock, kind };
       const { admitted } = this.memoryOf(other);

@@ -1,10 +1,10 @@
 /** Summarizes a lock for display: its holder, whether its lease has expired, and its policies. Pure. */
-import { expiryOf, isLeaseWithDurationAndTime, type Expiry } from '../../core/expiry.ts';
+import { expiryOf, isTimed, type Expiry } from '../../core/expiry.ts';
 import type { RenewalObservation } from '../../core/facts.ts';
 import type { LockRef, LockState } from '../../core/lock.ts';
 import type { Enforcement } from '../../core/reasons.ts';
 import { builtInDefaults } from '../../core/settings.ts';
-import { lockRecordOf, renewTimeManagedFieldsTime } from '../../core/stamps.ts';
+import { lockRecordOf, renewTimeStampOf } from '../../core/stamps.ts';
 import type { Interval } from '../../core/time.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
@@ -42,7 +42,7 @@ interface ViewedLock {
 /** LIMIT: real identities are host names with a suffix, and much shorter. */
 const nameMax = 300;
 
-export function printableTruncatedName(name: string): string {
+export function printableName(name: string): string {
   return printable(name, nameMax);
 }
 
@@ -59,8 +59,8 @@ export function lockDisplayStateOf(
     kind: lock.kind,
     namespace: lock.namespace,
     name: lock.name,
-    holder: holder === null ? null : printableTruncatedName(holder),
-    ...leaseStateAndAgeOf(expiry),
+    holder: holder === null ? null : printableName(holder),
+    ...leaseDisplayOf(expiry),
     evidence: evidenceOf(state, observation),
     leaseDurationMs: record?.leaseDurationMs ?? null,
     transitions: record?.transitions ?? null,
@@ -71,8 +71,8 @@ export function lockDisplayStateOf(
 }
 
 /** Ignores the tolerance, which only decides whether a takeover passes. */
-export function leaseStateAndAgeOf(expiry: Expiry): Pick<LockDisplayState, 'lease' | 'renewedAgoMs'> {
-  if (!isLeaseWithDurationAndTime(expiry)) return { lease: expiry.verdict, renewedAgoMs: null };
+export function leaseDisplayOf(expiry: Expiry): Pick<LockDisplayState, 'lease' | 'renewedAgoMs'> {
+  if (!isTimed(expiry)) return { lease: expiry.verdict, renewedAgoMs: null };
   const { ageMs, leaseDurationMs } = expiry;
   const [min, max] = [Math.round(ageMs.min), ageMs.max === Infinity ? null : Math.round(ageMs.max)];
   const isExpired = ageMs.min >= leaseDurationMs;
@@ -86,5 +86,5 @@ function evidenceOf(state: LockState, observation: RenewalObservation | null): L
   if (lockRecordOf(state)?.renewTime == null) return null;
   if (observation !== null && (observation.ageMs.max !== Infinity || observation.stampedAt !== null))
     return 'watched';
-  return renewTimeManagedFieldsTime(state.stamps) === null ? null : 'stamp';
+  return renewTimeStampOf(state.stamps) === null ? null : 'stamp';
 }

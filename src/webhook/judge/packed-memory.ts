@@ -6,11 +6,11 @@
  */
 import { noAdmittedWrites } from '../../core/admitted.ts';
 import type { LockMemory } from '../../core/lock-memory.ts';
-import type { LockRecord, LockState, ManagedFieldsStamp } from '../../core/lock.ts';
-import { appendRecentRenewTime, type RecentRenewTimesByHolder } from '../../core/renew-times.ts';
+import type { LockRecord, LockState, Stamp } from '../../core/lock.ts';
+import { appendRenewTime, type RenewTimesByHolder } from '../../core/renew-times.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 import type { ObservedStoredLock } from '../../core/stored.ts';
-import { serverTimestampResolutionMs, type Interval, type ServerMs } from '../../core/time.ts';
+import { stampResolutionMs, type Interval, type ServerMs } from '../../core/time.ts';
 
 export interface FlattenedLockMemory
   extends
@@ -18,16 +18,16 @@ export interface FlattenedLockMemory
     Pick<ObservedStoredLock, 'version' | 'stampedAt' | 'term' | 'resumedAt'>,
     Pick<LockState, 'uid' | 'createdAt'>,
     Pick<LockRecord, 'leaseDurationMs' | 'acquireTime' | 'transitions'>,
-    Pick<ManagedFieldsStamp, 'manager' | 'ownsRenewTime' | 'ownsHolder'> {
+    Pick<Stamp, 'manager' | 'ownsRenewTime' | 'ownsHolder'> {
   readonly holder: string;
   readonly renewTime: string;
   readonly renewedAt: ServerMs | null;
-  readonly renewTimes: RecentRenewTimesByHolder[number]['times'];
-  readonly earlierHolders: RecentRenewTimesByHolder;
-  readonly earlierStamps: readonly ManagedFieldsStamp[];
+  readonly renewTimes: RenewTimesByHolder[number]['times'];
+  readonly earlierHolders: RenewTimesByHolder;
+  readonly earlierStamps: readonly Stamp[];
   readonly stampCount: number;
   readonly stampKey: string;
-  readonly ownsMetadata: ManagedFieldsStamp['ownsMetadata'];
+  readonly ownsMetadata: Stamp['ownsMetadata'];
   readonly lastStampAt: ServerMs | null;
   readonly sinceMin: number;
   readonly sinceMax: number;
@@ -90,13 +90,13 @@ export function applyRenewalInPlace(kept: FlattenedLockMemory, state: LockState,
   if (version === null || version <= kept.version || kept.known.deleted !== null) return false;
   if (stamps.count !== 1 || stamp?.at == null || time?.at == null) return false;
   const silentMs = stamp.at - (kept.lastStampAt ?? -Infinity);
-  if (silentMs + serverTimestampResolutionMs >= (kept.leaseDurationMs ?? 0)) return false;
+  if (silentMs + stampResolutionMs >= (kept.leaseDurationMs ?? 0)) return false;
   if (createdAt !== kept.createdAt || stamp.ownsMetadata !== kept.ownsMetadata) return false;
   const renewed: { -readonly [Key in keyof FlattenedLockMemory]: FlattenedLockMemory[Key] } = kept;
   renewed.version = renewed.heldAt = version;
   renewed.renewTime = time.raw;
   renewed.renewedAt = time.at;
-  renewed.renewTimes = appendRecentRenewTime(kept.renewTimes, time.at);
+  renewed.renewTimes = appendRenewTime(kept.renewTimes, time.at);
   renewed.lastStampAt = renewed.stampedAt = stamp.at;
   renewed.sinceMin = since.min;
   renewed.sinceMax = since.max;
@@ -126,7 +126,7 @@ export function unflattenLockMemory(kept: FlattenedLockMemory): LockMemory {
   };
 }
 
-function lastStampOf(kept: FlattenedLockMemory): ManagedFieldsStamp {
+function lastStampOf(kept: FlattenedLockMemory): Stamp {
   const { stampKey: key, manager, lastStampAt: at, ownsRenewTime, ownsHolder, ownsMetadata } = kept;
   const stamp = { key, manager, at, ownsRenewTime, ownsHolder };
   return ownsMetadata ? { ...stamp, ownsMetadata } : stamp;

@@ -5,7 +5,7 @@
 import type { MonotonicMs } from '../../core/time.ts';
 
 /** How often a timer must call `runs`. */
-export const processPauseCheckEveryMs = 1_000;
+export const pauseCheckMs = 1_000;
 /** LIMIT: the API server waits this long for the webhook before it stores an unchecked write. */
 const pauseMinMs = 2_000;
 /** LIMIT: requests read this soon after a pause may have arrived during it. Reading that backlog takes less time. */

@@ -8,7 +8,7 @@ import { printable } from '../../text/print/text.ts';
 export interface AdmissionReviewResponse {
   readonly apiVersion: 'admission.k8s.io/v1';
   readonly kind: 'AdmissionReview';
-  readonly response: WarningsAndAuditAnnotations & {
+  readonly response: ResponseNotes & {
     readonly uid: string;
     readonly allowed: boolean;
     readonly status?: ResponseStatus;
@@ -26,7 +26,7 @@ interface ResponseStatus {
 /**
  * Warnings reach the client. Audit annotations are logged as `<webhook name>/<key>`, so their keys must be qualified names without a slash.
  */
-interface WarningsAndAuditAnnotations {
+interface ResponseNotes {
   readonly warnings?: readonly string[];
   readonly auditAnnotations?: Readonly<Record<string, string>>;
 }
@@ -40,14 +40,14 @@ const messageMaxLength = 1024;
  */
 const warningsMaxLength = 2048;
 
-export function allowedResponse(uid: string, notes?: WarningsAndAuditAnnotations): AdmissionReviewResponse {
+export function allowedResponse(uid: string, notes?: ResponseNotes): AdmissionReviewResponse {
   return review({ uid, allowed: true, ...(notes && notesOf(notes)) });
 }
 
 /** The code is never 409, because kubert and client-go take a conflict for a lost race and try again at once, for ever. */
 export function rejectedResponse(
   uid: string,
-  rejection: WarningsAndAuditAnnotations & { readonly message: string },
+  rejection: ResponseNotes & { readonly message: string },
 ): AdmissionReviewResponse {
   return review({ uid, allowed: false, status: failure(403, rejection.message), ...notesOf(rejection) });
 }
@@ -58,7 +58,7 @@ export function errorResponse(uid: string, code: number, message: string): Admis
 }
 
 /** A broken webhook must not block the cluster. If a policy asks to reject such writes, `unchecked.ts` does so. */
-export function allowedWithoutCheckResponse(uid: string, why: string): AdmissionReviewResponse {
+export function uncheckedResponse(uid: string, why: string): AdmissionReviewResponse {
   return allowedResponse(uid, {
     warnings: [`lockwarden could not check this write, and let it pass: ${why} [CouldNotJudge]`],
     auditAnnotations: { reason: 'CouldNotJudge' },
@@ -87,10 +87,7 @@ function failure(code: number, message: string): ResponseStatus {
   return { status: 'Failure', message: printable(message, messageMaxLength), reason, code };
 }
 
-function notesOf({
-  warnings = [],
-  auditAnnotations = {},
-}: WarningsAndAuditAnnotations): WarningsAndAuditAnnotations {
+function notesOf({ warnings = [], auditAnnotations = {} }: ResponseNotes): ResponseNotes {
   const kept = boundWarnings(warnings);
   const annotations = Object.fromEntries(
     Object.entries(auditAnnotations).map(([key, value]) => [key, printable(value, messageMaxLength)]),

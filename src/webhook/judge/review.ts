@@ -16,12 +16,7 @@ import {
   type Unchecked,
 } from '../../core/locks/json.ts';
 import type { LockAdmissionRequest } from '../../core/locks/write.ts';
-import {
-  hasMoreJsonValuesThan,
-  reviewBytesMax,
-  admissionReviewJsonValuesMax,
-  bytesParsedWithoutValueCountMax,
-} from './bounds.ts';
+import { exceedsJsonValues, reviewBytesMax, reviewValuesMax, uncountedBytesMax } from './bounds.ts';
 
 /** The core group is the empty string. */
 interface GroupVersion {
@@ -55,17 +50,14 @@ type SentRequest = Omit<AdmissionRequest, 'fieldManager'> & {
 
 export function parseReview(body: string | Buffer): ParsedReview {
   const bytes = typeof body === 'string' ? Buffer.from(body) : body;
-  const reject = (status: number, message: string, uid = findRequestUidInRawBody(bytes)): ParsedReview => {
+  const reject = (status: number, message: string, uid = findRequestUid(bytes)): ParsedReview => {
     return { ok: false, uid, status, message };
   };
   if (bytes.length === 0) return reject(400, 'the body is empty');
   if (bytes.length > reviewBytesMax) return reject(413, `the body is larger than ${reviewBytesMax} bytes`);
   if (!isUtf8(bytes)) return reject(400, 'the body is not UTF-8');
-  if (
-    bytes.length > bytesParsedWithoutValueCountMax &&
-    hasMoreJsonValuesThan(bytes, admissionReviewJsonValuesMax)
-  )
-    return reject(413, `the body holds more than ${admissionReviewJsonValuesMax} values`);
+  if (bytes.length > uncountedBytesMax && exceedsJsonValues(bytes, reviewValuesMax))
+    return reject(413, `the body holds more than ${reviewValuesMax} values`);
 
   const json = parseJson(bytes.toString());
   if (json === undefined) return reject(400, 'the body is not JSON');
@@ -79,7 +71,7 @@ export function parseReview(body: string | Buffer): ParsedReview {
  * For a review that cannot be parsed; empty if there is none. Go writes fields in the order of the type, so the API server's uid is within
  * the first hundred bytes.
  */
-export function findRequestUidInRawBody(body: Buffer): string {
+export function findRequestUid(body: Buffer): string {
   const match = /"request"\s*:\s*\{\s*"uid"\s*:\s*"([\w.-]{1,128})"/.exec(body.toString('latin1', 0, 1024));
   return match?.[1] ?? '';
 }

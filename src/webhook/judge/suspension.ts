@@ -4,9 +4,9 @@
  */
 import type { EventContent } from '../../kube-client/event.ts';
 import type { Role, RoleBinding } from '../../kube-client/objects.ts';
-import type { ObjectApiLocation } from '../../kube-client/paths.ts';
+import type { ObjectLocation } from '../../kube-client/paths.ts';
 import { roleBindings } from '../../kube-client/resources.ts';
-import { suspensionRoleBindingName, suspensionRbacRule } from '../registration/suspension.ts';
+import { suspensionName, suspensionRbacRule } from '../registration/suspension.ts';
 import { quoteUntrustedText } from '../../core/message.ts';
 import type { Settings } from '../../core/settings.ts';
 import { parseTimestampMs, formatMetaV1Time } from '../../core/locks/recorded-time.ts';
@@ -28,15 +28,15 @@ const keys = { by: 'lockwarden.dev/by', reason: 'lockwarden.dev/reason', until: 
 /** LIMIT: user name and reason must both fit into the note of one Event. */
 export const suspensionTextLengthMax = 256;
 
-const suspensionRoleBindingTypeMeta = { apiVersion: roleBindings.apiVersion, kind: 'RoleBinding' };
+const bindingType = { apiVersion: roleBindings.apiVersion, kind: 'RoleBinding' };
 
-export function suspensionRoleBindingPlace(namespace: string): ObjectApiLocation<RoleBinding> {
-  return { ...roleBindings, namespace, name: suspensionRoleBindingName };
+export function suspensionPlace(namespace: string): ObjectLocation<RoleBinding> {
+  return { ...roleBindings, namespace, name: suspensionName };
 }
 
 /** The manifests install this Role, and it has no effect until it is bound. */
 export const suspensionRole: Role = {
-  metadata: { name: suspensionRoleBindingName },
+  metadata: { name: suspensionName },
   rules: [suspensionRbacRule],
 };
 
@@ -51,10 +51,10 @@ export function suspensionRoleBinding(
     ...(until !== null && { [keys.until]: until }),
   };
   return {
-    ...suspensionRoleBindingTypeMeta,
-    metadata: { name: suspensionRoleBindingName, namespace: ownNamespace, annotations },
-    roleRef: { apiGroup: rbac, kind: 'Role', name: suspensionRoleBindingName },
-    subjects: [{ kind: 'ServiceAccount', name: suspensionRoleBindingName, namespace: ownNamespace }],
+    ...bindingType,
+    metadata: { name: suspensionName, namespace: ownNamespace, annotations },
+    roleRef: { apiGroup: rbac, kind: 'Role', name: suspensionName },
+    subjects: [{ kind: 'ServiceAccount', name: suspensionName, namespace: ownNamespace }],
   };
 }
 
@@ -96,9 +96,9 @@ export function suspendedSettings(settings: Settings): Settings {
 /** Null means that lockwarden was resumed. */
 export function suspensionEvent(ownNamespace: string, suspension: Suspension | null): EventContent {
   const regarding = {
-    ...suspensionRoleBindingTypeMeta,
+    ...bindingType,
     namespace: ownNamespace,
-    name: suspensionRoleBindingName,
+    name: suspensionName,
   };
   if (suspension === null)
     return {

@@ -2,21 +2,21 @@
  * Lets an admission request wait briefly for a watch event or shared facts that could change the decision (`core/missing.ts`). Each change
  * of the lock's memory wakes it. All waits of a request, and its pod lookup, share one deadline.
  */
-import { admissionLookupDeadlineMs } from '../../kube-client/holder-processes.ts';
+import { lookupDeadlineMs } from '../../kube-client/holder-processes.ts';
 import type { MonotonicClock, Sleep } from '../../runtime/ports.ts';
 import type { Decision } from '../../core/decision.ts';
 import type { LockRef } from '../../core/lock.ts';
 import {
-  deletionResponseDelayMs,
-  decisionInputToWaitFor,
+  deletionDelayMs,
+  missingInputOf,
   type DecisionInputs,
-  type MissingDecisionInput,
+  type MissingInput,
 } from '../../core/missing.ts';
 import type { MonotonicMs } from '../../core/time.ts';
 import type { LockMemories } from './lock-memories.ts';
 
 /** LIMIT: the wait ends before the deadline, because news often leads to a lookup of the holder's pod. */
-const waitMs = admissionLookupDeadlineMs - 100;
+const waitMs = lookupDeadlineMs - 100;
 /**
  * LIMIT: the total size of one namespace's waiting requests; further ones are decided at once. Each keeps its body and its connection, so a
  * namespace gets a sixteenth of the memory for bodies (`requestLimits`), and at most 128 of the 1,000 connections.
@@ -24,7 +24,7 @@ const waitMs = admissionLookupDeadlineMs - 100;
 const namespaceBytesMax = 4 * 1024 * 1024;
 const reviewBytesMin = namespaceBytesMax / 128;
 
-interface LockUpdateWaiterDependencies {
+interface WaiterDependencies {
   readonly memories: Pick<LockMemories, 'factsFor' | 'memoryOf' | 'isWatched' | 'follow'>;
   readonly clock: MonotonicClock;
   readonly sleep: Sleep;
@@ -32,23 +32,23 @@ interface LockUpdateWaiterDependencies {
   readonly exists: (lock: LockRef) => Promise<boolean>;
 }
 
-export interface PendingAdmissionRequest extends DecisionInputs {
+export interface PendingReview extends DecisionInputs {
   /** When the request arrived. */
   readonly at: MonotonicMs;
   readonly bytes: number;
 }
 
 export class LockUpdateWaiter {
-  readonly #ports: LockUpdateWaiterDependencies;
+  readonly #ports: WaiterDependencies;
   /** Of the waiting requests, by namespace. There is no common limit, as one tenant could use it up. */
   readonly #bytes = new Map<string, number>();
 
-  constructor(ports: LockUpdateWaiterDependencies) {
+  constructor(ports: WaiterDependencies) {
     this.#ports = ports;
   }
 
   /** Resolves once what is missing has arrived, or the time is up. Null if the request does not wait. */
-  untilKnown(review: PendingAdmissionRequest): Promise<void> | null {
+  untilKnown(review: PendingReview): Promise<void> | null {
     if (this.#missing(review) === null) return null;
     return this.#ifRoom(review, () => this.#follow(review));
   }
@@ -57,29 +57,26 @@ export class LockUpdateWaiter {
    * If somebody other than the holder deletes a lock that was only just taken, waits until the other replicas have had time to learn of
    * that holder. Null if no delay is needed.
    */
-  untilSpread(review: PendingAdmissionRequest, decision: Decision): Promise<void> | null {
+  untilSpread(review: PendingReview, decision: Decision): Promise<void> | null {
     const { memories, clock, sleep } = this.#ports;
     const { write, at } = review;
     if (write.operation !== 'DELETE') return null;
-    const leftMs =
-      at + deletionResponseDelayMs(memories.memoryOf(write.lock), decision, at) - clock.monotonicMs();
+    const leftMs = at + deletionDelayMs(memories.memoryOf(write.lock), decision, at) - clock.monotonicMs();
     return leftMs > 0 ? this.#ifRoom(review, () => sleep(leftMs, new AbortController().signal)) : null;
   }
 
   /** For looking up the holder's pod. */
-  leftMs({ at }: PendingAdmissionRequest): number {
-    return Math.max(1, at + admissionLookupDeadlineMs - this.#ports.clock.monotonicMs());
+  leftMs({ at }: PendingReview): number {
+    return Math.max(1, at + lookupDeadlineMs - this.#ports.clock.monotonicMs());
   }
 
-  #missing(review: PendingAdmissionRequest): MissingDecisionInput | null {
+  #missing(review: PendingReview): MissingInput | null {
     const { memories } = this.#ports;
     const { lock } = review.write;
-    return memories.isWatched(lock)
-      ? decisionInputToWaitFor(memories.memoryOf(lock), review, review.at)
-      : null;
+    return memories.isWatched(lock) ? missingInputOf(memories.memoryOf(lock), review, review.at) : null;
   }
 
-  async #follow(review: PendingAdmissionRequest): Promise<void> {
+  async #follow(review: PendingReview): Promise<void> {
     const { memories, sleep, exists } = this.#ports;
     const { write, at } = review;
     const known = new AbortController();
@@ -101,7 +98,7 @@ export class LockUpdateWaiter {
     await sleep(waitMs, known.signal).finally(unfollow);
   }
 
-  #ifRoom({ write, bytes }: PendingAdmissionRequest, wait: () => Promise<void>): Promise<void> | null {
+  #ifRoom({ write, bytes }: PendingReview, wait: () => Promise<void>): Promise<void> | null {
     const { namespace } = write.lock;
     const add = (amount: number): void => {
       const sum = (this.#bytes.get(namespace) ?? 0) + amount;

@@ -5,18 +5,18 @@ import { repeatUntilAborted, type Logger, type MonotonicClock, type Sleep } from
 import type { Decision } from '../../core/decision.ts';
 import type { LockRef, LockWrite } from '../../core/lock.ts';
 import type { MonotonicMs } from '../../core/time.ts';
-import { ViolationDeduplicator, type GroupedViolationReport } from './deduplicator.ts';
+import { ViolationDeduplicator, type ViolationReport } from './deduplicator.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import type { RecentRejectionsStore } from './recent-rejections.ts';
 import {
   holderChangedLogMessage,
   buildHolderChangeRecord,
-  violationLogMessageByEnforcement,
+  violationLogMessages,
   buildRejectionRecord,
-  mergeRecordCountsAndTimes,
+  mergeRecords,
 } from './record.ts';
 import type { RejectionRecord } from './record-schema.ts';
-import { kubernetesEventForViolation } from './rejection-event.ts';
+import { violationEvent } from './rejection-event.ts';
 import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
 
 /** Hears of every record before the log's rate limits apply, because under those a noisy tenant can crowd out the others. */
@@ -25,7 +25,7 @@ export interface RecordListener {
   changed(namespace: string, atMs: number): void;
 }
 
-interface AdmissionDecisionReporterOptions {
+interface DecisionReporterOptions {
   readonly instance: string;
   readonly clock: MonotonicClock;
   readonly sleep: Sleep;
@@ -58,8 +58,8 @@ const changingLocksMax = 10_000;
 const creationsKeptMs = 600_000;
 const creationsMax = 1_000;
 
-export class AdmissionDecisionReporter {
-  readonly #options: AdmissionDecisionReporterOptions;
+export class DecisionReporter {
+  readonly #options: DecisionReporterOptions;
   readonly #violations = new ViolationDeduplicator();
   readonly #changes = new TokenBucket(changesInTotal);
   readonly #changesByLock = new Map<string, TokenBucket>();
@@ -67,7 +67,7 @@ export class AdmissionDecisionReporter {
   readonly #creations = new Map<number, RejectionRecord>();
   readonly #stopping = new AbortController();
 
-  constructor(options: AdmissionDecisionReporterOptions) {
+  constructor(options: DecisionReporterOptions) {
     this.#options = options;
   }
 
@@ -108,26 +108,23 @@ export class AdmissionDecisionReporter {
     else dropped.inc({ record: 'change' });
   }
 
-  #write(reports: readonly GroupedViolationReport[]): void {
+  #write(reports: readonly ViolationReport[]): void {
     const { log, recent } = this.#options;
     for (const report of reports) {
       const { record } = report;
-      log[record.enforcement === 'Deny' ? 'warn' : 'info'](
-        record,
-        violationLogMessageByEnforcement[record.enforcement],
-      );
+      log[record.enforcement === 'Deny' ? 'warn' : 'info'](record, violationLogMessages[record.enforcement]);
       // A dry run must have no side effects in the cluster.
       if (!record.dryRun) this.#recordEvent(report);
       recent.add(report);
     }
   }
 
-  #recordEvent({ group, record }: GroupedViolationReport): void {
+  #recordEvent({ group, record }: ViolationReport): void {
     const lockUid = record.lockUid === '' ? this.#uidOf(record) : record.lockUid;
-    this.#options.events.record(kubernetesEventForViolation({ ...record, lockUid }), record.count);
+    this.#options.events.record(violationEvent({ ...record, lockUid }), record.count);
     if (lockUid !== '') return;
     const known = this.#creations.get(group);
-    if (known !== undefined) this.#creations.set(group, mergeRecordCountsAndTimes(known, record));
+    if (known !== undefined) this.#creations.set(group, mergeRecords(known, record));
     else if (this.#creations.size < creationsMax) this.#creations.set(group, record);
   }
 
@@ -138,8 +135,7 @@ export class AdmissionDecisionReporter {
   #repeatEvents(): void {
     for (const [group, record] of this.#creations) {
       const lockUid = this.#uidOf(record);
-      if (lockUid !== '')
-        this.#options.events.record(kubernetesEventForViolation({ ...record, lockUid }), record.count);
+      if (lockUid !== '') this.#options.events.record(violationEvent({ ...record, lockUid }), record.count);
       const isOld = this.#options.nowMs() - Date.parse(record.lastSeen) > creationsKeptMs;
       if (lockUid !== '' || isOld) this.#creations.delete(group);
     }

@@ -4,7 +4,7 @@
  */
 import type { MonotonicMs } from '../../core/time.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
-import { mergeRecordCountsAndTimes } from './record.ts';
+import { mergeRecords } from './record.ts';
 import type { RejectionRecord } from './record-schema.ts';
 import { TokenBucket } from '../../runtime/token-bucket.ts';
 
@@ -21,7 +21,7 @@ const intervalMaxMs = 300_000;
 /** LIMIT: after this long without a repetition, a violation starts a new count. */
 const forgetMs = 2 * intervalMaxMs;
 
-export interface GroupedViolationReport {
+export interface ViolationReport {
   /** A group that began later has a higher number. */
   readonly group: number;
   /** The group's first violation, with the count and times of those that are not reported yet. */
@@ -70,7 +70,7 @@ export class ViolationDeduplicator {
     group.unreported =
       group.unreported === null
         ? { ...group.first, count, firstSeen, lastSeen }
-        : mergeRecordCountsAndTimes(group.unreported, record);
+        : mergeRecords(group.unreported, record);
     group.seenAt = now;
     if (group !== this.#latest) setInLruMap(this.#groups, key, group);
     this.#latest = group;
@@ -82,8 +82,8 @@ export class ViolationDeduplicator {
     return this.#latest !== null && now >= this.#latest.dueAt;
   }
 
-  due(now: MonotonicMs): readonly GroupedViolationReport[] {
-    const reports: GroupedViolationReport[] = [];
+  due(now: MonotonicMs): readonly ViolationReport[] {
+    const reports: ViolationReport[] = [];
     for (const [key, group] of this.#groups) {
       if (group.unreported === null) {
         if (now - group.seenAt >= forgetMs) this.#forget(key, group);
@@ -101,8 +101,8 @@ export class ViolationDeduplicator {
   }
 
   /** Returns all that is not reported yet, whether due or not, for the shutdown. */
-  flush(): readonly GroupedViolationReport[] {
-    const reports: GroupedViolationReport[] = [];
+  flush(): readonly ViolationReport[] {
+    const reports: ViolationReport[] = [];
     for (const group of this.#groups.values()) {
       if (group.unreported !== null) reports.push({ group: group.number, record: group.unreported });
       group.unreported = null;

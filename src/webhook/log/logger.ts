@@ -6,12 +6,12 @@ import { pino, stdTimeFunctions, type Logger } from 'pino';
 import { prettyFactory } from 'pino-pretty';
 import type { LogLevel } from './log-level.ts';
 import { holderChangedLogMessage } from './record.ts';
-import { NonBlockingLogLineWriter } from './sink.ts';
+import { LogSink } from './sink.ts';
 
 /** Each method takes the fields first, and then a constant message. */
 export type Log = Pick<Logger, LogLevel>;
 
-export interface LoggerWithFlushAndClose {
+export interface BufferedLogger {
   readonly log: Log;
   /** Writes the buffered lines, or drops them if it cannot, and stops logging. May be called more than once. */
   close(): Promise<void>;
@@ -27,13 +27,8 @@ export interface LoggerOptions {
   readonly onDrop?: () => void;
 }
 
-export function createLoggerWithFlushAndClose({
-  level,
-  fd,
-  pretty,
-  onDrop,
-}: LoggerOptions): LoggerWithFlushAndClose {
-  const sink = new NonBlockingLogLineWriter(fd, () => onDrop?.());
+export function createBufferedLogger({ level, fd, pretty, onDrop }: LoggerOptions): BufferedLogger {
+  const sink = new LogSink(fd, () => onDrop?.());
   const render = pretty ? prettyLine() : (line: string) => line;
   const options: pino.LoggerOptions = {
     level,

@@ -2,9 +2,9 @@
  * The newest groups of identical violations, for the read API. The namespace that has the most loses one first, so a noisy namespace cannot
  * displace a quiet one.
  */
-import type { GroupedViolationReport } from './deduplicator.ts';
+import type { ViolationReport } from './deduplicator.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
-import { mergeRecordCountsAndTimes } from './record.ts';
+import { mergeRecords } from './record.ts';
 import type { RejectionRecord } from './record-schema.ts';
 
 export interface RecentRejection {
@@ -47,11 +47,11 @@ export class RecentRejectionsStore {
     this.#groupsMax = groupsMax;
   }
 
-  add({ group, record }: GroupedViolationReport): void {
+  add({ group, record }: ViolationReport): void {
     const known = this.#groups.get(group);
     const rejection = {
       sequence: group,
-      record: known === undefined ? record : mergeRecordCountsAndTimes(known.record, record),
+      record: known === undefined ? record : mergeRecords(known.record, record),
     };
     setInLruMap(this.#groups, group, rejection);
     if (this.#groups.size > this.#groupsMax) this.#evict();

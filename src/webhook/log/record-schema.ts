@@ -4,25 +4,25 @@
  */
 import { lockKinds } from '../../core/lock.ts';
 import { z } from 'zod';
-import { enforcementActions, violationReasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
+import { enforcementActions, reasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
 
 /** Incremented when a key is removed or changes its meaning, not when one is added. */
-export const rejectionRecordSchemaVersion = 1;
+export const rejectionRecordVersion = 1;
 
 /** LIMIT: names of Kubernetes objects have at most 253 characters, and holder identities are built from such names. */
-export const recordTextFieldMaxLength = 256;
+export const recordTextLengthMax = 256;
 /** LIMIT: as long as the message that the client receives. */
-export const rejectionDetailMaxLength = 1024;
+export const detailLengthMax = 1024;
 
-const text = z.string().max(recordTextFieldMaxLength);
+const text = z.string().max(recordTextLengthMax);
 const textOrNull = text.nullable();
 const msOrNull = z.int().min(0).nullable();
-const reason = z.enum(Object.keys(violationReasonDescriptions) as ViolationReason[]);
+const reason = z.enum(Object.keys(reasonDescriptions) as ViolationReason[]);
 const instant = z.iso.datetime({ precision: 3 });
 
 /** The record is flat, so that log stores can index its fields. Untrusted text is made printable. Durations are whole milliseconds. */
 export const rejectionRecordSchema = z.strictObject({
-  recordVersion: z.literal(rejectionRecordSchemaVersion).describe('Version of this schema.'),
+  recordVersion: z.literal(rejectionRecordVersion).describe('Version of this schema.'),
   lockKind: z.enum(lockKinds).describe('Kind of the lock object.'),
   namespace: text.describe('Namespace of the lock object.'),
   name: text.describe('Name of the lock object.'),
@@ -36,17 +36,17 @@ export const rejectionRecordSchema = z.strictObject({
   reason: reason.describe('Reason of the most severe violation.'),
   alsoViolated: z
     .array(reason)
-    .max(Object.keys(violationReasonDescriptions).length)
+    .max(Object.keys(reasonDescriptions).length)
     .describe('Reasons of the other violations of the same write.'),
   neverRefusedFor: z
     .array(reason)
-    .max(Object.keys(violationReasonDescriptions).length)
+    .max(Object.keys(reasonDescriptions).length)
     .optional()
     .describe(
       'Reasons that would not reject this write even if set to Deny, such as a suspicion without proof.',
     ),
   policy: text.describe('Source of the rules: `built-in defaults` or a policy.'),
-  detail: z.string().max(rejectionDetailMaxLength).describe('Message for the client.'),
+  detail: z.string().max(detailLengthMax).describe('Message for the client.'),
   holder: textOrNull.describe('Holder before the write, or last holder of a deleted lock; null if none.'),
   wouldBeHolder: textOrNull.describe('Holder if the write is stored; null if none.'),
   requester: text.describe('User name of the requester.'),

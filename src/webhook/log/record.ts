@@ -3,25 +3,25 @@
  * Names and identities are untrusted, so they are truncated and made printable.
  */
 import type { Decision } from '../../core/decision.ts';
-import { isLeaseWithDurationAndTime } from '../../core/expiry.ts';
+import { isTimed } from '../../core/expiry.ts';
 import type { LockWrite } from '../../core/lock.ts';
 import type { Enforcement } from '../../core/reasons.ts';
 import {
-  rejectionDetailMaxLength,
-  rejectionRecordSchemaVersion,
-  recordTextFieldMaxLength,
+  detailLengthMax,
+  rejectionRecordVersion,
+  recordTextLengthMax,
   type RejectionRecord,
 } from './record-schema.ts';
 import { printable } from '../../text/print/text.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 
-export const violationLogMessageByEnforcement: Readonly<Record<Enforcement, string>> = {
+export const violationLogMessages: Readonly<Record<Enforcement, string>> = {
   Deny: 'lock write rejected',
   Warn: 'lock write warned about',
   Audit: 'lock write audited',
 };
 
-export const writeRejectedLogMessage = violationLogMessageByEnforcement.Deny;
+export const writeRejectedLogMessage = violationLogMessages.Deny;
 
 export const holderChangedLogMessage = 'lock changed hands';
 
@@ -54,7 +54,7 @@ export function buildRejectionRecord(
   if (first === undefined) return null;
   const at = new Date(judged.atMs).toISOString();
   return {
-    recordVersion: rejectionRecordSchemaVersion,
+    recordVersion: rejectionRecordVersion,
     ...commonFields(write, decision, judged),
     // Empty for a creation, because the API server generates a new uid for each attempt.
     lockUid: short(write.before?.uid ?? ''),
@@ -66,7 +66,7 @@ export function buildRejectionRecord(
     alsoViolated: others.map(({ reason }) => reason),
     ...neverRefusedFor(decision),
     policy: short(decision.policy),
-    detail: printable(first.message, rejectionDetailMaxLength),
+    detail: printable(first.message, detailLengthMax),
     ...remainingOf(decision),
     dryRun: write.dryRun,
     count: 1,
@@ -92,7 +92,7 @@ export function buildHolderChangeRecord(
     newHolder: shortOrNull(newHolder),
     leaseTransitions: next?.transitions ?? null,
     ...(write.releaseReason !== undefined && {
-      releaseReason: printable(write.releaseReason, rejectionDetailMaxLength),
+      releaseReason: printable(write.releaseReason, detailLengthMax),
     }),
   };
 }
@@ -102,7 +102,7 @@ type Repeats = Pick<RejectionRecord, 'count' | 'firstSeen' | 'lastSeen'>;
 /**
  * Either record may be the older, as in the logs of several API servers. The timestamps have a fixed format, so they are compared as text.
  */
-export function mergeRecordCountsAndTimes<R extends Repeats>(known: R, more: Repeats): R {
+export function mergeRecords<R extends Repeats>(known: R, more: Repeats): R {
   return {
     ...known,
     count: known.count + more.count,
@@ -146,7 +146,7 @@ function neverRefusedFor({ violations }: Decision): Pick<RejectionRecord, 'never
 type ElapsedFields = Pick<RejectionRecord, 'evidence' | 'elapsedMinMs' | 'elapsedMaxMs' | 'leaseDurationMs'>;
 
 function elapsedOf({ expiry }: Decision): ElapsedFields {
-  if (!isLeaseWithDurationAndTime(expiry))
+  if (!isTimed(expiry))
     return { evidence: 'none', elapsedMinMs: null, elapsedMaxMs: null, leaseDurationMs: null };
   const { ageMs, leaseDurationMs, source } = expiry;
   return {
@@ -158,7 +158,7 @@ function elapsedOf({ expiry }: Decision): ElapsedFields {
 }
 
 function remainingOf({ expiry }: Decision): Pick<RejectionRecord, 'remainingMinMs' | 'remainingMaxMs'> {
-  if (!isLeaseWithDurationAndTime(expiry)) return { remainingMinMs: null, remainingMaxMs: null };
+  if (!isTimed(expiry)) return { remainingMinMs: null, remainingMaxMs: null };
   const { ageMs, leaseDurationMs } = expiry;
   return {
     remainingMinMs: Math.round(Math.max(0, leaseDurationMs - ageMs.max)),
@@ -167,7 +167,7 @@ function remainingOf({ expiry }: Decision): Pick<RejectionRecord, 'remainingMinM
 }
 
 function short(text: string): string {
-  return printable(text, recordTextFieldMaxLength);
+  return printable(text, recordTextLengthMax);
 }
 
 function shortOrNull(text: string | null = null): string | null {

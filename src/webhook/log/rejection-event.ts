@@ -9,7 +9,7 @@ const actions = { Deny: 'Reject', Warn: 'Warn', Audit: 'Audit' };
  * The review's uid leads to the full record in the log. INVARIANT: all reports of a repeated violation have the same content, or each would
  * become a separate Event.
  */
-export function kubernetesEventForViolation(record: RejectionRecord): EventContent {
+export function violationEvent(record: RejectionRecord): EventContent {
   const { lockKind: kind, namespace, name, lockUid, enforcement, reason, reviewUid } = record;
   const lock = { apiVersion: apiVersionOf(kind), kind, namespace, name };
   return {

@@ -17,7 +17,7 @@ const closeTimeoutMs = 500;
 
 type WriteBytes = (fd: number, bytes: Buffer) => number;
 
-export class NonBlockingLogLineWriter {
+export class LogSink {
   readonly #fd: number;
   readonly #onDrop: () => void;
   readonly #write: WriteBytes;

@@ -1,9 +1,9 @@
 /** The Prometheus metrics about admission decisions. No label value comes from the write, so clients cannot create new series. */
 import type { Decision } from '../../core/decision.ts';
-import { isLeaseWithDurationAndTime, type RenewalTimeSource } from '../../core/expiry.ts';
+import { isTimed, type RenewalTimeSource } from '../../core/expiry.ts';
 import { lockKinds, type LockWrite } from '../../core/lock.ts';
 import { allViolationReasons } from '../../core/reasons.ts';
-import { initCounterSeriesAtZero, type MetricRegistry } from './registry.ts';
+import { initAtZero, type MetricRegistry } from './registry.ts';
 
 interface DecisionMetrics {
   record(write: LockWrite, decision: Decision, tookMs: number): void;
@@ -46,26 +46,26 @@ export function createDecisionMetrics(registry: MetricRegistry): DecisionMetrics
     decisionBuckets,
   );
   for (const [enforcement, outcome] of Object.entries({ Deny: 'Deny', Warn: 'Warn', Audit: 'Allow' }))
-    initCounterSeriesAtZero(decisions, {
+    initAtZero(decisions, {
       kind: lockKinds,
       outcome: [outcome],
       reason: allViolationReasons,
       enforcement: [enforcement],
     });
-  initCounterSeriesAtZero(decisions, {
+  initAtZero(decisions, {
     kind: lockKinds,
     outcome: ['Allow'],
     reason: ['None'],
     enforcement: ['None'],
   });
-  initCounterSeriesAtZero(evidence, { source: sources, verdict: ['live', 'expired', 'doubt'] });
-  initCounterSeriesAtZero(evidence, { source: ['none'], verdict: ['untimed', 'free'] });
-  initCounterSeriesAtZero(takeovers, { kind: lockKinds, source: [...sources, 'none'] });
+  initAtZero(evidence, { source: sources, verdict: ['live', 'expired', 'doubt'] });
+  initAtZero(evidence, { source: ['none'], verdict: ['untimed', 'free'] });
+  initAtZero(takeovers, { kind: lockKinds, source: [...sources, 'none'] });
 
   return {
     record: (write, decision, tookMs) => {
       const { expiry, outcome, transition } = decision;
-      const source = isLeaseWithDurationAndTime(expiry) ? expiry.source : 'none';
+      const source = isTimed(expiry) ? expiry.source : 'none';
       decisions.inc({ kind: write.lock.kind, ...labelsOf(decision) });
       durationSeconds.observe(tookMs / 1000);
       evidence.inc({ source, verdict: expiry.verdict });

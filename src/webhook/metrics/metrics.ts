@@ -8,7 +8,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import { lockKinds } from '../../core/lock.ts';
 import type { MonotonicMs } from '../../core/time.ts';
 import { createDecisionMetrics } from './decision-metrics.ts';
-import { MetricRegistry, initCounterSeriesAtZero, type ComputedGauge } from './registry.ts';
+import { MetricRegistry, initAtZero, type ComputedGauge } from './registry.ts';
 
 const malformedCauses = [
   'method',
@@ -24,7 +24,7 @@ const malformedCauses = [
 export type MalformedRequestCause = (typeof malformedCauses)[number];
 
 const unsharedCauses = ['size', 'queue', 'room', 'refused', 'unavailable', 'stopped'] as const;
-export type SharedLockFactsDropCause = (typeof unsharedCauses)[number];
+export type FactDropCause = (typeof unsharedCauses)[number];
 
 const rotationSteps = ['create', 'replaceBroken', 'prepare', 'switch', 'renewLeaf', 'confirm', 'retire'];
 
@@ -249,13 +249,13 @@ export class Metrics {
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
     this.#clock = clock;
-    initCounterSeriesAtZero(this.webhook.malformed, { cause: malformedCauses });
-    initCounterSeriesAtZero(this.webhook.unjudged, { cause: ['failed', 'late'] });
-    initCounterSeriesAtZero(this.watch.restarts, { kind: [...lockKinds, 'NodeLease'] });
-    initCounterSeriesAtZero(this.certificates.steps, { step: rotationSteps });
-    initCounterSeriesAtZero(this.sharedFacts.dropped, { cause: unsharedCauses });
-    initCounterSeriesAtZero(this.eventsDropped, { cause: ['noRoom', 'notWritten'] });
-    initCounterSeriesAtZero(this.reviewsDropped, { record: ['violation', 'change'] });
+    initAtZero(this.webhook.malformed, { cause: malformedCauses });
+    initAtZero(this.webhook.unjudged, { cause: ['failed', 'late'] });
+    initAtZero(this.watch.restarts, { kind: [...lockKinds, 'NodeLease'] });
+    initAtZero(this.certificates.steps, { step: rotationSteps });
+    initAtZero(this.sharedFacts.dropped, { cause: unsharedCauses });
+    initAtZero(this.eventsDropped, { cause: ['noRoom', 'notWritten'] });
+    initAtZero(this.reviewsDropped, { record: ['violation', 'change'] });
   }
 
   /** Exports an age in seconds and not a timestamp, as the wall clock may be wrong. */

@@ -12,10 +12,7 @@ export interface ComputedGauge<Value = number> {
  * Creates a series for each combination of labels. Prometheus sees an increase only after an earlier sample, so it would miss the first
  * event of a new series.
  */
-export function initCounterSeriesAtZero(
-  counter: Counter,
-  values: Readonly<Record<string, readonly string[]>>,
-): void {
+export function initAtZero(counter: Counter, values: Readonly<Record<string, readonly string[]>>): void {
   const combinations = Object.entries(values).reduce<readonly Labels[]>(
     (before, [label, all]) => before.flatMap((labels) => all.map((value) => ({ ...labels, [label]: value }))),
     [{}],

@@ -13,21 +13,17 @@ import { messageOf } from '../../runtime/errors.ts';
 import { labelsOf, type ObjectDeletedUnseen, type WatchedObject } from '../../kube-client/resource.ts';
 import { Watch, type WatchEventHandler } from '../../kube-client/watch.ts';
 import {
-  clusterLockPolicyKindDefinition,
-  lockPolicyKindDefinition,
+  clusterPolicyDefinition,
+  lockPolicyDefinition,
   policyResources,
   type LockPolicyObject,
 } from '../../policy/api.ts';
 import { nodeLeaseNamespace } from '../../policy/built-in.ts';
-import { isNamespaceNamedByLeasePolicy } from '../../policy/classes.ts';
-import { mustReloadPolicyBackWithinQuota } from '../../policy/group.ts';
+import { isNamedForLeases } from '../../policy/classes.ts';
+import { needsReload } from '../../policy/group.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import { PolicyStore } from '../../policy/store.ts';
-import {
-  generationOf,
-  lastValidGenerationOf,
-  unvalidatedPolicyFromApiObject,
-} from '../../policy/stored-object.ts';
+import { generationOf, lastValidGenerationOf, readPolicyObject } from '../../policy/stored-object.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../replica/context.ts';
 import type { LockWatches } from '../replica/lock-watch.ts';
 
@@ -89,7 +85,7 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
     const forPolicies = { clock, logger, sleep, backoff, compareEveryMs: comparePoliciesMs };
     this.store = new PolicyStore(config.namespace, config.enforcement, config.inspectRenewals);
     this.#options = options;
-    this.#watches = [lockPolicyKindDefinition, clusterLockPolicyKindDefinition].map(({ kind }) => {
+    this.#watches = [lockPolicyDefinition, clusterPolicyDefinition].map(({ kind }) => {
       const watch = new Watch(client, policyResources[kind], this.#policySink(kind), forPolicies);
       metrics.watch.stale.follow(() => Number(watch.hasMissed), { kind });
       return watch;
@@ -205,7 +201,7 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
 
   #store(ref: PolicyRef, { object }: WatchedObject<LockPolicyObject>): void {
     const { logger } = this.#options;
-    const { ok, generation, faults, overLimit } = this.store.put(unvalidatedPolicyFromApiObject(ref, object));
+    const { ok, generation, faults, overLimit } = this.store.put(readPolicyObject(ref, object));
     const fields = { policy: describePolicy(ref), generation };
     if (ok) logger.info(fields, 'lock policy in force');
     else if (overLimit !== undefined)
@@ -218,7 +214,7 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
 
   /** Fetches the policies that exceeded their namespace's limits, and fit again. Their specs were not kept. */
   async #reread(signal: AbortSignal): Promise<number> {
-    for (const stored of [...this.store.policies].filter(mustReloadPolicyBackWithinQuota)) {
+    for (const stored of [...this.store.policies].filter(needsReload)) {
       const { ref } = stored;
       const collection = { ...policyResources.LockPolicy, namespace: ref.namespace };
       const take = (found: WatchedObject<LockPolicyObject>): void => {
@@ -226,7 +222,7 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
         const isSame =
           this.watched.get(describePolicy(ref))?.latest.uid === found.uid &&
           generationOf(found.object) === stored.generation;
-        if (isSame && mustReloadPolicyBackWithinQuota(stored)) this.#store(ref, found);
+        if (isSame && needsReload(stored)) this.#store(ref, found);
         this.#emitSoon();
       };
       const resource = { ...collection, fieldSelector: `metadata.name=${ref.name}` };
@@ -242,7 +238,7 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
 
   #synced(kind: string): void {
     // This comes first, so that readiness also waits for the list of node Leases.
-    if (isNamespaceNamedByLeasePolicy(this.store, nodeLeaseNamespace)) this.#options.locks.includeNodes();
+    if (isNamedForLeases(this.store, nodeLeaseNamespace)) this.#options.locks.includeNodes();
     this.#options.sync.listed(kind);
     this.#emitSoon();
   }
@@ -268,7 +264,7 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
     if (this.store.version !== this.#emittedVersion) {
       this.#emittedVersion = this.store.version;
       this.#caughtUpAt = Math.max(this.#caughtUpAt, this.#options.clock.monotonicMs()) + sustainedMs;
-      if (isNamespaceNamedByLeasePolicy(this.store, nodeLeaseNamespace)) this.#options.locks.includeNodes();
+      if (isNamedForLeases(this.store, nodeLeaseNamespace)) this.#options.locks.includeNodes();
       this.#rereading.wake();
       this.emit('change');
     }

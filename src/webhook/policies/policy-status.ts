@@ -6,15 +6,15 @@
  * Every write is a compare-and-swap, so no rejection is counted twice. Some may be lost while writes get no answer.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { ObjectApiLocation } from '../../kube-client/paths.ts';
+import type { ObjectLocation } from '../../kube-client/paths.ts';
 import { patch } from '../../kube-client/requests.ts';
 import { Backoff } from '../../runtime/backoff.ts';
-import { isKubeErrorOfKind, isTransientError, isOutcomeUnknownError } from '../../kube-client/errors.ts';
+import { isKubeError, isTransientError, isOutcomeUnknown } from '../../kube-client/errors.ts';
 import { retryAfterOf } from '../../runtime/loop.ts';
-import { WorkTimeSlicer } from '../../runtime/pacer.ts';
+import { TimeSlicer } from '../../runtime/pacer.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import {
-  clusterLockPolicyKindDefinition,
+  clusterPolicyDefinition,
   policyResources,
   type LockPolicyObject,
   type PolicyStatus,
@@ -29,9 +29,9 @@ import type { PolicyWatch, WatchedPolicy } from './policies.ts';
 /** What the leader writes into the statuses, beside the rejections and `lastValid`. */
 export interface PolicyConditions {
   /** Begins a round of updates. */
-  count(pacer: WorkTimeSlicer): Promise<void>;
+  count(pacer: TimeSlicer): Promise<void>;
   /** Resolves to a function, because the stored status must be read right before it is written. */
-  of(policy: StoredPolicy, pacer: WorkTimeSlicer): Promise<NextStatus>;
+  of(policy: StoredPolicy, pacer: TimeSlicer): Promise<NextStatus>;
 }
 
 export type NextStatus = (before: PolicyStatus, rejections: number) => PolicyStatus;
@@ -92,7 +92,7 @@ export class PolicyStatusWriter {
     }
     const restMs = this.#restsUntil - clock.monotonicMs();
     if (restMs > 0) await sleep(restMs, signal);
-    const pacer = new WorkTimeSlicer(this.#options, signal);
+    const pacer = new TimeSlicer(this.#options, signal);
     const { leads } = leadership;
     if (leads) await this.#conditions.count(pacer);
     let hasFailed = false;
@@ -115,7 +115,7 @@ export class PolicyStatusWriter {
   }
 
   /** Resolves to the error, or null. `next` is null on a follower, which writes only its rejections and, rarely, `lastValid`. */
-  async #write(policy: StoredPolicy, next: NextStatus | null, pacer: WorkTimeSlicer): Promise<unknown> {
+  async #write(policy: StoredPolicy, next: NextStatus | null, pacer: TimeSlicer): Promise<unknown> {
     const { client, logger } = this.#options;
     const name = describePolicy(policy.ref);
     const watched = this.#options.policies.watched.get(name);
@@ -125,7 +125,7 @@ export class PolicyStatusWriter {
     const isUnsaved = hasUnsavedVersion(policy, watched, next !== null);
     if (next === null && unwrittenRejections === 0 && !isUnsaved) return null;
     const { lastValid: saved, ...before } =
-      clusterLockPolicyKindDefinition.status.safeParse(latest.object.status ?? {}).data ?? {};
+      clusterPolicyDefinition.status.safeParse(latest.object.status ?? {}).data ?? {};
     const rejections = (before.rejections ?? 0) + unwrittenRejections;
     const counted = next?.(before, rejections) ?? { rejections };
     if (!isUnsaved && isStored(counted, before)) return null;
@@ -137,7 +137,7 @@ export class PolicyStatusWriter {
         ? { generation: valid.generation, spec: JSON.stringify(valid.spec) }
         : undefined;
     try {
-      const request = patch(client, policyStatusSubresourceOf(policy), {
+      const request = patch(client, policyStatusPlace(policy), {
         metadata: { resourceVersion: latest.resourceVersion },
         status: { ...cleared, ...counted, ...(lastValid && { lastValid }) },
       });
@@ -149,17 +149,17 @@ export class PolicyStatusWriter {
       return null;
     } catch (error) {
       // If several updates in a row get no response, the first total is kept. Whichever was stored, the count has reached at least that.
-      if (isOutcomeUnknownError(error) && unwrittenRejections > 0)
+      if (isOutcomeUnknown(error) && unwrittenRejections > 0)
         watched.unconfirmed = { added: unwrittenRejections, total: watched.unconfirmed?.total ?? rejections };
       // The watch delivers the new state, and the next round tries again.
-      if (isKubeErrorOfKind(error, 'conflict') || isKubeErrorOfKind(error, 'not-found')) return null;
+      if (isKubeError(error, 'conflict') || isKubeError(error, 'not-found')) return null;
       logger.warn({ policy: name, reason: messageOf(error) }, 'status of lock policy not written');
       return error;
     }
   }
 }
 
-export function policyStatusSubresourceOf({ ref }: StoredPolicy): ObjectApiLocation<LockPolicyObject> {
+export function policyStatusPlace({ ref }: StoredPolicy): ObjectLocation<LockPolicyObject> {
   const namespace = ref.kind === 'LockPolicy' ? ref.namespace : null;
   return { ...policyResources[ref.kind], namespace, name: ref.name, subresource: 'status' };
 }

@@ -12,17 +12,17 @@ import { testMarkPrefix } from '../../policy/test-namespaces.ts';
  * LIMIT: a label's name has at most 63 characters, so the key holds 160 bits of a hash. That is enough that a tenant cannot find another
  * lock name with the same hash.
  */
-export function lockUnderTestLabelKey(lock: LockRef): string {
+export function testMarkKey(lock: LockRef): string {
   return testMarkPrefix + createHash('sha256').update(describeLock(lock)).digest('hex').slice(0, 40);
 }
 
 /** The mark's expiry in Unix seconds. A test that is killed cannot remove its marks. */
-export function lockUnderTestLabelValue(untilMs: number): string {
+export function testMarkValue(untilMs: number): string {
   return String(Math.ceil(untilMs / 1_000));
 }
 
 /** The expiry of each mark of a lock or namespace, in Unix milliseconds, by label. An unreadable one counts as expired. */
-export function lockUnderTestExpiriesByLabel(labels: Labels): ReadonlyMap<string, number> {
+export function readTestMarks(labels: Labels): ReadonlyMap<string, number> {
   const marks = Object.entries(labels).filter(([label]) => label.startsWith(testMarkPrefix));
   return new Map(
     marks.map(([label, value]) => [label, /^\d{1,10}$/.test(value) ? Number(value) * 1_000 : 0]),

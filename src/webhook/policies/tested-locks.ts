@@ -2,17 +2,17 @@
 import type { LockRef } from '../../core/lock.ts';
 import type { Labels } from '../../policy/selector.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import { lockUnderTestLabelKey, lockUnderTestExpiriesByLabel } from './test-marks.ts';
+import { testMarkKey, readTestMarks } from './test-marks.ts';
 import type { PickDependencies } from '../replica/context.ts';
 
 interface Options extends PickDependencies<'nowMs', 'namespace'> {
   readonly store: Pick<PolicyStore, 'labelsOf'>;
 }
 
-export class LocksUnderPolicyTest {
+export class TestedLocks {
   readonly #options: Options;
   #labels: Labels = {};
-  #marks = lockUnderTestExpiriesByLabel({});
+  #marks = readTestMarks({});
 
   constructor(options: Options) {
     this.#options = options;
@@ -22,9 +22,9 @@ export class LocksUnderPolicyTest {
   untilMs(lock: LockRef): number | null {
     const { store, config, nowMs } = this.#options;
     const labels = store.labelsOf(config.namespace);
-    if (labels !== this.#labels) [this.#labels, this.#marks] = [labels, lockUnderTestExpiriesByLabel(labels)];
+    if (labels !== this.#labels) [this.#labels, this.#marks] = [labels, readTestMarks(labels)];
     if (this.#marks.size === 0) return null;
-    const untilMs = this.#marks.get(lockUnderTestLabelKey(lock));
+    const untilMs = this.#marks.get(testMarkKey(lock));
     return untilMs !== undefined && nowMs() < untilMs ? untilMs : null;
   }
 

@@ -15,13 +15,13 @@ import type {
 import { namespaceNameLabel } from '../../policy/selector.ts';
 
 export const { apiVersion } = admissionPolicies;
-export const managedByLockwardenLabels = {
+export const managedByLabels = {
   'app.kubernetes.io/name': 'lockwarden',
   'app.kubernetes.io/managed-by': 'lockwarden',
 };
 
 export function admissionMetadataOf(component: 'anchor' | 'switch' | 'fence', name: string): ObjectMeta {
-  return { name, labels: { ...managedByLockwardenLabels, 'app.kubernetes.io/component': component } };
+  return { name, labels: { ...managedByLabels, 'app.kubernetes.io/component': component } };
 }
 
 /** INVARIANT: the failure policy is `Ignore`, so that a failing CEL expression cannot block a cluster. */

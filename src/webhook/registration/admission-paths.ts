@@ -5,7 +5,7 @@ import {
   mutatingAdmissionPolicies,
   mutatingAdmissionPolicyBindings,
 } from '../../kube-client/resources.ts';
-import type { ObjectApiLocation } from '../../kube-client/paths.ts';
+import type { ObjectLocation } from '../../kube-client/paths.ts';
 import type { AdmissionPolicy, AdmissionPolicyBinding, KubeObject } from '../../kube-client/objects.ts';
 
 /** Only anchors (anchors.ts) are mutating, and lockwarden reads only those of their fields that validating ones have too. */
@@ -19,7 +19,7 @@ export function isBinding(object: AdmissionObject): object is AdmissionPolicyBin
   return !isAdmissionPolicy(object);
 }
 
-export function admissionObjectPlaceOf(object: AdmissionObject): ObjectApiLocation<AdmissionObject> {
+export function admissionObjectPlaceOf(object: AdmissionObject): ObjectLocation<AdmissionObject> {
   const [policies, bindings] =
     object.kind?.startsWith('Mutating') === true
       ? [mutatingAdmissionPolicies, mutatingAdmissionPolicyBindings]

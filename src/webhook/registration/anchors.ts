@@ -12,7 +12,7 @@ import type {
   MutatingAdmissionPolicy,
   ResourceRule,
 } from '../../kube-client/objects.ts';
-import { keepOnUninstallAnnotations } from '../../policy/retained.ts';
+import { keepAnnotations } from '../../policy/retained.ts';
 import {
   admissionBinding,
   admissionPolicy,
@@ -21,11 +21,11 @@ import {
   admissionMetadataOf,
 } from './admission-objects.ts';
 
-export const leaseWatchAnchorPolicyName = 'lockwarden-anchor';
+export const anchorName = 'lockwarden-anchor';
 /**
  * `lockwarden fence` prints an anchor of another name, so that kubectl neither changes nor deletes the one that Helm or Argo CD manages.
  */
-export const fenceCommandAnchorPolicyName = 'lockwarden-anchor-for-fences';
+export const fenceAnchorName = 'lockwarden-anchor-for-fences';
 
 const noResource: ResourceRule = {
   apiGroups: ['lockwarden.dev'],
@@ -44,28 +44,28 @@ const doNothing = {
 };
 
 /** LIMIT: API servers before Kubernetes 1.36 have no mutating admission policies. */
-export function leaseWatchAnchorObjects(
+export function anchorObjects(
   type: 'Validating' | 'Mutating',
-  name = leaseWatchAnchorPolicyName,
+  name = anchorName,
 ): readonly AdmissionObject[] {
-  const metadata = { ...admissionMetadataOf('anchor', name), annotations: keepOnUninstallAnnotations };
+  const metadata = { ...admissionMetadataOf('anchor', name), annotations: keepAnnotations };
   const matchConstraints = { matchPolicy: 'Equivalent', resourceRules: [noResource] };
   const policy = { paramKind: leaseParamKind, matchConstraints, ...doNothing[type] };
   const actions = type === 'Validating' ? { validationActions: ['Deny'] } : {};
   const binding = {
     policyName: name,
     ...actions,
-    paramRef: leaseParamRef('default', leaseWatchAnchorPolicyName),
+    paramRef: leaseParamRef('default', anchorName),
   };
   return [admissionPolicy(metadata, policy, type), admissionBinding(metadata, binding, type)];
 }
 
 /** An anchor works only with its binding. */
-export function hasLeaseWatchAnchorPolicy(
+export function hasAnchor(
   policies: readonly AdmissionPolicy[],
   bindings: readonly AdmissionPolicyBinding[],
 ): boolean {
-  return [leaseWatchAnchorPolicyName, fenceCommandAnchorPolicyName].some(
+  return [anchorName, fenceAnchorName].some(
     (name) =>
       policies.some((policy) => policy.metadata?.name === name) &&
       bindings.some((binding) => binding.spec?.policyName === name),

@@ -40,7 +40,7 @@ export function celList(texts: readonly string[]): string {
 export const isUpdateCel = "request.operation == 'UPDATE'";
 
 /** A deletecollection request has no name, so it is read from `oldObject`. A CREATE with a generated name never matches. */
-export function isRequestForNameCel(name: string): string {
+export function hasNameCel(name: string): string {
   const requestName = "request.?name.orValue('')";
   return any(
     `${requestName} == ${celString(name)}`,

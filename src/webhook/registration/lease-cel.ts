@@ -2,7 +2,7 @@
  * CEL that reads a Lease's fields and the timestamps in its managedFields, and never fails, whatever the object contains. `&&`
  * short-circuits, so sizes and types are checked before any operation that could fail.
  */
-import { managedFieldsEntriesMax } from '../../core/lock.ts';
+import { stampsMax } from '../../core/lock.ts';
 import type { ElectionRecordFields } from '../../core/locks/fields.ts';
 import { all } from './cel.ts';
 
@@ -24,7 +24,7 @@ function isTime(value: string, years: string, example: string): string {
   return all(`type(${value}) == string`, `${value}.matches('^${years}-.{${example.length}}Z$')`);
 }
 
-export function hasManagedFieldsTimeCel(entry: string, years?: string): string {
+export function hasEntryTimeCel(entry: string, years?: string): string {
   return isWholeSecondTimeCel(`${entry}.?time.orValue('')`, years);
 }
 
@@ -39,7 +39,7 @@ function fieldsOf(variable: string) {
     duration,
     renewTime,
     /** The limit also bounds the cost of comparing each old entry with each new one. */
-    hasFewEntries: `size(${entries}) <= ${managedFieldsEntriesMax}`,
+    hasFewEntries: `size(${entries}) <= ${stampsMax}`,
     isHeld: all(`type(${holder}) == string`, `${holder} != ''`),
     hasDuration: all(`type(${duration}) == int`, `${duration} > 0`),
     hasRenewTime: isMicroTimeCel(renewTime),
@@ -57,20 +57,20 @@ export function keepsSpecFieldCel(field: keyof ElectionRecordFields): string {
 }
 
 /** Whether the managedFields entry in the variable `entry` owns a field. */
-export type FieldOwnershipCelBuilder = (entry: string) => string;
+export type OwnershipCel = (entry: string) => string;
 
-function ownership(field: keyof ElectionRecordFields): FieldOwnershipCelBuilder {
+function ownership(field: keyof ElectionRecordFields): OwnershipCel {
   return (entry) => `'f:${field}' in ${entry}.?fieldsV1[?'f:spec'].orValue({})`;
 }
 
-export const managedFieldsEntryOwnsCel = {
+export const entryOwnsCel = {
   holder: ownership('holderIdentity'),
   duration: ownership('leaseDurationSeconds'),
   renewTime: ownership('renewTime'),
 };
 
 /** Compares the old managedFields entry `o` with the new entry `m`. */
-export const isSameFieldManagerCel = all(
+export const isSameManagerCel = all(
   ...['manager', 'operation', 'subresource', 'apiVersion'].map((key) => `o.?${key} == m.?${key}`),
 );
 

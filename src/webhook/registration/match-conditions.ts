@@ -13,21 +13,21 @@
  * A write that skips the webhook can do little harm: it keeps holder and duration, moves the renew time forward and at most a minute past
  * the API server's time, and adds no managedFields timestamp except the one that the API server wrote for it.
  */
-import { canaryLeaseName, canaryTakeoverIdentities } from '../../core/canary.ts';
-import { controlPlaneDeleterUsers } from '../../core/identity.ts';
+import { canaryLeaseName, canaryIdentities } from '../../core/canary.ts';
+import { controlPlaneDeleters } from '../../core/identity.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
-import { all, any, isRequestForNameCel, isUpdateCel, celList, celString, not } from './cel.ts';
+import { all, any, hasNameCel, isUpdateCel, celList, celString, not } from './cel.ts';
 import {
   newLeaseCel,
   oldLeaseCel,
   isMicroTimeCel,
-  hasManagedFieldsTimeCel,
+  hasEntryTimeCel,
   keepsSpecFieldCel,
-  managedFieldsEntryOwnsCel,
-  isSameFieldManagerCel,
-  type FieldOwnershipCelBuilder,
+  entryOwnsCel,
+  isSameManagerCel,
+  type OwnershipCel,
 } from './lease-cel.ts';
-import { isLockwardenSuspendedCel } from './suspension.ts';
+import { isSuspendedCel } from './suspension.ts';
 
 interface MatchCondition {
   readonly name: string;
@@ -82,17 +82,17 @@ const anyRenewTimeMember = celString('"renewTime": ?"[0-9]{4}-[-0-9T :.Z+]{14,40
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/admission/plugin/cel/compile.go (BuildRequestType: `dryRun` may be
  * absent)
  */
-export const canaryLeaseMatchConditions: readonly MatchCondition[] = [
+export const canaryMatchConditions: readonly MatchCondition[] = [
   { name: 'the-canary', expression: `request.?name.orValue('') == ${celString(canaryLeaseName)}` },
   { name: 'a-dry-run', expression: 'request.?dryRun.orValue(false) == true' },
 ];
 
 /** A probe that arrives in spite of this condition also proves that lockwarden is not suspended, which saves reading the RoleBinding. */
-export function skipCanaryWhileSuspendedCondition(ownNamespace: string): MatchCondition {
-  const isOther = `object.?spec.?holderIdentity.orValue('') != ${celString(canaryTakeoverIdentities.unlessSuspended)}`;
+export function unlessSuspendedCondition(ownNamespace: string): MatchCondition {
+  const isOther = `object.?spec.?holderIdentity.orValue('') != ${celString(canaryIdentities.unlessSuspended)}`;
   return {
     name: 'no-probe-while-suspended',
-    expression: any(isOther, not(isLockwardenSuspendedCel(ownNamespace))),
+    expression: any(isOther, not(isSuspendedCel(ownNamespace))),
   };
 }
 
@@ -108,7 +108,7 @@ export function lockMatchConditions(
       ? [plainLeaseRenewal, leaseRenewal]
       : [any(plainRecordRenewal, untouchedRecord), any(recordRenewal, untouchedRecord)];
   const renewals = { isPlain: all(isUpdateCel, plain), isAny: all(isUpdateCel, withAnyClock) };
-  const terms = termsByCondition(renewals, isLockwardenSuspendedCel(ownNamespace))[name];
+  const terms = termsByCondition(renewals, isSuspendedCel(ownNamespace))[name];
   if (group === 'records') terms.unshift(any(hasRecord('object'), hasRecord('oldObject')));
   if (notLocks.length > 0) terms.push(not(any(...notLocks.map(isRequestFor))));
   return terms.length === 0 ? [] : [{ name, expression: all(...terms) }];
@@ -136,15 +136,15 @@ function hasRecord(variable: string): string {
 }
 
 function isRequestFor({ namespace, name }: NonLockObjectRef): string {
-  if (namespace === undefined) return isRequestForNameCel(name);
-  return all(`request.?namespace.orValue('') == ${celString(namespace)}`, isRequestForNameCel(name));
+  if (namespace === undefined) return hasNameCel(name);
+  return all(`request.?namespace.orValue('') == ${celString(namespace)}`, hasNameCel(name));
 }
 
 /** Without managedFields, renewals cannot be recognised, so all updates must pass while lockwarden is down. */
 const isUntracked = all(isUpdateCel, `size(${oldLeaseCel.entries}) == 0`);
 
 /** The deletion of a namespace or an owner waits for these controllers, so an outage of lockwarden must not block them. */
-const isBySystem = `request.?userInfo.?username.orValue('') in ${celList(controlPlaneDeleterUsers)}`;
+const isBySystem = `request.?userInfo.?username.orValue('') in ${celList(controlPlaneDeleters)}`;
 
 const failsOpen = any(isUntracked, isBySystem);
 
@@ -154,9 +154,9 @@ const fewEntries = all(newLeaseCel.hasFewEntries, oldLeaseCel.hasFewEntries);
  * The managedFields entry `m` existed before the write, with the same time. It may have lost fields to another manager. It must not have
  * gained a `guarded` field, which would then look older than it is.
  */
-function isOldEntry(guarded: readonly FieldOwnershipCelBuilder[]): string {
+function isOldEntry(guarded: readonly OwnershipCel[]): string {
   const same = all(
-    isSameFieldManagerCel,
+    isSameManagerCel,
     'o.?time == m.?time',
     ...guarded.map((ownsField) => any(not(ownsField('m')), ownsField('o'))),
   );
@@ -171,15 +171,15 @@ function isOldEntry(guarded: readonly FieldOwnershipCelBuilder[]): string {
  * @param renewTimeSecond the renew time, if it must not be far ahead of its entry's time
  */
 function stampedByThisWrite(
-  ownsField: FieldOwnershipCelBuilder,
-  guarded: readonly FieldOwnershipCelBuilder[],
+  ownsField: OwnershipCel,
+  guarded: readonly OwnershipCel[],
   renewTimeSecond?: string,
 ): string {
   const isCurrent = (entry: string): string => {
-    if (renewTimeSecond === undefined) return hasManagedFieldsTimeCel(entry, years);
+    if (renewTimeSecond === undefined) return hasEntryTimeCel(entry, years);
     const limit = `string(timestamp(${entry}.time) + ${renewTimeAhead}).substring(0, ${secondCharacters})`;
     return all(
-      hasManagedFieldsTimeCel(entry, years),
+      hasEntryTimeCel(entry, years),
       // A renew time cut to seconds is a prefix of an equal timestamp, so it sorts first.
       any(`${renewTimeSecond} <= ${entry}.time`, `${renewTimeSecond} <= ${limit}`),
     );
@@ -210,8 +210,8 @@ const plainLeaseRenewal = all(
   isMicroTimeCel(oldLeaseCel.renewTime, years),
   `${newLeaseCel.renewTime} > ${oldLeaseCel.renewTime}`,
   stampedByThisWrite(
-    managedFieldsEntryOwnsCel.renewTime,
-    [managedFieldsEntryOwnsCel.holder],
+    entryOwnsCel.renewTime,
+    [entryOwnsCel.holder],
     `${newLeaseCel.renewTime}.substring(0, ${secondCharacters})`,
   ),
 );
@@ -225,13 +225,13 @@ const leaseRenewal = all(
   `type(${newLeaseCel.renewTime}) == string`,
   `${newLeaseCel.renewTime} != ''`,
   not(keepsSpecFieldCel('renewTime')),
-  stampedByThisWrite(managedFieldsEntryOwnsCel.renewTime, [managedFieldsEntryOwnsCel.holder]),
+  stampedByThisWrite(entryOwnsCel.renewTime, [entryOwnsCel.holder]),
 );
 
 const newRecord = `object.?metadata.?annotations[?${annotation}].orValue('')`;
 const oldRecord = `oldObject.?metadata.?annotations[?${annotation}].orValue('')`;
 
-const ownsRecord: FieldOwnershipCelBuilder = (entry) =>
+const ownsRecord: OwnershipCel = (entry) =>
   `${celString(`f:${leaderAnnotation}`)} in ${entry}.?fieldsV1[?'f:metadata'][?'f:annotations'].orValue({})`;
 
 const smallRecords = all(

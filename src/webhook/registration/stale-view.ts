@@ -11,7 +11,7 @@ import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
  * @param quoted empty if the Lease was never renewed; null if the answer has no quote
  * @param storedBefore the stored renew time before the dry run
  */
-export function isQuotedRenewTimeStale(quoted: string | null, storedBefore: string): boolean {
+export function isQuoteStale(quoted: string | null, storedBefore: string): boolean {
   return (
     quoted !== null && (parseTimestampMs(quoted) ?? -Infinity) < (parseTimestampMs(storedBefore) ?? -Infinity)
   );

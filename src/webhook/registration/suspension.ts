@@ -11,7 +11,7 @@ import { apiGroup } from '../../policy/api.ts';
 import { any, celString } from './cel.ts';
 
 /** Also the name of its Role and its ServiceAccount. */
-export const suspensionRoleBindingName = 'lockwarden-suspended';
+export const suspensionName = 'lockwarden-suspended';
 
 export const suspensionRbacRule = {
   apiGroups: [apiGroup],
@@ -24,8 +24,8 @@ export const suspensionRbacRule = {
  * suspended.
  * SOURCE: https://kubernetes.io/docs/reference/using-api/cel/#kubernetes-authorizer-library
  */
-export function isLockwardenSuspendedCel(ownNamespace: string): string {
-  const [namespace, name] = [celString(ownNamespace), celString(suspensionRoleBindingName)];
+export function isSuspendedCel(ownNamespace: string): string {
+  const [namespace, name] = [celString(ownNamespace), celString(suspensionName)];
   const resource = `group(${celString(apiGroup)}).resource(${celString(suspensionRbacRule.resources[0])}).namespace(${namespace})`;
   const answer = `authorizer.serviceAccount(${namespace}, ${name}).${resource}.check(${celString(suspensionRbacRule.verbs[0])})`;
   return `[${answer}].exists(d, d.allowed() && d.reason().contains(${name}))`;
@@ -41,7 +41,7 @@ export function withSuspensionCheck<T extends AdmissionObject>(object: T, ownNam
   }));
   if (validations.length === 0) return object;
   // Variables are evaluated on demand, so a write that passes anyway costs no call of the authorizer.
-  const isSuspended = { name: 'isSuspended', expression: isLockwardenSuspendedCel(ownNamespace) };
+  const isSuspended = { name: 'isSuspended', expression: isSuspendedCel(ownNamespace) };
   return {
     ...object,
     spec: { ...spec, variables: [...(spec.variables ?? []), isSuspended], validations },
@@ -50,5 +50,5 @@ export function withSuspensionCheck<T extends AdmissionObject>(object: T, ownNam
 
 /** The admission policies and webhooks of earlier releases have none. */
 export function hasSuspensionCheck(object: unknown): boolean {
-  return JSON.stringify(object).includes(celString(suspensionRoleBindingName));
+  return JSON.stringify(object).includes(celString(suspensionName));
 }

@@ -6,34 +6,34 @@ import type {
   WebhookConfiguration,
 } from '../../kube-client/objects.ts';
 import { webhookConfigurations } from '../../kube-client/resources.ts';
-import { lockResourcesByApiGroup } from '../../core/kind-names.ts';
+import { lockResourcesByGroup } from '../../core/kind-names.ts';
 import { lockKindApiInfo, annotationLockKinds, specLockKinds } from '../../core/lock.ts';
 import type { Enforcement } from '../../core/reasons.ts';
-import { apiGroup, clusterLockPolicyKindDefinition, lockPolicyKindDefinition } from '../../policy/api.ts';
-import { enforcementLabel, defaultEnforcementFromLabels } from '../../policy/built-in.ts';
-import type { NamespacesWithWebhookSettings, NamespacesByWebhookSettings } from '../../policy/classes.ts';
-import { apiVersion, managedByLockwardenLabels, selectNamespaces } from './admission-objects.ts';
+import { apiGroup, clusterPolicyDefinition, lockPolicyDefinition } from '../../policy/api.ts';
+import { enforcementLabel, defaultEnforcementOf } from '../../policy/built-in.ts';
+import type { NamespaceClass, NamespaceClasses } from '../../policy/classes.ts';
+import { apiVersion, managedByLabels, selectNamespaces } from './admission-objects.ts';
 import {
-  canaryLeaseMatchConditions,
+  canaryMatchConditions,
   lockMatchConditions,
-  skipCanaryWhileSuspendedCondition,
+  unlessSuspendedCondition,
   type LockMatchConditionName,
   type NonLockObjectRef,
 } from './match-conditions.ts';
 import { hasSuspensionCheck } from './suspension.ts';
 
-export const ownWebhookConfigurationName = 'lockwarden';
-export const webhookConfigurationPlace = { ...webhookConfigurations, name: ownWebhookConfigurationName };
-export const canaryLeaseWebhookName = 'canary.lockwarden.dev';
+export const webhookConfigurationName = 'lockwarden';
+export const webhookConfigurationPlace = { ...webhookConfigurations, name: webhookConfigurationName };
+export const canaryWebhookName = 'canary.lockwarden.dev';
 /** An extra fail-closed webhook that only makes the API server say why a call failed. It is used if the canary's webhook must fail open. */
-export const callFailureCauseWebhookName = 'canary-cause.lockwarden.dev';
+export const causeWebhookName = 'canary-cause.lockwarden.dev';
 
 const flagLabel = 'lockwarden.dev/enforcement-flag';
 
 /** The `--enforcement` of the replica that wrote the configuration. Earlier releases wrote no label, and mean `Deny`. */
 export function enforcementFlagOf(configuration: WebhookConfiguration | null): Enforcement {
   const flag = configuration?.metadata?.labels?.[flagLabel] ?? '';
-  return defaultEnforcementFromLabels({ [enforcementLabel]: flag || 'Deny' });
+  return defaultEnforcementOf({ [enforcementLabel]: flag || 'Deny' });
 }
 
 export type WebhookAddress =
@@ -46,7 +46,7 @@ export type WebhookAddress =
       readonly path: string;
     };
 
-export interface WebhookCallSettingsByNamespace extends NamespacesByWebhookSettings {
+export interface WebhookCalls extends NamespaceClasses {
   /** For the namespaces that are neither excluded nor special. The failure policy there is always `Ignore`. */
   readonly renewals: 'skip' | 'inspect';
 }
@@ -55,9 +55,9 @@ export interface WebhookConfigurationOptions {
   readonly address: WebhookAddress;
   /** As PEM. */
   readonly caBundle: string;
-  readonly leases: WebhookCallSettingsByNamespace;
+  readonly leases: WebhookCalls;
   /** For ConfigMap and Endpoints locks. */
-  readonly records: WebhookCallSettingsByNamespace;
+  readonly records: WebhookCalls;
   /** From there, the API server sends only dry runs on the canary. */
   readonly ownNamespace: string;
   readonly notLocks: readonly NonLockObjectRef[];
@@ -85,7 +85,7 @@ export function desiredWebhookConfiguration(
 ): WebhookConfiguration & { readonly webhooks: readonly Webhook[] } {
   const { version, enforcement } = options;
   const labels = {
-    ...managedByLockwardenLabels,
+    ...managedByLabels,
     ...(version !== undefined && { 'app.kubernetes.io/version': version }),
     ...(enforcement !== undefined && { [flagLabel]: enforcement }),
   };
@@ -93,7 +93,7 @@ export function desiredWebhookConfiguration(
   return {
     apiVersion,
     kind: 'ValidatingWebhookConfiguration',
-    metadata: { name: ownWebhookConfigurationName, labels },
+    metadata: { name: webhookConfigurationName, labels },
     webhooks: [...forLocks, policiesEntry(options), ...canaryEntries(options)],
   };
 }
@@ -106,7 +106,7 @@ function lockEntries(group: keyof typeof kindsOf, options: WebhookConfigurationO
   ): Webhook => ({
     name: `${prefix}${group}.lockwarden.dev`,
     ...commonFields(options),
-    rules: lockResourcesByApiGroup(kindsOf[group]).map((each) => ruleFor(each.group, each.resources)),
+    rules: lockResourcesByGroup(kindsOf[group]).map((each) => ruleFor(each.group, each.resources)),
     matchConditions: lockMatchConditions(group, condition, options.notLocks, options.ownNamespace),
     namespaceSelector,
     failurePolicy: condition === 'fails-closed' ? 'Fail' : 'Ignore',
@@ -131,7 +131,7 @@ function lockEntries(group: keyof typeof kindsOf, options: WebhookConfigurationO
 function conditionsOf({
   renewals,
   failurePolicy,
-}: NamespacesWithWebhookSettings): Readonly<Record<string, LockMatchConditionName>> {
+}: NamespaceClass): Readonly<Record<string, LockMatchConditionName>> {
   if (failurePolicy === 'Ignore') return { 'inspect.': 'a-lock' };
   return renewals === 'inspect'
     ? { 'fail-inspect.': 'fails-closed', 'fail-renewals.': 'fails-open-or-a-plain-renewal' }
@@ -141,8 +141,8 @@ function conditionsOf({
 /** Warns of mistakes in a policy or LockFence. It fails open, so an outage of lockwarden blocks no such write. */
 function policiesEntry(options: WebhookConfigurationOptions): Webhook {
   const plurals = [
-    lockPolicyKindDefinition.plural,
-    clusterLockPolicyKindDefinition.plural,
+    lockPolicyDefinition.plural,
+    clusterPolicyDefinition.plural,
     ...(options.reviewsFences === true ? ['lockfences'] : []),
   ];
   return {
@@ -164,30 +164,27 @@ function policiesEntry(options: WebhookConfigurationOptions): Webhook {
  */
 function canaryEntries(options: WebhookConfigurationOptions): readonly Webhook[] {
   const entry: Webhook = {
-    name: canaryLeaseWebhookName,
+    name: canaryWebhookName,
     ...commonFields(options),
     rules: [
       { ...ruleFor(lockKindApiInfo.Lease.group, [lockKindApiInfo.Lease.resource]), operations: ['UPDATE'] },
     ],
-    matchConditions: canaryLeaseMatchConditions,
+    matchConditions: canaryMatchConditions,
     namespaceSelector: selectNamespaces('In', [options.ownNamespace]),
     failurePolicy: 'Fail',
   };
-  const matchConditions = [
-    ...canaryLeaseMatchConditions,
-    skipCanaryWhileSuspendedCondition(options.ownNamespace),
-  ];
+  const matchConditions = [...canaryMatchConditions, unlessSuspendedCondition(options.ownNamespace)];
   if (options.canaryFailsOpen !== true) return [{ ...entry, matchConditions }];
   const configMaps = { ...ruleFor('', ['configmaps']), operations: ['CREATE'] };
   return [
     { ...entry, matchConditions, failurePolicy: 'Ignore' },
-    { ...entry, name: callFailureCauseWebhookName, rules: [configMaps] },
+    { ...entry, name: causeWebhookName, rules: [configMaps] },
   ];
 }
 
 /** The configurations of earlier releases do not. */
 export function skipsCanaryWhileSuspended(configuration: WebhookConfiguration | null): boolean {
-  const entry = configuration?.webhooks?.find(({ name }) => name === canaryLeaseWebhookName);
+  const entry = configuration?.webhooks?.find(({ name }) => name === canaryWebhookName);
   return hasSuspensionCheck(entry?.matchConditions ?? []);
 }
 

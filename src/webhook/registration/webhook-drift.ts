@@ -22,10 +22,7 @@ export function webhookDrift(
 type WithSpec = KubeObject & { readonly spec?: object };
 
 /** Also compares labels. lockwarden owns the whole `spec`, so `desired` must spell out all non-empty API server defaults. */
-export function driftedSpecFieldPaths(
-  actual: WithSpec | null | undefined,
-  desired: WithSpec,
-): readonly string[] {
+export function specDrift(actual: WithSpec | null | undefined, desired: WithSpec): readonly string[] {
   const paths = differences(actual?.spec ?? {}, desired.spec ?? {}, 'spec');
   return [...labelDrift(actual, desired), ...paths].slice(0, pathsMax);
 }

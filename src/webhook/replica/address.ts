@@ -1,5 +1,5 @@
 /** The address at which API servers call the webhook, and the host names that its certificate needs. */
-import { admissionReviewUrlPath as path, type ServeConfig } from './config.ts';
+import { admissionPath as path, type ServeConfig } from './config.ts';
 import type { WebhookAddress } from '../registration/webhook-configuration.ts';
 
 type Config = Pick<ServeConfig, 'namespace' | 'webhookUrl'>;
@@ -24,7 +24,7 @@ export function webhookTlsServerName({ webhookUrl, namespace }: Config): string 
 }
 
 /** For the certificates that lockwarden issues. Replicas of earlier releases reject one without the `.cluster.local` name. */
-export function webhookCertificateHostnames(config: Config): readonly string[] {
+export function certificateHostnames(config: Config): readonly string[] {
   const host = webhookTlsServerName(config);
   return config.webhookUrl === null ? [host, `${host}.cluster.local`] : [host];
 }

@@ -26,7 +26,7 @@ export interface ReplicaComponent {
   stop?(hurry: AbortSignal): unknown;
 }
 
-export class ComponentLifecycleManager {
+export class ReplicaComponents {
   readonly leaderTasks: LeaderTask[] = [];
   readonly #groups = new Map<Group, ReplicaComponent[]>(groups.map((group) => [group, []]));
 

@@ -3,7 +3,7 @@ import { isIP } from 'node:net';
 import { hostname } from 'node:os';
 import {
   defaultLifetimes,
-  whyLifetimesAreInvalid,
+  lifetimesProblem,
   type CertificateLifetimes,
 } from '../../certificates/lifetimes.ts';
 import { enforcementActions, type Enforcement } from '../../core/reasons.ts';
@@ -102,7 +102,7 @@ export interface RawServeFlags {
   readonly logLevel: string;
 }
 
-export const admissionReviewUrlPath = '/validate';
+export const admissionPath = '/validate';
 
 /** @throws LockwardenError `UsageInvalid`, which names the invalid flag */
 export function parseServeConfig(options: RawServeFlags): ServeConfig {
@@ -198,7 +198,7 @@ function certificatesOf(options: RawServeFlags): CertificateSource {
     publishDwellMs,
     retireAfterMs: durationOf('--retire-after', options.retireAfter, defaultLifetimes.retireAfterMs),
   };
-  const problem = whyLifetimesAreInvalid(lifetimes);
+  const problem = lifetimesProblem(lifetimes);
   if (problem !== null) throw usageError(`these lifetimes cannot work: ${problem}`);
   return { kind: 'own', lifetimes };
 }
@@ -247,9 +247,9 @@ function webhookUrlOf(value: string): URL {
       'give a URL such as https://127.0.0.1:9443, without user, query or fragment',
     );
   }
-  if (url.pathname === '/') url.pathname = admissionReviewUrlPath;
-  if (url.pathname !== admissionReviewUrlPath) {
-    throw invalid('--webhook-url', value, `leave out the path, which is always ${admissionReviewUrlPath}`);
+  if (url.pathname === '/') url.pathname = admissionPath;
+  if (url.pathname !== admissionPath) {
+    throw invalid('--webhook-url', value, `leave out the path, which is always ${admissionPath}`);
   }
   return url;
 }

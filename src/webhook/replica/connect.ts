@@ -1,5 +1,5 @@
 /** A replica's first requests to the API server, before any watch starts. */
-import { isKubeErrorOfKind, isTransientError, KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
+import { isKubeError, isTransientError, KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
 import { heartbeatLeaseName } from '../heartbeat/heartbeat-record.ts';
 import { webhookConfigurationPlace } from '../registration/webhook-configuration.ts';
 import { leaseRecordFromSpec } from '../../election/record.ts';
@@ -24,7 +24,7 @@ const retryCapMs = 10_000;
  * Reads the cluster's identity, this process's user name and the API server's time. Retries until `signal` aborts.
  * @throws LockwardenError `AlreadyGuarded` if another installation runs
  */
-export async function connectToApiServerAtStartup(options: Options, signal: AbortSignal): Promise<void> {
+export async function connectAtStartup(options: Options, signal: AbortSignal): Promise<void> {
   const { logger, readiness, sleep } = options;
   const backoff = new Backoff({ capMs: retryCapMs });
   while (!signal.aborted) {
@@ -68,7 +68,7 @@ async function createNamespace({ config, client, logger }: Options, signal: Abor
     logger.info({ namespace: config.namespace }, 'namespace created');
   } catch (error) {
     // The namespace may exist although creating it is forbidden. If it does not, the canary reports that later.
-    if (!isKubeErrorOfKind(error, 'already-exists') && !isKubeErrorOfKind(error, 'forbidden')) throw error;
+    if (!isKubeError(error, 'already-exists') && !isKubeError(error, 'forbidden')) throw error;
   }
 }
 

@@ -9,7 +9,7 @@ import type { Suspension } from '../judge/suspension.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import { isNodeLease } from '../../policy/built-in.ts';
 import type { Log } from '../log/logger.ts';
-import { LockMemories, lockCountThatFitsInHeap } from '../judge/lock-memories.ts';
+import { LockMemories, locksMaxForHeap } from '../judge/lock-memories.ts';
 import { Readiness } from '../https/readiness.ts';
 import { TaskFailureTracker } from './failures.ts';
 import { InitialSync } from './initial-sync.ts';
@@ -67,7 +67,7 @@ export function createReplicaDependencies(
     isStandalone ? ['certificate', 'caches', 'webhook', 'serving'] : ['certificate', 'caches', 'serving'],
   );
   environment.metrics.ready.follow(() => Number(readiness.ready));
-  const locksMax = lockCountThatFitsInHeap(heapBytesMax());
+  const locksMax = locksMaxForHeap(heapBytesMax());
   const memories = new LockMemories({ isNodeLease, locksMax });
   const serverTime = new ApiServerTimeEstimator(environment.client, memories, environment.clock);
   return {

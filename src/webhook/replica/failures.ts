@@ -1,7 +1,7 @@
 /** Tracks which tasks of this replica are failing, and why, until each works again. Commands, status conditions and metrics show that. */
 import type { KubeClient } from '../../kube-client/client.ts';
 import { isPermanentRejection } from '../../kube-client/errors.ts';
-import { withRequestOutcomeListener } from '../../kube-client/observed-client.ts';
+import { observeRequests } from '../../kube-client/observed-client.ts';
 import type { MonotonicClock } from '../../runtime/ports.ts';
 import type { ServeConfig } from './config.ts';
 import { messageOf } from '../../runtime/errors.ts';
@@ -13,7 +13,7 @@ import {
 } from './tasks.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import { printable } from '../../text/print/text.ts';
-import { classifyOwnObjectRequest, ownObjectRequestOutcomeOf } from './own-objects.ts';
+import { classifyOwnRequest, ownRequestOutcomeOf } from './own-objects.ts';
 
 /** LIMIT: a transient error counts only after this time. A retry after a lost request succeeds sooner. */
 const lastingMs = 4_000;
@@ -77,10 +77,10 @@ export class TaskFailureTracker {
    * object, whoever sends it.
    */
   observe(client: KubeClient): KubeClient {
-    return withRequestOutcomeListener(client, (request, error) => {
-      const access = classifyOwnObjectRequest(request, this.#config.namespace);
+    return observeRequests(client, (request, error) => {
+      const access = classifyOwnRequest(request, this.#config.namespace);
       if (access === null || (access.task === 'StandIn' && !this.#config.standIn)) return;
-      const outcome = ownObjectRequestOutcomeOf(request, error);
+      const outcome = ownRequestOutcomeOf(request, error);
       if (outcome === 'worked') this.worked(access.task, access.part);
       if (outcome === 'failed') this.failed(access.task, error, access.part, access.lastsMs);
     });

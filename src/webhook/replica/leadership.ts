@@ -8,7 +8,7 @@ import { leases } from '../../kube-client/resources.ts';
 import type { ElectionConfig } from './config.ts';
 import { Elector, leaseLock, type Term } from '../../election/elector.ts';
 import type { LeaderTask } from '../../election/leader-task.ts';
-import { lockWithWatchCachedReads } from '../../election/watched-lock.ts';
+import { withWatchedReads } from '../../election/watched-lock.ts';
 import { ownElectionLeaseName } from './names.ts';
 import type { CommonDependencyKeys, KubernetesEventSink, PickDependencies } from './context.ts';
 
@@ -92,7 +92,7 @@ export class Leadership {
     const forgetLeader = (): void => readiness.setDetail('election', false, 'the leader is not known');
     return new Elector({
       ...election,
-      lock: lockWithWatchCachedReads(leaseLock({ ...lease, api, identity }), () => observed.object),
+      lock: withWatchedReads(leaseLock({ ...lease, api, identity }), () => observed.object),
       onStartedLeading: (term) => {
         // `onStoppedLeading` would be too late: it waits for the leader's tasks, whose requests may hang for longer than the lease.
         term.signal.addEventListener('abort', forgetLeader);

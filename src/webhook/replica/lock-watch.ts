@@ -10,7 +10,7 @@ import type { Logger } from '../../runtime/ports.ts';
 import type { WatchedObject, WatchedResource } from '../../kube-client/resource.ts';
 import { Watch, type WatchEventHandler } from '../../kube-client/watch.ts';
 import { describeLock, lockKinds, type LockKind, type LockRef, type LockState } from '../../core/lock.ts';
-import { isForeignLockInOwnNamespace, lockInOwnNamespaceAdvice } from '../../core/neighbours.ts';
+import { isNeighbourLock, neighbourLockAdvice } from '../../core/neighbours.ts';
 import { parseVersion } from '../../core/resource-version.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 import type { ObservedStoredLock } from '../../core/stored.ts';
@@ -157,12 +157,11 @@ export class LockWatches {
 
   #warnOfNeighbour(lock: LockRef): void {
     const { config, logger } = this.#options;
-    if (!isForeignLockInOwnNamespace(lock, config.namespace) || this.#neighbours.size >= neighboursMax)
-      return;
+    if (!isNeighbourLock(lock, config.namespace) || this.#neighbours.size >= neighboursMax) return;
     const name = describeLock(lock);
     if (this.#neighbours.has(name)) return;
     this.#neighbours.add(name);
-    logger.warn({ lock: name, reason: lockInOwnNamespaceAdvice }, 'lock in lockwarden’s namespace');
+    logger.warn({ lock: name, reason: neighbourLockAdvice }, 'lock in lockwarden’s namespace');
   }
 
   #warnOfLimit(): void {

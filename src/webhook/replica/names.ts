@@ -4,14 +4,14 @@
 export const ownElectionLeaseName = 'lockwarden';
 
 /** The stand-in's admission policies and bindings: `locks` rejects thefts, and `heartbeat` protects the heartbeat. */
-export const standInAdmissionPolicyNames = {
+export const standInPolicyNames = {
   locks: 'lockwarden-switch',
   heartbeat: 'lockwarden-guard',
 } as const;
 
 /** The ConfigMaps in which replicas store their reports. */
 export const lockoutsConfigMapName = 'lockwarden-lockouts';
-export const webhookBypassesConfigMapName = 'lockwarden-bypasses';
+export const bypassesConfigMapName = 'lockwarden-bypasses';
 export const summaryConfigMapName = 'lockwarden-summary';
 
 /** All lockwarden manifests put these labels on the replicas' pods. */

@@ -1,17 +1,17 @@
 /** Maps requests for lockwarden's own objects to the tasks that need them, and tells from each response whether the task works. Pure. */
 import type { KubeRequest } from '../../kube-client/client.ts';
 import { isPermanentRejection, type KubeError } from '../../kube-client/errors.ts';
-import { ownWebhookConfigurationName } from '../registration/webhook-configuration.ts';
+import { webhookConfigurationName } from '../registration/webhook-configuration.ts';
 import { canaryLeaseName } from '../../core/canary.ts';
 import type { ReplicaTask } from './tasks.ts';
 import { textAt } from '../../core/locks/json.ts';
-import { heartbeatRenewTimeInRejection } from '../heartbeat/frozen-view.ts';
+import { quotedHeartbeatOf } from '../heartbeat/frozen-view.ts';
 import { heartbeatLeaseName } from '../heartbeat/heartbeat-record.ts';
 import {
   summaryConfigMapName,
-  webhookBypassesConfigMapName,
+  bypassesConfigMapName,
   lockoutsConfigMapName,
-  standInAdmissionPolicyNames,
+  standInPolicyNames,
   ownElectionLeaseName,
 } from './names.ts';
 import { replicasConfigMapName } from './presence.ts';
@@ -28,18 +28,16 @@ const [urgentMs, patientMs] = [20_000, 70_000];
  */
 const objects = new Map<string, readonly [ReplicaTask, lastsMs: number]>([
   ['secrets', ['Certificates', urgentMs]],
-  [`validatingwebhookconfigurations/${ownWebhookConfigurationName}`, ['WebhookConfiguration', urgentMs]],
+  [`validatingwebhookconfigurations/${webhookConfigurationName}`, ['WebhookConfiguration', urgentMs]],
   [`leases/${ownElectionLeaseName}`, ['Election', urgentMs]],
   [`leases/${heartbeatLeaseName}`, ['Heartbeat', urgentMs]],
   [`leases/${canaryLeaseName}`, ['Canary', urgentMs]],
   [`configmaps/${replicasConfigMapName}`, ['ReplicaReports', urgentMs]],
-  [`configmaps/${webhookBypassesConfigMapName}`, ['BypassReports', urgentMs]],
+  [`configmaps/${bypassesConfigMapName}`, ['BypassReports', urgentMs]],
   [`configmaps/${lockoutsConfigMapName}`, ['LockoutReports', patientMs]],
   [`configmaps/${summaryConfigMapName}`, ['Summary', patientMs]],
   ...['validatingadmissionpolicies', 'validatingadmissionpolicybindings'].flatMap((resource) =>
-    Object.values(standInAdmissionPolicyNames).map(
-      (name) => [`${resource}/${name}`, ['StandIn', patientMs]] as const,
-    ),
+    Object.values(standInPolicyNames).map((name) => [`${resource}/${name}`, ['StandIn', patientMs]] as const),
   ),
 ]);
 
@@ -51,7 +49,7 @@ interface OwnObjectRequest {
 }
 
 /** Null unless the request is about one of lockwarden's own objects. */
-export function classifyOwnObjectRequest(
+export function classifyOwnRequest(
   { method, path, query = {}, body }: KubeRequest,
   ownNamespace: string,
 ): OwnObjectRequest | null {
@@ -71,24 +69,24 @@ export function classifyOwnObjectRequest(
 const byOwnWebhook = /^[^"]*webhook "[^"]*\.lockwarden\.dev"/u;
 
 /** Whether an admission policy, or a webhook other than lockwarden's, has blocked the request. */
-export function isRejectedByOtherAdmission(message: string): boolean {
+export function isBlockedByOthers(message: string): boolean {
   return /denied (?:the )?request|failed calling webhook/u.test(message) && !byOwnWebhook.test(message);
 }
 
 /** `error` is null after a success. The result is null if the error shows neither, as with a conflict. */
-export function ownObjectRequestOutcomeOf(
+export function ownRequestOutcomeOf(
   { method, path, query = {} }: KubeRequest,
   error: KubeError | null,
 ): 'worked' | 'failed' | null {
   // The canary reports rejections and failed calls of lockwarden's own webhook separately.
   if (error === null || byOwnWebhook.test(error.message)) return 'worked';
   // This rejection is the stand-in's answer when a replica asks which heartbeat it sees.
-  if (heartbeatRenewTimeInRejection(error.message) !== null) return 'worked';
+  if (quotedHeartbeatOf(error.message) !== null) return 'worked';
   if (error.kind === 'not-found' && method !== 'POST') return method === 'GET' ? 'worked' : null;
   // Replicas deliberately may not create webhook configurations and admission policies, so that an administrator can turn lockwarden off by
   // deleting those.
   if (error.missing?.verb === 'create' && !path.includes('/namespaces/')) return null;
-  if (isPermanentRejection(error) || isRejectedByOtherAdmission(error.message)) return 'failed';
+  if (isPermanentRejection(error) || isBlockedByOthers(error.message)) return 'failed';
   const isWrite = method !== 'GET' && !('dryRun' in query);
   return isWrite && ['server-error', 'timeout', 'throttled'].includes(error.kind) ? 'failed' : null;
 }

@@ -6,7 +6,7 @@ import { timerSleep, type Sleep } from '../../runtime/ports.ts';
 import { webCryptoIssuer, type CertificateIssuer } from '../../certificates/issuer.ts';
 import type { ServeConfig } from './config.ts';
 import { createAdmissionApp, type AdmissionAppOptions } from '../https/app.ts';
-import { ClientCaFile, createClientAuthFailureLogger } from '../https/client-ca.ts';
+import { ClientCaFile, createAuthFailureLog } from '../https/client-ca.ts';
 import { createHealthServer, type HealthServer } from '../https/health.ts';
 import { HttpsListener } from '../https/https.ts';
 import { connectionLimits } from '../https/limits.ts';
@@ -54,7 +54,7 @@ export function createHttpsListener(
   const listener = new HttpsListener({
     ...options,
     clientCaPem: clientCa.pem,
-    onUnauthenticated: createClientAuthFailureLogger(app.log, app.clock),
+    onUnauthenticated: createAuthFailureLog(app.log, app.clock),
   });
   const following = clientCa.follow((pem) => listener.trustClients(pem), app.log, timerSleep);
   return {

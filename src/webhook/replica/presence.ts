@@ -49,7 +49,7 @@ const lineSchema = z.object({
   leaves: z.literal(true).optional().catch(undefined),
 });
 
-export type ReportedCertRotationPlan = z.infer<typeof planSchema>;
+export type ReportedPlan = z.infer<typeof planSchema>;
 export type ReplicaReport = z.infer<typeof lineSchema> & { readonly name: string };
 export type ReplicaState = Omit<ReplicaReport, 'name' | 'saidAtMs'>;
 
@@ -69,15 +69,12 @@ export function readReplicaReports(configMap: ConfigMap | null): readonly Replic
 }
 
 /** Those that may still be serving. `nowMs` is the API server's time. */
-export function recentlyReportingReplicas(
-  replicas: readonly ReplicaReport[],
-  nowMs: number,
-): readonly ReplicaReport[] {
+export function livingReplicas(replicas: readonly ReplicaReport[], nowMs: number): readonly ReplicaReport[] {
   return replicas.filter(({ saidAtMs }) => nowMs - saidAtMs < livesMs);
 }
 
 /** When this replica last stored its report, by the API server's clock. */
-export interface LastReplicaReportAndOutage {
+export interface ReportTimes {
   readonly lastMs: number;
   /** The latest period in which it could not, as during an outage of the API server. */
   readonly gap: { readonly fromMs: number; readonly toMs: number } | null;
@@ -86,14 +83,11 @@ export interface LastReplicaReportAndOutage {
 /** LIMIT: after this time two reports in a row are missing. */
 const gapMs = 11_000;
 
-export function nextLastReplicaReportAndOutage(
-  before: LastReplicaReportAndOutage | null,
-  nowMs: number,
-): LastReplicaReportAndOutage {
+export function nextReportTimes(before: ReportTimes | null, nowMs: number): ReportTimes {
   if (before === null || nowMs - before.lastMs < gapMs) return { lastMs: nowMs, gap: before?.gap ?? null };
   return {
     lastMs: nowMs,
-    gap: { fromMs: replicaLivenessReferenceTimeMs(before, before.lastMs), toMs: nowMs },
+    gap: { fromMs: livenessTimeMs(before, before.lastMs), toMs: nowMs },
   };
 }
 
@@ -101,12 +95,9 @@ export function nextLastReplicaReportAndOutage(
  * The time against which the age of other replicas' reports is measured. If this replica could not report for a while, they probably could
  * not either. So the start of the gap is used until they have had time to report again.
  */
-export function replicaLivenessReferenceTimeMs(
-  own: LastReplicaReportAndOutage | null,
-  nowMs: number,
-): number {
+export function livenessTimeMs(own: ReportTimes | null, nowMs: number): number {
   if (own === null) return nowMs;
-  const { gap } = nextLastReplicaReportAndOutage(own, nowMs);
+  const { gap } = nextReportTimes(own, nowMs);
   return gap !== null && nowMs - gap.toMs < livesMs ? gap.fromMs : nowMs;
 }
 
@@ -117,11 +108,11 @@ export function replicaLivenessReferenceTimeMs(
 const sameMs = 10_000;
 
 /** An overdue step keeps its first due time, so that operators see how late it is. */
-export function certRotationPlanToReport(
-  before: ReportedCertRotationPlan | null,
+export function planToReport(
+  before: ReportedPlan | null,
   { phase, next }: RotationPlan,
   nowMs: number,
-): ReportedCertRotationPlan {
+): ReportedPlan {
   const plan = { phase, next };
   if (before?.phase !== phase || before.next.what !== next.what || before.next.why !== next.why) return plan;
   const [wasMs, isMs] = [before.next.atMs, next.atMs];

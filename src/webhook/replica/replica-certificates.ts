@@ -5,36 +5,27 @@ import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import type { WebhookConfiguration } from '../../kube-client/objects.ts';
 import { CaBundleRepair } from '../../certificates/ca-bundle-repair.ts';
 import { CertificateRotator } from '../../certificates/certificate-rotator.ts';
-import { isCaInEveryBundle } from '../../certificates/bundle.ts';
+import { isTrustedByAll } from '../../certificates/bundle.ts';
 import { pemOf, type LeafCertificate } from '../../certificates/certificate.ts';
 import type { LeafTrustStatus } from '../../certificates/choose-leaf.ts';
 import type { CertificateIssuer } from '../../certificates/issuer.ts';
-import { lifetimesForExternalCertificate } from '../../certificates/lifetimes.ts';
-import {
-  certificateSourceFromFolder,
-  certificateSourceFromSecret,
-} from '../../certificates/external-source.ts';
-import { StartupCaPropagationWait } from '../../certificates/first-trust.ts';
-import {
-  caFingerprintsNeededByReplica,
-  authoritiesNeededByCertificateSource,
-} from '../../certificates/needs.ts';
-import { TrustStateObserver, type ObservedTrustState } from '../../certificates/observed-bundle.ts';
-import type { CertificateSourceContent, ServingCertificateSource } from '../../certificates/source.ts';
+import { externalLifetimes } from '../../certificates/lifetimes.ts';
+import { folderSource, secretSource } from '../../certificates/external-source.ts';
+import { FirstTrustWait } from '../../certificates/first-trust.ts';
+import { neededFingerprints, casNeededBy } from '../../certificates/needs.ts';
+import { TrustObserver, type TrustState } from '../../certificates/observed-bundle.ts';
+import type { CertificateOffer, LeafSource } from '../../certificates/source.ts';
 import type { RotationPlan } from '../../certificates/plan.ts';
 import { caSecretName, CaSecretStore } from '../../certificates/secret-store.ts';
-import {
-  ServingCertificateReloader,
-  type ReloadableTlsServer,
-} from '../../certificates/serving-certificate.ts';
-import { describeCertificate, firstToExpireInChain } from '../../certificates/verify.ts';
+import { LeafReloader, type ReloadableTlsServer } from '../../certificates/serving-certificate.ts';
+import { describeCertificate, firstToExpire } from '../../certificates/verify.ts';
 import type { LeaderTask } from '../../election/leader-task.ts';
 import type { Term } from '../../election/term.ts';
 import { ownVersion } from '../../runtime/version.ts';
-import { webhookTlsServerName, webhookCertificateHostnames } from './address.ts';
+import { webhookTlsServerName, certificateHostnames } from './address.ts';
 import type { CommonDependencyKeys, KubernetesEventSink, PickDependencies } from './context.ts';
 import type { Leadership } from './leadership.ts';
-import { certRotationPlanToReport, type ReplicaState, type ReportedCertRotationPlan } from './presence.ts';
+import { planToReport, type ReplicaState, type ReportedPlan } from './presence.ts';
 import type { ReplicaRoster } from './roster.ts';
 import { webhookConfigurationPlace } from '../registration/webhook-configuration.ts';
 
@@ -50,37 +41,36 @@ interface Options extends PickDependencies<
 }
 
 export class ReplicaCertificates implements LeaderTask {
-  readonly serving: ServingCertificateReloader;
+  readonly serving: LeafReloader;
   readonly #options: Options;
   readonly #version = ownVersion();
-  readonly #view: TrustStateObserver;
+  readonly #view: TrustObserver;
   /** Null if the user supplies the certificate. */
   readonly #rotator: CertificateRotator | null;
-  readonly #source: ServingCertificateSource;
+  readonly #source: LeafSource;
   readonly #repair: CaBundleRepair;
-  readonly #firstTrust: StartupCaPropagationWait;
+  readonly #firstTrust: FirstTrustWait;
   /** Null before the first check. */
   #state: ReplicaState | null = null;
   /** Null on a follower. */
-  #plan: ReportedCertRotationPlan | null = null;
+  #plan: ReportedPlan | null = null;
 
   constructor(options: Options) {
     const { config, metrics, serverTime, clock, sleep, logger, roster, servers, issuer } = options;
     const source = config.certificates;
     this.#options = options;
     this.#repair = new CaBundleRepair({ ...options, place: webhookConfigurationPlace });
-    this.#firstTrust = new StartupCaPropagationWait(clock);
-    this.#view = new TrustStateObserver({
+    this.#firstTrust = new FirstTrustWait(clock);
+    this.#view = new TrustObserver({
       clock,
-      hosts: source.kind === 'own' ? webhookCertificateHostnames(config) : [webhookTlsServerName(config)],
-      lifetimes:
-        source.kind === 'own' ? source.lifetimes : lifetimesForExternalCertificate(source.publishDwellMs),
+      hosts: source.kind === 'own' ? certificateHostnames(config) : [webhookTlsServerName(config)],
+      lifetimes: source.kind === 'own' ? source.lifetimes : externalLifetimes(source.publishDwellMs),
       nowMs: () => serverTime.atLeastMs,
       replicas: () => roster.living(),
       unheard: () => roster.unheard(),
     });
     [this.#source, this.#rotator] = this.#createSource();
-    this.serving = new ServingCertificateReloader({
+    this.serving = new LeafReloader({
       source: this.#source,
       view: this.#view,
       servers,
@@ -133,13 +123,13 @@ export class ReplicaCertificates implements LeaderTask {
     this.#changed();
   }
 
-  #createSource(): readonly [ServingCertificateSource, CertificateRotator | null] {
+  #createSource(): readonly [LeafSource, CertificateRotator | null] {
     const { config, isStandalone, identity, client, metrics, clock, sleep, logger } = this.#options;
     const { namespace, certificates: source } = config;
     const common = { client, namespace, clock, sleep, logger, onChange: () => this.#changed() };
     const external = { ...common, onRejected: () => metrics.certificates.failures.inc() };
-    if (source.kind === 'folder') return [certificateSourceFromFolder(source.path, external), null];
-    if (source.kind === 'secret') return [certificateSourceFromSecret(source.name, external), null];
+    if (source.kind === 'folder') return [folderSource(source.path, external), null];
+    if (source.kind === 'secret') return [secretSource(source.name, external), null];
     const store = new CaSecretStore({ ...common, isStandalone, identity });
     const rotator = new CertificateRotator({
       store,
@@ -162,8 +152,8 @@ export class ReplicaCertificates implements LeaderTask {
   #checked(
     served: LeafCertificate | null,
     { problem, works }: LeafTrustStatus,
-    offer: CertificateSourceContent,
-    facts: ObservedTrustState,
+    offer: CertificateOffer,
+    facts: TrustState,
   ): void {
     const { failures, leadership, readiness, metrics } = this.#options;
     const { expiry } = metrics.certificates;
@@ -174,7 +164,7 @@ export class ReplicaCertificates implements LeaderTask {
     // Only a user's certificate needs a person to fix it. The leader repairs lockwarden's own Secret.
     if (this.#rotator !== null || offer.problem === undefined) failures.worked('CertificateSource');
     else failures.failed('CertificateSource', offer.problem);
-    const last = served && firstToExpireInChain(served, [...new Set(facts.bundles)].join('\n'), facts.nowMs);
+    const last = served && firstToExpire(served, [...new Set(facts.bundles)].join('\n'), facts.nowMs);
     if (last !== null) expiry.set({ certificate: 'leaf' }, last.notAfterMs / 1000);
     const authorityEndsMs = offer.issuer?.certificate.notAfterMs ?? null;
     if (authorityEndsMs !== null) expiry.set({ certificate: 'authority' }, authorityEndsMs / 1000);
@@ -184,7 +174,7 @@ export class ReplicaCertificates implements LeaderTask {
       endsWith: last
         ? { what: describeCertificate(last, served.certificate), notBeforeMs: last.notBeforeMs }
         : undefined,
-      needs: caFingerprintsNeededByReplica(offer, served, facts),
+      needs: neededFingerprints(offer, served, facts),
       hesitates: problem,
       version: this.#version,
     };
@@ -201,12 +191,12 @@ export class ReplicaCertificates implements LeaderTask {
   #follow(
     served: LeafCertificate | null,
     problem: string | null,
-    offer: CertificateSourceContent,
-    facts: ObservedTrustState,
+    offer: CertificateOffer,
+    facts: TrustState,
   ): void {
-    const required = pemOf(authoritiesNeededByCertificateSource(offer, facts.nowMs));
+    const required = pemOf(casNeededBy(offer, facts.nowMs));
     const isWaiting = problem !== null || served?.certificate.pem !== offer.leaf?.certificate.pem;
-    this.#repair.check(isWaiting && !isCaInEveryBundle(facts.bundles, required) ? required : null);
+    this.#repair.check(isWaiting && !isTrustedByAll(facts.bundles, required) ? required : null);
     if (served !== null) return;
     const replicas = this.#options.roster.living();
     // If a replica has an external certificate and none has a plan, the leader does not manage lockwarden's own CA.
@@ -219,7 +209,7 @@ export class ReplicaCertificates implements LeaderTask {
     metrics.certificates.nextStep.set((plan?.next.atMs ?? 0) / 1000);
     // Nobody would read the plan of a standalone process, and publishing would only wake the process itself.
     if (isStandalone) return;
-    this.#plan = plan && certRotationPlanToReport(this.#plan, plan, serverTime.atLeastMs ?? 0);
+    this.#plan = plan && planToReport(this.#plan, plan, serverTime.atLeastMs ?? 0);
     this.#report();
   }
 

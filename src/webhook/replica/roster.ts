@@ -10,13 +10,13 @@ import type { PickDependencies } from './context.ts';
 import { ConfigMapPublisher, type ConfigMapPublisherOptions } from './publisher.ts';
 import type { Leadership } from './leadership.ts';
 import {
-  nextLastReplicaReportAndOutage,
-  replicaLivenessReferenceTimeMs,
-  recentlyReportingReplicas,
+  nextReportTimes,
+  livenessTimeMs,
+  livingReplicas,
   replicasConfigMapLabels,
   replicasConfigMapName,
   readReplicaReports,
-  type LastReplicaReportAndOutage,
+  type ReportTimes,
   type ReplicaReport,
   type ReplicaState,
 } from './presence.ts';
@@ -41,7 +41,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
   #parsed: { readonly object: ConfigMap | null; readonly replicas: readonly ReplicaReport[] } | null = null;
   /** Listed before somebody deleted the roster, and not since. A replica that is cut off from the API server may still be running. */
   #lost: readonly ReplicaReport[] = [];
-  #reports: LastReplicaReportAndOutage | null = null;
+  #reports: ReportTimes | null = null;
   /** The latest periodic write, for which a shutdown waits. */
   #reporting: Promise<unknown> = Promise.resolve();
   #isLeaving = false;
@@ -104,10 +104,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
 
   living(): readonly ReplicaReport[] {
     if (!this.options.isStandalone)
-      return recentlyReportingReplicas(
-        this.#replicas,
-        replicaLivenessReferenceTimeMs(this.#reports, this.#nowMs),
-      );
+      return livingReplicas(this.#replicas, livenessTimeMs(this.#reports, this.#nowMs));
     return this.#state === null ? [] : [{ ...this.#state, name: this.#name, saidAtMs: this.#nowMs }];
   }
 
@@ -147,7 +144,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     } catch (error) {
       this.options.logger.warn({ replica: this.#name, reason: messageOf(error) }, 'leave not told');
     }
-    const others = recentlyReportingReplicas(readReplicaReports(list), this.#nowMs).filter(
+    const others = livingReplicas(readReplicaReports(list), this.#nowMs).filter(
       ({ name }) => name !== this.#name,
     );
     return others.every(({ leaves, servesLeaf }) => leaves === true || servesLeaf === null);
@@ -157,7 +154,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     const line = this.#line();
     if (line === null) return intervalMs;
     await this.write(line, signal);
-    this.#reports = nextLastReplicaReportAndOutage(this.#reports, this.#nowMs);
+    this.#reports = nextReportTimes(this.#reports, this.#nowMs);
     return intervalMs;
   }
 

@@ -23,12 +23,12 @@ const prefix = 'replica failure: ';
 const totalMax = 3_000;
 
 /** Omits the last failures if the warnings would get too long. */
-export function replicaFailuresAsWarnings(failures: readonly ReplicaTaskFailure[]): readonly string[] {
+export function failuresAsWarnings(failures: readonly ReplicaTaskFailure[]): readonly string[] {
   const all = failures.map((failure) => `${prefix}${JSON.stringify(failure)}`);
   return all.filter((_, index) => all.slice(0, index + 1).join('').length <= totalMax);
 }
 
-export function replicaFailuresInWarnings(warnings: readonly string[]): readonly ReplicaTaskFailure[] {
+export function failuresInWarnings(warnings: readonly string[]): readonly ReplicaTaskFailure[] {
   return warnings
     .filter((warning) => warning.startsWith(prefix))
     .flatMap(

@@ -51,47 +51,44 @@ export interface ReplicaTaskFailure {
 /** LIMIT: a rejection by a quota or an admission policy has about 250 characters. */
 export const failureReasonLengthMax = 400;
 
-export function failedTaskTraitsOf({ task }: ReplicaTaskFailure): TaskTraits {
+export function taskTraitsOf({ task }: ReplicaTaskFailure): TaskTraits {
   return Object.hasOwn(tasks, task)
     ? tasks[task as ReplicaTask]
     : { words: `do its task ${printable(task, 64)}` };
 }
 
-function failureWeakensProtection(failure: ReplicaTaskFailure): boolean {
-  const { opens, outdatesSettings = false } = failedTaskTraitsOf(failure);
+function weakensProtection(failure: ReplicaTaskFailure): boolean {
+  const { opens, outdatesSettings = false } = taskTraitsOf(failure);
   return opens !== undefined || outdatesSettings;
 }
 
 /** The failure that weakens the protection of locks most; undefined if none does. */
 export function worstFailureOf(failures: readonly ReplicaTaskFailure[]): ReplicaTaskFailure | undefined {
-  return (
-    failures.find((each) => failedTaskTraitsOf(each).outdatesSettings) ??
-    failures.find(failureWeakensProtection)
-  );
+  return failures.find((each) => taskTraitsOf(each).outdatesSettings) ?? failures.find(weakensProtection);
 }
 
 /** Printable text, such as `cannot look up pods: …`. */
 export function describeFailure(failure: ReplicaTaskFailure): string {
-  return `cannot ${failedTaskTraitsOf(failure).words}: ${printable(failure.reason, failureReasonLengthMax)}`;
+  return `cannot ${taskTraitsOf(failure).words}: ${printable(failure.reason, failureReasonLengthMax)}`;
 }
 
 /** Null if all replicas follow the stored policies. */
 export function whySettingsMayBeStale(failures: readonly ReplicaTaskFailure[] = []): string | null {
-  const failure = failures.find((each) => failedTaskTraitsOf(each).outdatesSettings);
+  const failure = failures.find((each) => taskTraitsOf(each).outdatesSettings);
   return failure === undefined ? null : `a replica ${describeFailure(failure)}`;
 }
 
 /** Shown instead of a replica's name if a command found the failure itself, by trying the replica's write as a dry run. */
-export const replicaNameForCommandDryRun = 'a dry run by this command';
+export const dryRunReplicaName = 'a dry run by this command';
 
 /** Without the reason, such as `a replica cannot look up pods`. */
 export function failureHeadlineOf(failure: ReplicaTaskFailure): string {
-  return `${failure.replica === replicaNameForCommandDryRun ? replicaNameForCommandDryRun : 'a replica'} cannot ${failedTaskTraitsOf(failure).words}`;
+  return `${failure.replica === dryRunReplicaName ? dryRunReplicaName : 'a replica'} cannot ${taskTraitsOf(failure).words}`;
 }
 
-export function findFailureBlockingCallsOrProof(
+export function findBlockingFailure(
   failures: readonly ReplicaTaskFailure[],
   what: 'calls' | 'proof',
 ): ReplicaTaskFailure | undefined {
-  return failures.find((each) => failedTaskTraitsOf(each).blocks === what);
+  return failures.find((each) => taskTraitsOf(each).blocks === what);
 }

@@ -7,20 +7,20 @@ import { NotLeading, type Term } from '../../election/term.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import { defaultRequestTimeoutMs } from '../../kube-client/client.ts';
 import { KubeError } from '../../kube-client/errors.ts';
-import { ObjectReconciler, type ObjectReconcileResult } from '../../kube-client/object-reconciler.ts';
+import { ObjectReconciler, type ReconcileResult } from '../../kube-client/object-reconciler.ts';
 import { Loop } from '../../runtime/loop.ts';
 import { untilAborted } from '../../runtime/ports.ts';
 import {
-  ownWebhookConfigurationName,
+  webhookConfigurationName,
   webhookConfigurationPlace,
   desiredWebhookConfiguration,
 } from '../registration/webhook-configuration.ts';
 import { webhookDrift } from '../registration/webhook-drift.ts';
-import { leaderOnlyWriteOptions, type LeaderTask } from '../../election/leader-task.ts';
+import { leaderWriteOptions, type LeaderTask } from '../../election/leader-task.ts';
 import { webhookAddress } from './address.ts';
 import { SingleObjectWatch } from '../../kube-client/single-object-watch.ts';
-import { groupNamespacesByWebhookSettings, nonElectionLeasesWithoutPolicy } from '../../policy/classes.ts';
-import { RateLimitedPolicyComputation } from '../../policy/derived.ts';
+import { classifyNamespaces, ignoredLeases } from '../../policy/classes.ts';
+import { DerivedFromPolicies } from '../../policy/derived.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import type { CommonDependencyKeys, PickDependencies } from './context.ts';
 
@@ -42,23 +42,23 @@ const tickMs = 1_000;
 /** LIMIT: a failing write succeeds within this time after its cause is fixed. */
 const retryCapMs = 3_000;
 
-const missingReason = `the ValidatingWebhookConfiguration \`${ownWebhookConfigurationName}\` does not exist: repeat the command that installed lockwarden to have locks protected, or let it create one`;
+const missingReason = `the ValidatingWebhookConfiguration \`${webhookConfigurationName}\` does not exist: repeat the command that installed lockwarden to have locks protected, or let it create one`;
 
 /** The part of the configuration that depends on policies: which writes are sent, and with which failure policy. */
 function callsOf({ store, config: { namespace, inspectRenewals } }: Options) {
   const renewals = inspectRenewals ? 'inspect' : 'skip';
   return {
-    leases: { renewals, ...groupNamespacesByWebhookSettings(store, specLockKinds, namespace) },
-    records: { renewals, ...groupNamespacesByWebhookSettings(store, annotationLockKinds, namespace) },
-    notLocks: nonElectionLeasesWithoutPolicy(store),
+    leases: { renewals, ...classifyNamespaces(store, specLockKinds, namespace) },
+    records: { renewals, ...classifyNamespaces(store, annotationLockKinds, namespace) },
+    notLocks: ignoredLeases(store),
   } as const;
 }
 
 type Calls = ReturnType<typeof callsOf>;
 
-export class WebhookConfigurationWriter implements LeaderTask {
+export class WebhookWriter implements LeaderTask {
   readonly #options: Options;
-  readonly #calls: RateLimitedPolicyComputation<Calls>;
+  readonly #calls: DerivedFromPolicies<Calls>;
   readonly #observed: SingleObjectWatch<WebhookConfiguration>;
   readonly #registered = Promise.withResolvers<undefined>();
   /** Resolves when the configuration is first known to be stored. */
@@ -80,10 +80,10 @@ export class WebhookConfigurationWriter implements LeaderTask {
 
   constructor(options: Options) {
     this.#options = options;
-    this.#calls = new RateLimitedPolicyComputation(options.store, options.clock, () => callsOf(options));
+    this.#calls = new DerivedFromPolicies(options.store, options.clock, () => callsOf(options));
     this.#observed = new SingleObjectWatch(webhookConfigurationPlace, {
       ...options,
-      what: `validatingwebhookconfiguration/${ownWebhookConfigurationName}`,
+      what: `validatingwebhookconfiguration/${webhookConfigurationName}`,
       onChange: () => this.#changed(),
       onLost: (reason, retryInMs) => {
         if (this.#loop !== null)
@@ -172,7 +172,7 @@ export class WebhookConfigurationWriter implements LeaderTask {
       await this.#kept.keep({ ...ours[0], webhooks: [] }, { signal, writeTimeoutMs, mayCreate: false });
     }
     this.#setRegistered(false);
-    this.#options.logger.info({ configuration: ownWebhookConfigurationName }, 'webhook removed');
+    this.#options.logger.info({ configuration: webhookConfigurationName }, 'webhook removed');
   }
 
   get #desired(): WebhookConfiguration | null {
@@ -201,7 +201,7 @@ export class WebhookConfigurationWriter implements LeaderTask {
     // The first registration waits for a certificate. An update does not, because API servers are already calling the webhook.
     if (!certificates.isServing && !this.#hasEntries) return tickMs;
     const desired = this.#configurationFor(caBundle, this.#calls.read().value);
-    const result = await this.#kept.keep(desired, { ...leaderOnlyWriteOptions(term), mayCreate: true });
+    const result = await this.#kept.keep(desired, { ...leaderWriteOptions(term), mayCreate: true });
     this.#report(result, caBundle);
     return result.kind === 'contested' ? result.waitMs : tickMs;
   }
@@ -226,9 +226,9 @@ export class WebhookConfigurationWriter implements LeaderTask {
     return configuration;
   }
 
-  #report(result: ObjectReconcileResult, caBundle: string): void {
+  #report(result: ReconcileResult, caBundle: string): void {
     const { logger } = this.#options;
-    const configuration = ownWebhookConfigurationName;
+    const configuration = webhookConfigurationName;
     if (result.kind === 'missing') {
       const reason = `${missingReason} (${result.rejection?.message ?? ''})`;
       if (!this.#isMissing) logger.error({ reason }, 'webhook configuration missing');

@@ -6,14 +6,14 @@ import { parseCertificateChain } from '../../../src/certificates/certificate.ts'
 import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { objectPath } from '../../../src/kube-client/paths.ts';
 import { objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { caBundlesInConfiguration } from '../../../src/certificates/observed-bundle.ts';
-import { caSecretApiLocation, rotationRequestAnnotation } from '../../../src/certificates/secret-store.ts';
+import { caBundlesOf } from '../../../src/certificates/observed-bundle.ts';
+import { caSecretLocation, rotateAnnotation } from '../../../src/certificates/secret-store.ts';
 import { failureOf } from '../../unit/kube-client/support/cluster.ts';
 import { configurationPath, getObject, mergePatch, ownNamespace } from './requests.ts';
 
 export { configurationPath };
 
-export const secretPath = objectPath(caSecretApiLocation(ownNamespace));
+export const secretPath = objectPath(caSecretLocation(ownNamespace));
 
 /** LIMIT: a rotation takes about ten seconds if the leader dies during it, and three times as long on a busy machine. */
 const patience = { timeout: 60_000, interval: 50 };
@@ -56,16 +56,14 @@ export class ClusterAuthority {
 
   /** How many authorities each entry of the configuration trusts. */
   async trusted(): Promise<readonly number[]> {
-    return (caBundlesInConfiguration(await this.configuration()) ?? []).map(
-      (bundle) => splitBundle(bundle).length,
-    );
+    return (caBundlesOf(await this.configuration()) ?? []).map((bundle) => splitBundle(bundle).length);
   }
 
   /** Requests a rotation without waiting for it to finish. */
   async rotate(what: 'leaf' | 'authority'): Promise<Rotation> {
     this.#tokens += 1;
     const token = `test-${this.#tokens}`;
-    const annotations = { [rotationRequestAnnotation]: `${what}:${token}` };
+    const annotations = { [rotateAnnotation]: `${what}:${token}` };
     await mergePatch(this.#client, secretPath, { metadata: { annotations } });
     return {
       token,

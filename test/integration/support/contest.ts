@@ -6,7 +6,7 @@ import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { CandidateProcess, type CandidateOutputEvent } from '../../../src/commands/start/demo/elector.ts';
+import { CandidateProcess, type CandidateEvent } from '../../../src/commands/start/demo/elector.ts';
 import { FaultyProxy } from '../../support/faulty-proxy.ts';
 
 export type Kind = 'ours' | 'client-go';
@@ -79,7 +79,7 @@ export class Contestant {
    */
   acts(): readonly Act[] {
     const { identity } = this;
-    const events: readonly (CandidateOutputEvent & { readonly fence?: number; readonly forMs?: number })[] =
+    const events: readonly (CandidateEvent & { readonly fence?: number; readonly forMs?: number })[] =
       this.process.events;
     if (this.kind === 'ours') {
       return events

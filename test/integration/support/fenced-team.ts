@@ -4,9 +4,9 @@ import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../../src/kube-client/client.ts';
 import { kubeConfigWithToken } from '../../../src/kube-client/login/identity.ts';
 import { isObject, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { leaseWatchAnchorObjects } from '../../../src/webhook/registration/anchors.ts';
+import { anchorObjects } from '../../../src/webhook/registration/anchors.ts';
 import type { LockFence } from '../../../src/features/fences/api.ts';
-import { fencePolicyAndBindings } from '../../../src/features/fences/objects.ts';
+import { fenceObjects } from '../../../src/features/fences/objects.ts';
 import { failureOf, microTime, Namespace } from '../../unit/kube-client/support/cluster.ts';
 import { allPermissions, createTestNamespace, type TestNamespace } from '../../support/identities.ts';
 import { admissionCollectionPathOf } from '../../support/paths.ts';
@@ -46,7 +46,7 @@ export async function createFencedTeam(
   };
   const admin = new Namespace(client, namespace.name);
   await createWork(admin);
-  for (const object of [...leaseWatchAnchorObjects('Validating'), ...fencePolicyAndBindings(fence)])
+  for (const object of [...anchorObjects('Validating'), ...fenceObjects(fence)])
     await install(client, object);
   return {
     namespace,

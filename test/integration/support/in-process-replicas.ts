@@ -7,7 +7,7 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 
 import { timerSleep } from '../../../src/runtime/ports.ts';
-import { createAdmissionRequestHandler } from '../../../src/webhook/judge/handler.ts';
+import { createAdmissionHandler } from '../../../src/webhook/judge/handler.ts';
 import { Judge } from '../../../src/webhook/judge/judge.ts';
 import { parseReview } from '../../../src/webhook/judge/review.ts';
 import { systemClock } from '../../../src/runtime/clock.ts';
@@ -15,13 +15,10 @@ import type { LockRef } from '../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
 import type { SharedLockFacts } from '../../../src/core/shared-facts.ts';
 import { LockWatches } from '../../../src/webhook/replica/lock-watch.ts';
-import { LockFactsConfigMapSyncer } from '../../../src/webhook/facts/shared-facts.ts';
+import { SharedFactsSyncer } from '../../../src/webhook/facts/shared-facts.ts';
 import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import {
-  HolderProcessChecker,
-  type HolderProcessLookupResult,
-} from '../../../src/kube-client/holder-processes.ts';
+import { HolderProcessChecker, type HolderProcessAnswer } from '../../../src/kube-client/holder-processes.ts';
 import { ServerTimeSampler } from '../../../src/kube-client/server-time.ts';
 import { desiredWebhookConfiguration } from '../../../src/webhook/registration/webhook-configuration.ts';
 import { testContext, untilListed } from '../../unit/webhook/replica/context.ts';
@@ -42,12 +39,12 @@ export class Replica {
   /** Facts about writes that this replica checked and then saw stored. */
   readonly published: TimedFacts[] = [];
   readonly received: TimedFacts[] = [];
-  readonly handler: ReturnType<typeof createAdmissionRequestHandler>;
+  readonly handler: ReturnType<typeof createAdmissionHandler>;
   readonly metrics;
   readonly memories;
   /** Changes the answers to lookups of pods. */
-  delayLookup: ((answer: HolderProcessLookupResult) => HolderProcessLookupResult) | null = null;
-  readonly shared: LockFactsConfigMapSyncer;
+  delayLookup: ((answer: HolderProcessAnswer) => HolderProcessAnswer) | null = null;
+  readonly shared: SharedFactsSyncer;
   readonly #parts: readonly { start(): void; stop(): Promise<void> }[];
   readonly #synced: readonly Promise<unknown>[];
   readonly #events = new EventEmitter();
@@ -63,7 +60,7 @@ export class Replica {
     };
     this.metrics = context.metrics;
     this.memories = memories;
-    this.shared = new LockFactsConfigMapSyncer(context);
+    this.shared = new SharedFactsSyncer(context);
     memories.onFacts((lock, each) => {
       this.published.push({ lock: lock.name, facts: each, atMs: performance.now() });
       this.shared.publish(lock, each);
@@ -87,7 +84,7 @@ export class Replica {
         return this.delayLookup?.(answer) ?? answer;
       },
     });
-    this.handler = createAdmissionRequestHandler(judge);
+    this.handler = createAdmissionHandler(judge);
     this.#parts = [samples, watch, this.shared];
     this.#synced = [time.promise, untilListed(context, 'Lease', 'ConfigMap', 'SharedFacts')];
   }

@@ -5,7 +5,7 @@ import type { KubeConfig } from '@kubernetes/client-node';
 
 import { createKubeClient } from '../../../src/kube-client/client.ts';
 import { loadKubeconfig } from '../../../src/kube-client/login/kubeconfig.ts';
-import { createControlPlaneComponent } from '../../../src/commands/start/sandbox/component.ts';
+import { createComponent } from '../../../src/commands/start/sandbox/component.ts';
 import type { ControlPlane } from '../../../src/commands/start/sandbox/control-plane.ts';
 import { freePorts, loopbackAddress } from '../../../src/commands/start/sandbox/free-port.ts';
 import { FaultyProxy } from '../../support/faulty-proxy.ts';
@@ -30,7 +30,7 @@ export async function startLateApiServer(
     server: `https://${loopbackAddress}:${port}`,
   }));
   const client = createKubeClient(config);
-  const apiserver = createControlPlaneComponent({
+  const apiserver = createComponent({
     name: 'the second kube-apiserver',
     command,
     args: [

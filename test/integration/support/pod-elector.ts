@@ -1,7 +1,7 @@
 /** Runs client-go's electors with the credentials of pods. */
 import { inject, vi } from 'vitest';
 
-import { CandidateProcess, type CandidateProcessOptions } from '../../../src/commands/start/demo/elector.ts';
+import { CandidateProcess, type CandidateOptions } from '../../../src/commands/start/demo/elector.ts';
 import type { TestNamespace } from '../../support/identities.ts';
 
 /**
@@ -12,7 +12,7 @@ export async function startElector(
   namespace: TestNamespace,
   name: string,
   identity: string,
-  options: Partial<CandidateProcessOptions> = {},
+  options: Partial<CandidateOptions> = {},
 ): Promise<CandidateProcess> {
   const { kubeconfig } = await namespace.pod(identity, 'candidate');
   const binary = inject('elector');
@@ -31,7 +31,7 @@ export class ElectorGroup {
   async start(
     lock: string,
     identity: string,
-    options: Partial<CandidateProcessOptions> = {},
+    options: Partial<CandidateOptions> = {},
   ): Promise<CandidateProcess> {
     const elector = await startElector(this.#namespace, lock, identity, options);
     this.all.push(elector);

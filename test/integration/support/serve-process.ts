@@ -7,14 +7,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
 import type { KubeClient } from '../../../src/kube-client/client.ts';
-import { lockApiLocation } from '../../../src/kube-client/lock-resources.ts';
+import { lockLocation } from '../../../src/kube-client/lock-resources.ts';
 import { objectPath } from '../../../src/kube-client/paths.ts';
 import { objectAt } from '../../../src/core/locks/json.ts';
 import { leaseRecordFromSpec } from '../../../src/election/record.ts';
-import {
-  isHeartbeatLeaseUnexpired,
-  heartbeatLeaseName,
-} from '../../../src/webhook/heartbeat/heartbeat-record.ts';
+import { isHeartbeatLive, heartbeatLeaseName } from '../../../src/webhook/heartbeat/heartbeat-record.ts';
 import { writeRejectedLogMessage } from '../../../src/webhook/log/record.ts';
 import { killProcessOnExit } from '../../../src/commands/start/sandbox/parent-watch.ts';
 import { findObject, ownNamespace } from './requests.ts';
@@ -224,14 +221,9 @@ export async function untilCalled(client: KubeClient): Promise<void> {
 export async function untilInCharge(client: KubeClient): Promise<void> {
   await untilCalled(client);
   const deadline = AbortSignal.timeout(patienceMs);
-  const path = objectPath(
-    lockApiLocation({ kind: 'Lease', namespace: ownNamespace, name: heartbeatLeaseName }),
-  );
+  const path = objectPath(lockLocation({ kind: 'Lease', namespace: ownNamespace, name: heartbeatLeaseName }));
   while (
-    !isHeartbeatLeaseUnexpired(
-      leaseRecordFromSpec(objectAt(await findObject(client, path), 'spec')),
-      Date.now(),
-    )
+    !isHeartbeatLive(leaseRecordFromSpec(objectAt(await findObject(client, path), 'spec')), Date.now())
   ) {
     if (deadline.aborted) throw new Error('the stand-in does not sleep');
     await sleep(pollMs);

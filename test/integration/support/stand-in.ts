@@ -6,7 +6,7 @@ import { isAdmissionPolicy } from '../../../src/webhook/registration/admission-p
 import { heartbeatLeaseName } from '../../../src/webhook/heartbeat/heartbeat-record.ts';
 import { standInObjects } from '../../../src/features/stand-in/policies.ts';
 import type { StandInScope } from '../../../src/features/stand-in/scope.ts';
-import { standInScopeFromPolicies } from '../../../src/features/stand-in/scope-of-policies.ts';
+import { standInScopeOf } from '../../../src/features/stand-in/scope-of-policies.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
 import { microTime, Namespace } from '../../unit/kube-client/support/cluster.ts';
 import { ownNamespace } from './requests.ts';
@@ -45,7 +45,7 @@ export function scopeOfTenants(count: number): StandInScope {
     const spec = { match: { names: [`known-${index}`] }, enforcement: 'Audit' };
     store.put({ ref, generation: 1, spec });
   }
-  return standInScopeFromPolicies(store, ownNamespace);
+  return standInScopeOf(store, ownNamespace);
 }
 
 async function objectsFor(client: KubeClient, scope: StandInScope): Promise<readonly JsonObject[]> {

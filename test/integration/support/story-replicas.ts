@@ -2,7 +2,7 @@
 import { expect, vi } from 'vitest';
 
 import type { LockRef } from '../../../src/core/lock.ts';
-import { mergeSharedLockFacts } from '../../../src/core/shared-facts.ts';
+import { mergeSharedFacts } from '../../../src/core/shared-facts.ts';
 import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { systemClock } from '../../../src/runtime/clock.ts';
 import type { ReplicaChange } from '../../search/world.ts';
@@ -107,7 +107,7 @@ export class StoryReplica {
   untilTold(lock: LockRef, other: StoryReplica): Promise<void> {
     return vi.waitFor(() => {
       const { known } = this.replica.memories.memoryOf(lock);
-      const all = mergeSharedLockFacts(known, other.replica.memories.memoryOf(lock).own);
+      const all = mergeSharedFacts(known, other.replica.memories.memoryOf(lock).own);
       if (this.#lateFacts === null) expect(all).toEqual(known);
     }, patience);
   }

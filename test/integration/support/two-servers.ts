@@ -3,9 +3,9 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { inject } from 'vitest';
 
-import { isKubeErrorOfKind } from '../../../src/kube-client/errors.ts';
+import { isKubeError } from '../../../src/kube-client/errors.ts';
 import {
-  createControlPlaneComponent,
+  createComponent,
   type ControlPlaneComponent,
 } from '../../../src/commands/start/sandbox/component.ts';
 import { freePorts } from '../../../src/commands/start/sandbox/free-port.ts';
@@ -84,7 +84,7 @@ export class TwoServers {
     const isReady = async () =>
       (await client.request({ method: 'GET', path: '/readyz' }).catch(isOkText)) !== false;
     await this.#b?.kill();
-    this.#b = createControlPlaneComponent({
+    this.#b = createComponent({
       name: 'B',
       command,
       args: this.#flagsOfB,
@@ -126,7 +126,7 @@ export class TwoServers {
 
 /** `/readyz` answers with text, which the client takes for a malformed success. */
 function isOkText(error: unknown): boolean {
-  return isKubeErrorOfKind(error, 'malformed');
+  return isKubeError(error, 'malformed');
 }
 
 /**

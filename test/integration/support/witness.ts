@@ -5,11 +5,11 @@
 import { connect, type DetailedPeerCertificate } from 'node:tls';
 
 import { parseCertificateChain } from '../../../src/certificates/certificate.ts';
-import { fingerprintsOfVerifyingCas } from '../../../src/certificates/verify.ts';
+import { trustAnchorsOf } from '../../../src/certificates/verify.ts';
 import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { KubeError } from '../../../src/kube-client/errors.ts';
 import { isObject } from '../../../src/core/locks/json.ts';
-import { caBundlesInConfiguration } from '../../../src/certificates/observed-bundle.ts';
+import { caBundlesOf } from '../../../src/certificates/observed-bundle.ts';
 import { configurationPath } from './authority.ts';
 import { repeat } from './timing.ts';
 
@@ -120,7 +120,7 @@ export class Witness {
     const { signal } = this.#stopping;
     try {
       const { body } = await this.#client.request({ method: 'GET', path: configurationPath, signal });
-      this.#bundles.push({ at: Date.now(), bundles: caBundlesInConfiguration(isObject(body) ? body : null) });
+      this.#bundles.push({ at: Date.now(), bundles: caBundlesOf(isObject(body) ? body : null) });
     } catch (error) {
       if (error instanceof KubeError && error.kind === 'not-found')
         this.#bundles.push({ at: Date.now(), bundles: null });
@@ -132,7 +132,7 @@ export class Witness {
     const before = this.#bundles.filter((each) => each.at < at - staleViewMs).slice(-1);
     const around = this.#bundles.filter((each) => Math.abs(each.at - at) <= staleViewMs);
     return [...before, ...around].some(({ bundles }) =>
-      (bundles ?? []).every((bundle) => fingerprintsOfVerifyingCas(chainPem, bundle, at).length > 0),
+      (bundles ?? []).every((bundle) => trustAnchorsOf(chainPem, bundle, at).length > 0),
     );
   }
 }

@@ -1,7 +1,7 @@
 /** The alerts and the dashboard query only exported metrics, in ways that fit their types. */
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { violationReasonDescriptions } from '../../../src/core/reasons.ts';
+import { reasonDescriptions } from '../../../src/core/reasons.ts';
 import { monitoring } from '../../../tools/generate.ts';
 import { read } from '../style/tree.ts';
 import { exported, type Exported } from './exported.ts';
@@ -97,9 +97,7 @@ describe('a query', () => {
           .filter((line) => line.startsWith(`| \`${label}\` | `))
           .join('\n');
         for (const each of value.split('|'))
-          expect(each in violationReasonDescriptions || row.includes(`\`${each}\``), `${label}=${each}`).toBe(
-            true,
-          );
+          expect(each in reasonDescriptions || row.includes(`\`${each}\``), `${label}=${each}`).toBe(true);
       }
   });
 

@@ -1,10 +1,6 @@
 /** Checks that the documents match the code. */
 import { describe, expect, it } from 'vitest';
-import {
-  compatibleEnforcementProfile,
-  violationReasonDescriptions,
-  type ViolationReason,
-} from '../../../src/core/reasons.ts';
+import { compatibleProfile, reasonDescriptions, type ViolationReason } from '../../../src/core/reasons.ts';
 import { files, read } from './tree.ts';
 
 const semantics = read('docs/semantics.md');
@@ -27,14 +23,14 @@ describe('docs/semantics.md', () => {
     expect(named.filter((clause) => !specified.has(clause))).toEqual([]);
   });
 
-  it.each(Object.keys(violationReasonDescriptions))('%s is explained', (reason) =>
+  it.each(Object.keys(reasonDescriptions))('%s is explained', (reason) =>
     expect(semantics).toContain(`\`${reason}\``),
   );
 });
 
-it.each(Object.keys(violationReasonDescriptions))('docs/policy-reference.md has a row for %s', (reason) =>
+it.each(Object.keys(reasonDescriptions))('docs/policy-reference.md has a row for %s', (reason) =>
   expect(read('docs/policy-reference.md')).toContain(
-    `\n| \`${reason}\` | ${compatibleEnforcementProfile[reason as ViolationReason]}`,
+    `\n| \`${reason}\` | ${compatibleProfile[reason as ViolationReason]}`,
   ),
 );
 

@@ -6,7 +6,7 @@ import { renderExplanation } from '../../../src/commands/explain/render.ts';
 import { runLintCommand } from '../../../src/commands/lint/lint.ts';
 import type { LockPolicySpec } from '../../../src/policy/api.ts';
 import { rejectionRecordSchema } from '../../../src/webhook/log/record-schema.ts';
-import { violationLogMessageByEnforcement } from '../../../src/webhook/log/record.ts';
+import { violationLogMessages } from '../../../src/webhook/log/record.ts';
 import { record, stored, t0 } from '../../support/locks.ts';
 import { resultOf } from '../../unit/commands/support/io.ts';
 import { explained } from '../../unit/inspect/support/explanations.ts';
@@ -58,11 +58,7 @@ describe('review.md', () => {
   it('has a log line with the keys of a record, and the words of a rejection', () => {
     const { level, time, msg, ...fields } = JSON.parse(line) as Record<string, unknown>;
     const { enforcement, detail, lastSeen } = rejectionRecordSchema.parse(fields);
-    expect([level, msg, String(time) >= lastSeen]).toEqual([
-      'warn',
-      violationLogMessageByEnforcement[enforcement],
-      true,
-    ]);
+    expect([level, msg, String(time) >= lastSeen]).toEqual(['warn', violationLogMessages[enforcement], true]);
     expect(explained([], { lock, state: heldFor(600) }).takeover?.messages).toEqual([detail]);
   });
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { z } from 'zod';
-import { clusterLockPolicyKindDefinition, lockPolicyKindDefinition } from '../../../src/policy/api.ts';
+import { clusterPolicyDefinition, lockPolicyDefinition } from '../../../src/policy/api.ts';
 import { buildCrd } from '../../../tools/schemas/crd.ts';
 import type { JsonSchema } from '../../../src/text/input/json-schema.ts';
 import { editorSchemaOf } from '../../../src/policy/json-schema.ts';
@@ -12,7 +12,7 @@ import { cluster, lock, storeWith, team } from '../../unit/policy/policies.ts';
 import { rejections } from '../../unit/policy/rejections.ts';
 import { structuralSchemaOf } from '../../../tools/schemas/structural.ts';
 
-const kinds = [lockPolicyKindDefinition, clusterLockPolicyKindDefinition];
+const kinds = [lockPolicyDefinition, clusterPolicyDefinition];
 
 /** Every schema below `schema`, with its path. */
 function* walk(schema: JsonSchema, path: string): Generator<readonly [string, JsonSchema]> {
@@ -116,7 +116,7 @@ it('the defaults of the CRD do not change the meaning of a policy', () => {
     const overruled = effective?.overruled?.map((each) => ({ ...each, policy: each.policy.ref }));
     return { ...effective, overruled };
   };
-  for (const [path, { default: value }] of walk(structuralSchemaOf(clusterLockPolicyKindDefinition), '')) {
+  for (const [path, { default: value }] of walk(structuralSchemaOf(clusterPolicyDefinition), '')) {
     const [parent = '', child = ''] = path.split('.').slice(-2);
     if (value !== undefined)
       expect(meaning({ [parent]: { [child]: value } })).toEqual(meaning({ [parent]: {} }));
@@ -153,8 +153,8 @@ describe('the schema for editors', () => {
   });
 
   it('accepts a policy', () => {
-    expect(accepts(lockPolicyKindDefinition, policy())).toBe(true);
-    expect(accepts(clusterLockPolicyKindDefinition, policy({ kind: 'ClusterLockPolicy' }))).toBe(true);
+    expect(accepts(lockPolicyDefinition, policy())).toBe(true);
+    expect(accepts(clusterPolicyDefinition, policy({ kind: 'ClusterLockPolicy' }))).toBe(true);
   });
 
   it.each<[string, object]>([
@@ -168,5 +168,5 @@ describe('the schema for editors', () => {
     ['an unknown enum value', { spec: { enforcement: 'Block' } }],
     ['no duration', { spec: { tolerance: '1 s' } }],
     ['no spec', { spec: undefined }],
-  ])('marks %s', (_, change) => expect(accepts(lockPolicyKindDefinition, policy(change))).toBe(false));
+  ])('marks %s', (_, change) => expect(accepts(lockPolicyDefinition, policy(change))).toBe(false));
 });

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { objectPath } from '../../../src/kube-client/paths.ts';
-import { clusterRoleBindingApiLocation } from '../../../src/inspect/cluster/own-namespace.ts';
+import { ownBindingLocation } from '../../../src/inspect/cluster/own-namespace.ts';
 import { webhooksForPolicies } from '../../../src/inspect/admission/webhooks.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
 import { deployOptionsOf } from '../../../tools/deploy/flags.ts';
@@ -63,7 +63,7 @@ describe('the namespace of `npm run deploy`', () => {
   });
 
   it('is that of the first of two installations, which so gets its permissions back', async () => {
-    cluster.objects.set(objectPath(clusterRoleBindingApiLocation), {
+    cluster.objects.set(objectPath(ownBindingLocation), {
       subjects: [{ kind: 'ServiceAccount', namespace: 'second' }],
     });
     cluster.objects.set(ownWebhookConfigurationApiPath, {
@@ -75,7 +75,7 @@ describe('the namespace of `npm run deploy`', () => {
   });
 
   it('stays that of an existing installation', async () => {
-    cluster.objects.set(objectPath(clusterRoleBindingApiLocation), {
+    cluster.objects.set(objectPath(ownBindingLocation), {
       subjects: [{ kind: 'ServiceAccount', namespace: 'guard' }],
     });
     expect(await choose(null)).toBe('guard');

@@ -1,6 +1,6 @@
 /** Validating admission: first the stored admission policies, then the stored webhooks. Their CEL expressions are really evaluated. */
 import { labelsOf } from '../../../src/kube-client/resource.ts';
-import { suspensionRoleBindingName } from '../../../src/webhook/registration/suspension.ts';
+import { suspensionName } from '../../../src/webhook/registration/suspension.ts';
 import type { AdmissionReviewResponse } from '../../../src/webhook/judge/response.ts';
 import { jsonValueAt, listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { selectorMatches } from '../../../src/policy/selector.ts';
@@ -98,7 +98,7 @@ function matcherOf(attempt: Attempt, cache: Cache) {
   // This stands for RBAC, which lockwarden's expressions ask about this one binding.
   const isSuspended = cache
     .list('RoleBinding')
-    .some((each) => textAt(each, 'metadata', 'name') === suspensionRoleBindingName);
+    .some((each) => textAt(each, 'metadata', 'name') === suspensionName);
   const labels = labelsOf(cache.get('Namespace', '', attempt.namespace));
   return {
     request,

@@ -2,7 +2,7 @@
 import { isObject, listAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import {
   celEnvironment as forPolicyTests,
-  celSuspensionCheckPattern,
+  suspensionCheckPattern,
 } from '../../../src/inspect/admission/expressions.ts';
 
 const least = <T>(list: readonly T[]): T => list.reduce((a, b) => (b < a ? b : a));
@@ -19,8 +19,7 @@ const programs = new Map<string, (scope: JsonObject) => unknown>();
 function evaluate(owner: unknown, scope: JsonObject, key = 'expression'): unknown {
   const expression = textAt(owner, key);
   const program =
-    programs.get(expression) ??
-    environment.parse(expression.replace(celSuspensionCheckPattern, 'isSuspended'));
+    programs.get(expression) ?? environment.parse(expression.replace(suspensionCheckPattern, 'isSuspended'));
   programs.set(expression, program);
   return program(scope);
 }

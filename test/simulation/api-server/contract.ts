@@ -1,9 +1,9 @@
 /** The behaviour of an API server that lockwarden relies on. The same tests run against the model and against a real one, so the model cannot drift. */
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { KubeClient, KubeRequest } from '../../../src/kube-client/client.ts';
-import { isPathNotServedError, type KubeError } from '../../../src/kube-client/errors.ts';
+import { isNotServed, type KubeError } from '../../../src/kube-client/errors.ts';
 import { messageOf } from '../../../src/runtime/errors.ts';
-import { parseJsonLineStream } from '../../../src/kube-client/json-lines.ts';
+import { parseJsonLines } from '../../../src/kube-client/json-lines.ts';
 import { acceptHeaderFor } from '../../../src/kube-client/resource.ts';
 import {
   admissionBinding,
@@ -75,8 +75,7 @@ export function describeContract(name: string, connect: () => Promise<Subject>):
     const stream = await subject.client.stream({ method: 'GET', path, query: { watch: 'true', ...query } });
     const events: unknown[] = [];
     await act?.();
-    for await (const event of parseJsonLineStream(stream.chunks, 1e6))
-      if (events.push(event) === count) break;
+    for await (const event of parseJsonLines(stream.chunks, 1e6)) if (events.push(event) === count) break;
     stream.close();
     return events;
   }
@@ -146,14 +145,14 @@ export function describeContract(name: string, connect: () => Promise<Subject>):
     ] as const)('%s %s says what is missing', async ([method, path, message, unserved]) => {
       const error = await failureOf(send(method, path, method === 'POST' ? lease('a') : undefined));
       expect(error).toMatchObject({ kind: 'not-found', message });
-      expect(isPathNotServedError(error)).toBe(unserved);
+      expect(isNotServed(error)).toBe(unserved);
     });
 
     test('an unknown group is not served', async () => {
       const error = await failureOf(send('GET', '/apis/missing.example/v1/things'));
       // The answer is plain text up to Kubernetes 1.37, and a Status from 1.38 on.
       expect(['the API server answered with status 404', '404 page not found']).toContain(messageOf(error));
-      expect(isPathNotServedError(error)).toBe(true);
+      expect(isNotServed(error)).toBe(true);
     });
 
     test('a writer takes over the stamps of the fields that it changes', async () => {

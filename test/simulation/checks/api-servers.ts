@@ -1,5 +1,5 @@
 /** lockwarden notices the faults of one API server, although the others are well (docs/limits.md). */
-import { readStandInActiveUntilMs } from '../../../src/webhook/heartbeat/failed-calls.ts';
+import { readAwakeUntilMs } from '../../../src/webhook/heartbeat/failed-calls.ts';
 import { heartbeatLeaseName } from '../../../src/webhook/heartbeat/heartbeat-record.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf, type Reading } from '../dialects.ts';
@@ -37,7 +37,7 @@ export class ApiServers implements Check {
   #prolongFault(): void {
     const { protection, scheduler, api } = this.#cluster;
     const isNoted =
-      readStandInActiveUntilMs(api.etcd.get('Lease', ownNamespace, heartbeatLeaseName), api.nowMs()) > 0;
+      readAwakeUntilMs(api.etcd.get('Lease', ownNamespace, heartbeatLeaseName), api.nowMs()) > 0;
     const isHeld = isNoted && scheduler.now - this.#missedAt < holdsMs;
     if (!isHeld || protection.soleNodeFault !== null || this.#heartbeat.holder !== '') return;
     this.#cluster.trace.skip(withoutFault, 'a fault has returned');

@@ -1,7 +1,7 @@
 /** lockwarden reports a theft that no replica has checked, and raises no other alarm (docs/review.md). */
 import { describeLock, lockKinds, type LockRef } from '../../../src/core/lock.ts';
 import { listAt, textAt } from '../../../src/core/locks/json.ts';
-import { webhookBypassLogMessage } from '../../../src/features/bypasses/bypass.ts';
+import { bypassMessage } from '../../../src/features/bypasses/bypass.ts';
 import { collectionPath } from '../api-server/resources.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
@@ -70,7 +70,7 @@ export class Bypasses implements Check {
   }
 
   logged({ name, process }: Replica, { message, fields, at }: LogLine): void {
-    if (message !== webhookBypassLogMessage) return;
+    if (message !== bypassMessage) return;
     const key = keyOf(fields['lock'], fields['newHolder']);
     this.#reportedAt.set(key, at);
     // All writes that leave a lock without a holder have the same key.

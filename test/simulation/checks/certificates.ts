@@ -1,6 +1,6 @@
 /** The API server trusts every certificate that it is served, and rotations come to an end. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { caSecretName, rotationRequestAnnotation } from '../../../src/certificates/secret-store.ts';
+import { caSecretName, rotateAnnotation } from '../../../src/certificates/secret-store.ts';
 import { listAt, objectAt, parseJson, textAt } from '../../../src/core/locks/json.ts';
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong } from '../excuses.ts';
@@ -41,7 +41,7 @@ export class Certificates {
     const secret = api.etcd.get('Secret', ownNamespace, caSecretName);
     const text = (key: string): string => atob(textAt(secret, 'data', key));
     const state = objectAt(parseJson(text('state.json')));
-    const request = textAt(secret, 'metadata', 'annotations', rotationRequestAnnotation);
+    const request = textAt(secret, 'metadata', 'annotations', rotateAnnotation);
     const known = text('ca.crt') + text('retired-ca.crt');
     const [webhook] = listAt(api.etcd.get('ValidatingWebhookConfiguration', '', 'lockwarden'), 'webhooks');
     const trusted = pemsIn(atob(textAt(webhook, 'clientConfig', 'caBundle')));

@@ -1,6 +1,6 @@
 /** The events that a check can follow. */
 import type { KubeRequest } from '../../../src/kube-client/client.ts';
-import { canaryWouldRejectWarning } from '../../../src/core/canary.ts';
+import { canaryWarning } from '../../../src/core/canary.ts';
 import { jsonValueAt, listAt, textAt } from '../../../src/core/locks/json.ts';
 import type { ApiNode } from '../api-node.ts';
 import type { Verdict } from '../api-server/admission.ts';
@@ -73,8 +73,7 @@ export function isProof({ attempt, actor, verdict }: Write): boolean {
   return (
     isCanary &&
     verdict.calls.some(
-      (each) =>
-        typeof each !== 'string' && (!each.allowed || each.warnings?.includes(canaryWouldRejectWarning)),
+      (each) => typeof each !== 'string' && (!each.allowed || each.warnings?.includes(canaryWarning)),
     )
   );
 }

@@ -1,7 +1,7 @@
 /** The heartbeat keeps the stand-in asleep for exactly as long as the API server calls lockwarden. */
-import { readStandInActiveUntilMs } from '../../../src/webhook/heartbeat/failed-calls.ts';
+import { readAwakeUntilMs } from '../../../src/webhook/heartbeat/failed-calls.ts';
 import { heartbeatLeaseName } from '../../../src/webhook/heartbeat/heartbeat-record.ts';
-import { readApiServerReportAnnotation } from '../../../src/webhook/heartbeat/server-report.ts';
+import { readServerReport } from '../../../src/webhook/heartbeat/server-report.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
 import { excuseAmong } from '../excuses.ts';
@@ -42,8 +42,8 @@ export class Heartbeat implements Check {
     if (holder === before.holder && renewedMs === before.renewedMs) return;
     if (holder === '') {
       const hasFinding =
-        readStandInActiveUntilMs(attempt.object, node.api.nowMs()) > 0 ||
-        (readApiServerReportAnnotation(attempt.object, node.api.nowMs())?.uncalled.length ?? 0) > 0;
+        readAwakeUntilMs(attempt.object, node.api.nowMs()) > 0 ||
+        (readServerReport(attempt.object, node.api.nowMs())?.uncalled.length ?? 0) > 0;
       const other = replicas.find((each) => each.isAtWork && each.process.isInReachFor(20_000));
       trace.check(
         wakes,

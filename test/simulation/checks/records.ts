@@ -2,11 +2,11 @@
 import { listAt, objectAt, parseJson, textAt } from '../../../src/core/locks/json.ts';
 import {
   holderChangedLogMessage,
-  violationLogMessageByEnforcement,
+  violationLogMessages,
   writeRejectedLogMessage,
 } from '../../../src/webhook/log/record.ts';
 import { summaryConfigMapName } from '../../../src/webhook/replica/names.ts';
-import { summaryConfigMapDataKey } from '../../../src/features/summary/summary.ts';
+import { summaryDataKey } from '../../../src/features/summary/summary.ts';
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong } from '../excuses.ts';
 import { ownNamespace, type LogLine, type Replica } from '../replica.ts';
@@ -74,11 +74,7 @@ export class Records implements Check {
 
   logged({ name }: Replica, { message, fields }: LogLine): void {
     const { service, trace } = this.#cluster;
-    if (
-      message !== holderChangedLogMessage &&
-      !Object.values(violationLogMessageByEnforcement).includes(message)
-    )
-      return;
+    if (message !== holderChangedLogMessage && !Object.values(violationLogMessages).includes(message)) return;
     this.#cluster.scheduler.after(0, () => {
       const isAllowed = service.answers.get(textAt(fields, 'reviewUid'));
       trace.check(
@@ -141,5 +137,5 @@ function rejectionsIn(policy: unknown): number {
 }
 
 function summaryIn(configMap: unknown): unknown {
-  return parseJson(textAt(configMap, 'data', summaryConfigMapDataKey));
+  return parseJson(textAt(configMap, 'data', summaryDataKey));
 }

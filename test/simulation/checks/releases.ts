@@ -1,6 +1,6 @@
 /** Early releases: of no living leader, only where they are allowed, and of a dead leader in time (docs/failover.md). */
 import type { KubeRequest } from '../../../src/kube-client/client.ts';
-import { earlyReleaseStopConfigMapName } from '../../../src/features/failover/stop.ts';
+import { releaseStopName } from '../../../src/features/failover/stop.ts';
 import type { Actor, Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
 import { excuseAmong, type Excuse } from '../excuses.ts';
@@ -231,10 +231,7 @@ export class Releases implements Check {
   }
 
   #isStopped({ lock }: Workload): boolean {
-    return (
-      this.#cluster.api.etcd.get('ConfigMap', ownNamespace, earlyReleaseStopConfigMapName(lock.namespace)) !==
-      null
-    );
+    return this.#cluster.api.etcd.get('ConfigMap', ownNamespace, releaseStopName(lock.namespace)) !== null;
   }
 }
 

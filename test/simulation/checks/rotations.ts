@@ -1,7 +1,7 @@
 /** A rotation keeps its waits (docs/certificates.md). They protect API servers and replicas that are behind, which few runs have. */
 import { X509Certificate } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import { ownWebhookConfigurationName } from '../../../src/webhook/registration/webhook-configuration.ts';
+import { webhookConfigurationName } from '../../../src/webhook/registration/webhook-configuration.ts';
 import { parseCaSecret } from '../../../src/certificates/read-authority.ts';
 import { caSecretName } from '../../../src/certificates/secret-store.ts';
 import { listAt, objectAt, parseJson, textAt } from '../../../src/core/locks/json.ts';
@@ -55,7 +55,7 @@ export class Rotations implements Check {
     this.#isSecretHurt ||= actor.role === 'administrator' && name === caSecretName && isOfData;
     if (actor.role !== 'lockwarden') return;
     const isConfiguration =
-      resource.kind === 'ValidatingWebhookConfiguration' && name === ownWebhookConfigurationName;
+      resource.kind === 'ValidatingWebhookConfiguration' && name === webhookConfigurationName;
     if (isConfiguration)
       for (const pem of trustedBy(object))
         if (!this.#publishedAt.has(pem)) this.#publishedAt.set(pem, scheduler.now);

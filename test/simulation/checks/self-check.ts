@@ -1,5 +1,5 @@
 /** lockwarden stops early releases in a namespace if a holder that it has declared dead writes again, and only then (docs/failover.md). */
-import { earlyReleaseStopConfigMapName } from '../../../src/features/failover/stop.ts';
+import { releaseStopName } from '../../../src/features/failover/stop.ts';
 import type { Cluster } from '../cluster.ts';
 import { ownNamespace } from '../replica.ts';
 import type { Workload } from '../workload.ts';
@@ -21,9 +21,7 @@ export class SelfCheck implements Check {
 
   stored({ attempt, actor }: Write): void {
     const { workloads, trace } = this.#cluster;
-    const workload = workloads.find(
-      ({ lock }) => attempt.name === earlyReleaseStopConfigMapName(lock.namespace),
-    );
+    const workload = workloads.find(({ lock }) => attempt.name === releaseStopName(lock.namespace));
     if (workload !== undefined && actor.role === 'lockwarden')
       trace.check(
         invariant,
@@ -51,7 +49,7 @@ export class SelfCheck implements Check {
     scheduler.after(stopsMs, () => {
       const since = releasedAt - 12_000;
       if (protection.wasDisturbedAfter(since) || workload.policyChangedAt > since) return;
-      const stop = api.etcd.get('ConfigMap', ownNamespace, earlyReleaseStopConfigMapName(namespace));
+      const stop = api.etcd.get('ConfigMap', ownNamespace, releaseStopName(namespace));
       trace.check(invariant, stop !== null, `the dead holder of ${name} is back`);
     });
   }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { caBundleOfSecretState } from '../../../src/certificates/authority-state.ts';
-import { bundleToPublish, splitBundle, bundleContainsAllCas } from '../../../src/certificates/bundle.ts';
+import { caBundleOfState } from '../../../src/certificates/authority-state.ts';
+import { bundleToPublish, splitBundle, trustsAll } from '../../../src/certificates/bundle.ts';
 import { parseCertificateChain } from '../../../src/certificates/certificate.ts';
 import { bundle, day, factsOf, hour, offer, stable, step, t0 } from './support/rotation.ts';
 
@@ -25,18 +25,18 @@ describe('a bundle', () => {
     const state = await step(switched, 'prepare', t0 + 2 * day);
     const next = state.next!.certificate.pem;
     expect(bundle({ ...state, retired: [...state.retired, ...state.retired] })).toBe(newCa + next + oldCa);
-    expect(caBundleOfSecretState(state, t0 + 365 * day)).toBe(newCa + next);
-    expect(caBundleOfSecretState(state, t0 + 999 * day)).toBe('');
+    expect(caBundleOfState(state, t0 + 365 * day)).toBe(newCa + next);
+    expect(caBundleOfState(state, t0 + 999 * day)).toBe('');
   });
 
   it('is compared by its certificates, not by its text', () => {
     const shuffled = `# comment\r\n${oldCa.replaceAll('\n', '\r\n')}\n\n${newCa}${newCa}trailing`;
     expect(splitBundle(shuffled).map(({ pem }) => pem)).toEqual([oldCa, newCa]);
-    expect([
-      bundleContainsAllCas(shuffled, after),
-      bundleContainsAllCas(newCa, after),
-      bundleContainsAllCas('', ''),
-    ]).toEqual([true, false, true]);
+    expect([trustsAll(shuffled, after), trustsAll(newCa, after), trustsAll('', '')]).toEqual([
+      true,
+      false,
+      true,
+    ]);
   });
 
   it('may contain invalid certificates, unlike a chain', () => {

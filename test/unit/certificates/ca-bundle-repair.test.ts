@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 
 import { splitBundle } from '../../../src/certificates/bundle.ts';
-import { caBundlesInConfiguration } from '../../../src/certificates/observed-bundle.ts';
+import { caBundlesOf } from '../../../src/certificates/observed-bundle.ts';
 import { CaBundleRepair } from '../../../src/certificates/ca-bundle-repair.ts';
 import { isObject } from '../../../src/core/locks/json.ts';
 import { failure, startFakeApiServer, type FakeApiServer } from '../kube-client/support/fake-api-server.ts';
@@ -55,8 +55,8 @@ test('adds the missing CA to every entry with a compare-and-swap, and removes no
   expect(put.method).toBe('PUT');
   const body = isObject(put.body) ? put.body : {};
   expect(body['metadata']).toMatchObject({ resourceVersion: '7' });
-  expect(caBundlesInConfiguration(body)?.map((each) => splitBundle(each).length)).toEqual([2, 1, 1]);
-  expect(caBundlesInConfiguration(body)?.every((each) => each.includes(ours.trim()))).toBe(true);
+  expect(caBundlesOf(body)?.map((each) => splitBundle(each).length)).toEqual([2, 1, 1]);
+  expect(caBundlesOf(body)?.every((each) => each.includes(ours.trim()))).toBe(true);
   expect(body['webhooks']).toMatchObject([{ name: 'entry-0', clientConfig: { service: {} } }, {}, {}]);
   put.reply(200, body);
   await repair.stop();

@@ -4,12 +4,8 @@ import { webCryptoIssuer } from '../../../src/certificates/issuer.ts';
 import { objectAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { encodeCaSecretData } from '../../../src/certificates/authority-state.ts';
 import { CertificateRotator } from '../../../src/certificates/certificate-rotator.ts';
-import { TrustStateObserver } from '../../../src/certificates/observed-bundle.ts';
-import {
-  leaseTransitionsAnnotatedOn,
-  rotationRequestIn,
-  CaSecretStore,
-} from '../../../src/certificates/secret-store.ts';
+import { TrustObserver } from '../../../src/certificates/observed-bundle.ts';
+import { fencingTokenOf, rotationRequestIn, CaSecretStore } from '../../../src/certificates/secret-store.ts';
 import type { Term } from '../../../src/election/term.ts';
 import { failure, startFakeApiServer, type FakeApiServer } from '../kube-client/support/fake-api-server.ts';
 import { ManualTime } from '../kube-client/support/manual-time.ts';
@@ -45,7 +41,7 @@ function lead(term: Partial<Term> = {}, isStandalone = false, nowMs: number | nu
   const options = { ...hooks, client: server.client, namespace: 'own', clock, sleep: timerSleep, logger };
   const store = new CaSecretStore({ ...options, isStandalone, identity: { cluster: 'here' } });
   const { replicas } = serving(first);
-  const view = new TrustStateObserver({
+  const view = new TrustObserver({
     clock,
     hosts,
     lifetimes,
@@ -100,7 +96,7 @@ describe('the rotator', () => {
     const { method, url, body } = await acceptWrite();
     await idle();
     expect([method, url.pathname, body]).toMatchObject(['POST', collection, { type: 'Opaque' }]);
-    expect([leaseTransitionsAnnotatedOn(null), leaseTransitionsAnnotatedOn(store.secret!)]).toEqual([-1, 3]);
+    expect([fencingTokenOf(null), fencingTokenOf(store.secret!)]).toEqual([-1, 3]);
     expect(store.authority(t0)).toMatchObject({ state: { cluster: 'here' } });
     expect([logger.lines, logger.fields]).toMatchObject([
       ['info authority step'],
@@ -133,7 +129,7 @@ describe('the rotator', () => {
     await answerRead(fenced('2'));
     await acceptWrite();
     await idle();
-    expect(leaseTransitionsAnnotatedOn(store.secret!)).toBe(3);
+    expect(fencingTokenOf(store.secret!)).toBe(3);
     expect(onChange).toHaveBeenCalledTimes(2);
   });
 
@@ -214,7 +210,7 @@ it('parses rotation requests', () => {
 });
 
 it('parses fences', () => {
-  expect(leaseTransitionsAnnotatedOn(fenced('0'))).toBe(0);
+  expect(fencingTokenOf(fenced('0'))).toBe(0);
   for (const fence of [undefined, 'twelve', '-3', '9'.repeat(20), 12])
-    expect(leaseTransitionsAnnotatedOn(fenced(fence))).toBe(-1);
+    expect(fencingTokenOf(fenced(fence))).toBe(-1);
 });

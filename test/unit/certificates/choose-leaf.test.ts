@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { certificatesInCaSecret, type CaSecretState } from '../../../src/certificates/authority-state.ts';
-import { chooseServingCertificate } from '../../../src/certificates/choose-leaf.ts';
+import { offerInCaSecret, type CaSecretState } from '../../../src/certificates/authority-state.ts';
+import { chooseLeaf } from '../../../src/certificates/choose-leaf.ts';
 import type { RotationPlanInput } from '../../../src/certificates/plan.ts';
-import { untrustedCertificateMessage } from '../../../src/certificates/verify.ts';
+import { untrustedMessage } from '../../../src/certificates/verify.ts';
 import {
   bundle,
   day,
@@ -30,11 +30,7 @@ function choose(
   changed: Partial<RotationPlanInput> = {},
 ) {
   const facts = factsOf(stored, changed.nowMs ?? t0, changed);
-  const choice = chooseServingCertificate(
-    certificatesInCaSecret(facts.authority, facts.nowMs),
-    served?.leaf ?? null,
-    facts,
-  );
+  const choice = chooseLeaf(offerInCaSecret(facts.authority, facts.nowMs), served?.leaf ?? null, facts);
   return { leaf: choice.leaf, problem: choice.problem, works: choice.works, issuer: choice.issuer };
 }
 
@@ -61,13 +57,13 @@ describe('a replica', () => {
 
   it('does not switch to a leaf that an entry rejects', () => {
     expect(choose(other, first, { bundles: [bundle(first, other), bundle(first)] })).toEqual(serves(first));
-    expect(choose(other, null, { bundles: [bundle(first)] })).toEqual(nothing(untrustedCertificateMessage));
+    expect(choose(other, null, { bundles: [bundle(first)] })).toEqual(nothing(untrustedMessage));
   });
 
   it('serves the remaining entries if one was overwritten', async () => {
     const bundles = [bundle(first), bundle(other)];
     for (const served of [first, null, await stable()])
-      expect(choose(first, served, { bundles })).toEqual(serves(first, untrustedCertificateMessage));
+      expect(choose(first, served, { bundles })).toEqual(serves(first, untrustedMessage));
     expect(choose(first, first, { bundles: ['', bundle(first)] }).works).toBe(true);
   });
 
@@ -75,9 +71,9 @@ describe('a replica', () => {
     const empty = 'the webhook configuration trusts no authority';
     expect(choose(first, first, { bundles: [''] })).toEqual(serves(first, empty, false));
     expect(choose(first, first, { bundles: [bundle(other)] })).toEqual(
-      serves(first, untrustedCertificateMessage, false),
+      serves(first, untrustedMessage, false),
     );
-    expect(choose(other, first, lost)).toEqual(serves(first, untrustedCertificateMessage, false));
+    expect(choose(other, first, lost)).toEqual(serves(first, untrustedMessage, false));
   });
 
   it('gives API servers time to load an unrelated CA, unless they reject the old leaf anyway', () => {
@@ -147,8 +143,6 @@ describe('a replica issues its own leaf', () => {
     expect(choose(first, null, { nowMs: t0 + 366 * day })).toEqual(expired);
     const external = { leaf: first.leaf, caPem: bundle(first) };
     for (const served of [null, first.leaf])
-      expect(chooseServingCertificate(external, served, factsOf(first, nearExpiry))).toMatchObject(
-        serves(first),
-      );
+      expect(chooseLeaf(external, served, factsOf(first, nearExpiry))).toMatchObject(serves(first));
   });
 });

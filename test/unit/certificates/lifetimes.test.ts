@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { whyLifetimesAreInvalid } from '../../../src/certificates/lifetimes.ts';
+import { lifetimesProblem } from '../../../src/certificates/lifetimes.ts';
 import { day, lifetimes } from './support/rotation.ts';
 
-test('the default lifetimes are valid', () => expect(whyLifetimesAreInvalid(lifetimes)).toBeNull());
+test('the default lifetimes are valid', () => expect(lifetimesProblem(lifetimes)).toBeNull());
 
 test.each([
   [{ caValidityMs: 51 * 365 * day }, 'must be at most 50 years'],
@@ -12,5 +12,5 @@ test.each([
   [{ caValidityMs: 30 * day, publishDwellMs: 5 * day }, 'must be longer than twice --publish-dwell (5d'],
   [{ publishDwellMs: 9 * day }, '--certificate-validity must be longer than --publish-dwell (9d'],
 ])('%j is rejected', (changed, problem) =>
-  expect(whyLifetimesAreInvalid({ ...lifetimes, ...changed })).toContain(problem),
+  expect(lifetimesProblem({ ...lifetimes, ...changed })).toContain(problem),
 );

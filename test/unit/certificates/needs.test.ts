@@ -1,29 +1,24 @@
 import { expect, test } from 'vitest';
 import { bundleToPublish } from '../../../src/certificates/bundle.ts';
-import { caFingerprintsNeededByReplica } from '../../../src/certificates/needs.ts';
-import {
-  unusableCertificateSource,
-  type CertificateSourceContent,
-} from '../../../src/certificates/source.ts';
+import { neededFingerprints } from '../../../src/certificates/needs.ts';
+import { unusableOffer, type CertificateOffer } from '../../../src/certificates/source.ts';
 import { bundle, factsOf, offer, stable, step, t0 } from './support/rotation.ts';
 
 const [ours, theirs, stray] = [await stable(), await stable(), await stable()];
 const [ourCa, theirCa] = [ours.current!.certificate.fingerprint, theirs.current!.certificate.fingerprint];
 const bundles = [bundle(ours, theirs, stray)];
-const external: CertificateSourceContent = { leaf: ours.leaf, caPem: bundle(stray, ours) };
+const external: CertificateOffer = { leaf: ours.leaf, caPem: bundle(stray, ours) };
 const prepared = await step(ours, 'prepare', t0);
 
 test.each([
   ['the CA of its leaf, and not the rest of ca.crt', external, ours, [ourCa]],
   ['the CA of a leaf that it does not serve yet', external, null, [ourCa]],
   ['the CA of an older leaf that it still serves', external, theirs, [ourCa, theirCa]],
-  ['that CA while its source is unusable', unusableCertificateSource('junk'), theirs, [theirCa]],
-  ['nothing without any certificate', unusableCertificateSource('junk'), null, []],
+  ['that CA while its source is unusable', unusableOffer('junk'), theirs, [theirCa]],
+  ['nothing without any certificate', unusableOffer('junk'), null, []],
   ['all of lockwarden’s own CAs', offer(prepared), ours, [ourCa, prepared.next!.certificate.fingerprint]],
 ])('a replica needs %s', (_, offered, served, expected) =>
-  expect(
-    caFingerprintsNeededByReplica(offered, served?.leaf ?? null, factsOf(ours, t0, { bundles })),
-  ).toEqual(expected),
+  expect(neededFingerprints(offered, served?.leaf ?? null, factsOf(ours, t0, { bundles }))).toEqual(expected),
 );
 
 test.each([

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { TrustStateObserver } from '../../../src/certificates/observed-bundle.ts';
+import { TrustObserver } from '../../../src/certificates/observed-bundle.ts';
 import { ManualTime } from '../kube-client/support/manual-time.ts';
 import { configuration, hosts, lifetimes, t0 } from './support/rotation.ts';
 
@@ -13,7 +13,7 @@ test.each([
   ['entries have no bundle', [{ webhooks: [{ clientConfig: {} }, 'junk'] }], ['', ''], 0],
 ])('the bundles and their age after %s', (_, changes, bundles, ageMs) => {
   const clock = new ManualTime();
-  const view = new TrustStateObserver({ clock, hosts, lifetimes, nowMs: () => t0, replicas: () => [] });
+  const view = new TrustObserver({ clock, hosts, lifetimes, nowMs: () => t0, replicas: () => [] });
   expect(view.facts()).toBeNull();
   view.observe(same);
   clock.advance(5_000);

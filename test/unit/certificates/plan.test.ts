@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import {
-  caBundleOfSecretState,
+  caBundleOfState,
   encodeCaSecretData,
   type CaSecretState,
 } from '../../../src/certificates/authority-state.ts';
-import { splitBundle, bundleContainsAllCas } from '../../../src/certificates/bundle.ts';
+import { splitBundle, trustsAll } from '../../../src/certificates/bundle.ts';
 import { planRotation, type RotationPlanInput } from '../../../src/certificates/plan.ts';
 import { parseCaSecret } from '../../../src/certificates/read-authority.ts';
 import { day, factsOf, hosts, hour, rotated, second, serving, stable, step, t0 } from './support/rotation.ts';
@@ -24,7 +24,7 @@ const other = await stable(prepareAt);
 const kinds = (facts: RotationPlanInput) => planRotation(facts).actions.map(({ kind }) => kind);
 /** One webhook entry for each state. Null gives an empty bundle. */
 const trusting = (...states: (CaSecretState | null)[]) => ({
-  bundles: states.map((state) => (state === null ? '' : caBundleOfSecretState(state, t0))),
+  bundles: states.map((state) => (state === null ? '' : caBundleOfState(state, t0))),
 });
 
 /** `expected`: the phase, followed by the actions that are due. */
@@ -73,7 +73,7 @@ describe('the plan of a rotation', () => {
     expectPlan({ ...facts, ...serving() }, 'Confirmed', 'no live replica');
     expectPlan({ ...facts, ...serving(retired, null) }, 'Confirmed', 'waits for b', null);
     expectPlan(facts, 'Confirmed narrow', 'an authority that nobody needs');
-    expect(planRotation(facts).actions).toMatchObject([{ bundle: caBundleOfSecretState(retired, retireAt) }]);
+    expect(planRotation(facts).actions).toMatchObject([{ bundle: caBundleOfState(retired, retireAt) }]);
     expectPlan(factsOf(retired, retireAt), 'Stable', 'the leaf is renewed');
   });
 
@@ -87,28 +87,25 @@ describe('the plan of a rotation', () => {
     // As when the Secret was restored from a backup: it was confirmed long ago, and replicas serve what came after.
     const { replicas } = serving(prepared, other);
     const bundles = [
-      caBundleOfSecretState(other, prepareAt),
+      caBundleOfState(other, prepareAt),
       'not a certificate',
-      caBundleOfSecretState(start, prepareAt),
+      caBundleOfState(start, prepareAt),
     ];
     const [publish] = planRotation(factsOf(prepared, prepareAt, { bundles, replicas })).actions;
     const written = publish?.writes === 'bundle' ? publish.bundle : '';
-    expect(
-      bundleContainsAllCas(
-        written,
-        caBundleOfSecretState(prepared, prepareAt) + caBundleOfSecretState(other, prepareAt),
-      ),
-    ).toBe(true);
+    expect(trustsAll(written, caBundleOfState(prepared, prepareAt) + caBundleOfState(other, prepareAt))).toBe(
+      true,
+    );
     expect(splitBundle(written)).toHaveLength(3);
     // The order says which is in use.
-    expect(written.startsWith(caBundleOfSecretState(start, prepareAt))).toBe(true);
+    expect(written.startsWith(caBundleOfState(start, prepareAt))).toBe(true);
   });
 
   it('does not spread a manual edit once all replicas serve the stored leaf', () => {
     const { replicas } = serving(prepared, prepared);
-    const bundles = [caBundleOfSecretState(other, prepareAt), caBundleOfSecretState(start, prepareAt)];
+    const bundles = [caBundleOfState(other, prepareAt), caBundleOfState(start, prepareAt)];
     const [publish] = planRotation(factsOf(prepared, prepareAt, { bundles, replicas })).actions;
-    expect(publish).toMatchObject({ kind: 'publish', bundle: caBundleOfSecretState(prepared, prepareAt) });
+    expect(publish).toMatchObject({ kind: 'publish', bundle: caBundleOfState(prepared, prepareAt) });
   });
 
   it('has states that the Secret stores without loss', () => {
@@ -123,7 +120,7 @@ describe('a leaf', () => {
     expect(kinds(factsOf(fresh, t0 + 20 * day - 1000))).toEqual([]);
     expect(kinds(factsOf(fresh, t0 + 20 * day))).toEqual(['renewLeaf']);
     const renewed = await step(fresh, 'renewLeaf', t0 + 20 * day);
-    expect(caBundleOfSecretState(renewed, t0)).toBe(caBundleOfSecretState(fresh, t0));
+    expect(caBundleOfState(renewed, t0)).toBe(caBundleOfState(fresh, t0));
     expect(renewed.leaf).not.toEqual(fresh.leaf);
     expect(kinds(factsOf(renewed, t0 + 20 * day))).toEqual([]);
   });
@@ -137,7 +134,7 @@ describe('a leaf', () => {
 
   it('is renewed in the middle of a rotation that cannot go on', () => {
     const nowMs = prepareAt + 25 * day;
-    const facts = factsOf(prepared, nowMs, { bundles: [caBundleOfSecretState(start, nowMs)] });
+    const facts = factsOf(prepared, nowMs, { bundles: [caBundleOfState(start, nowMs)] });
     expect(kinds(facts)).toEqual(['publish', 'renewLeaf']);
   });
 
@@ -146,7 +143,7 @@ describe('a leaf', () => {
     const last = await step(prepared, 'renewLeaf', nowMs);
     expect(last.leaf?.certificate.notAfterMs).toBe(last.current?.certificate.notAfterMs);
     const late = nowMs + 20 * hour;
-    expect(kinds(factsOf(last, late, { bundles: [caBundleOfSecretState(start, late)] }))).not.toContain(
+    expect(kinds(factsOf(last, late, { bundles: [caBundleOfState(start, late)] }))).not.toContain(
       'renewLeaf',
     );
   });
@@ -236,12 +233,7 @@ describe('an authority that is lost', () => {
     const before = { replicas, bundles: facts.bundles };
     const [publish] = planRotation(factsOf(created, nowMs, before)).actions;
     const bundle = publish?.writes === 'bundle' ? publish.bundle : '';
-    expect(
-      bundleContainsAllCas(
-        bundle,
-        caBundleOfSecretState(start, nowMs) + caBundleOfSecretState(created, nowMs),
-      ),
-    ).toBe(true);
+    expect(trustsAll(bundle, caBundleOfState(start, nowMs) + caBundleOfState(created, nowMs))).toBe(true);
     const published = { replicas, bundles: [bundle], bundleSinceMs: nowMs };
     expect(kinds(factsOf(created, nowMs + second, published))).toEqual([]);
     expect(kinds(factsOf(created, nowMs + 30 * second, published))).toEqual(['switch']);
@@ -271,7 +263,7 @@ describe('a long outage', () => {
   it('is recovered from without a wait: everything expired', async () => {
     const nowMs = t0 + 800 * day;
     let state = await stable();
-    const bundles = [caBundleOfSecretState(state, t0)];
+    const bundles = [caBundleOfState(state, t0)];
     const { replicas } = serving(state, null, null);
     const gone = { bundles, replicas, bundleSinceMs: nowMs };
     expect(planRotation(factsOf(state, nowMs, gone)).actions).toMatchObject([
@@ -280,7 +272,7 @@ describe('a long outage', () => {
     state = await step(state, 'prepare', nowMs);
     expect(state.next?.cross).toBeNull();
     expect(kinds(factsOf(state, nowMs, gone))).toEqual(['publish']);
-    const published = { ...gone, bundles: [caBundleOfSecretState(state, nowMs)] };
+    const published = { ...gone, bundles: [caBundleOfState(state, nowMs)] };
     expect(kinds(factsOf(state, nowMs, published))).toEqual(['switch']);
     expect(planRotation(factsOf(state, nowMs, published)).next.why).toMatch(
       /^the authority in use has expired/,

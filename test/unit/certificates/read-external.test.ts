@@ -7,16 +7,10 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { timerSleep } from '../../../src/runtime/ports.ts';
-import {
-  parseExternalCertificate,
-  type ExternalCertificateFiles,
-} from '../../../src/certificates/read-external.ts';
-import { unusableCertificateSource } from '../../../src/certificates/source.ts';
+import { parseExternalCertificate, type CertificateFiles } from '../../../src/certificates/read-external.ts';
+import { unusableOffer } from '../../../src/certificates/source.ts';
 import { encodeCaSecretData } from '../../../src/certificates/authority-state.ts';
-import {
-  certificateSourceFromFolder,
-  certificateSourceFromSecret,
-} from '../../../src/certificates/external-source.ts';
+import { folderSource, secretSource } from '../../../src/certificates/external-source.ts';
 import { startFakeApiServer } from '../kube-client/support/fake-api-server.ts';
 import { ManualTime } from '../kube-client/support/manual-time.ts';
 import { RecordingLogger } from '../kube-client/support/recorder.ts';
@@ -35,7 +29,7 @@ const key = createPrivateKey(keyPem);
 function read(changed: Record<string, string | Buffer | null>, handshake = { hosts, nowMs: t0 }) {
   const all: typeof changed = { 'tls.crt': certificate.pem, 'tls.key': keyPem, 'ca.crt': caPem, ...changed };
   const files = Object.entries(all).map(([name, file]) => [name, file ? Buffer.from(file) : undefined]);
-  return parseExternalCertificate(Object.fromEntries(files) as ExternalCertificateFiles, handshake);
+  return parseExternalCertificate(Object.fromEntries(files) as CertificateFiles, handshake);
 }
 
 describe('an external certificate', () => {
@@ -76,7 +70,7 @@ describe('an external certificate', () => {
     const files = { 'tls.crt': certificate.pem, 'tls.key': keyPem, 'ca.crt': caPem };
     for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), text);
     const time = new ManualTime();
-    const source = certificateSourceFromFolder(folder, {
+    const source = folderSource(folder, {
       sleep: time.sleep,
       logger: new RecordingLogger(),
       onChange: vi.fn(),
@@ -126,9 +120,7 @@ describe('an external certificate', () => {
     ['`tls.key` is not the key of `tls.crt`', { 'tls.key': other.leaf!.keyPem }],
     ['`ca.crt` is cut short or is not a certificate', { 'ca.crt': caPem.slice(0, 200) }],
     ['`tls.crt` was not signed by what is in `ca.crt`', { 'ca.crt': bundle(other) }],
-  ])('is rejected: %s', (problem, changed) =>
-    expect(read(changed)).toEqual(unusableCertificateSource(problem)),
-  );
+  ])('is rejected: %s', (problem, changed) => expect(read(changed)).toEqual(unusableOffer(problem)));
 
   it('is rejected if it has expired or does not name the host', () => {
     expect(read({}, { hosts, nowMs: t0 + 30 * day }).problem).toContain('expired at 2026-02-01T03:04:05Z');
@@ -152,15 +144,13 @@ describe('an external certificate', () => {
       onChange: vi.fn(),
       onRejected: vi.fn(),
     };
-    const source = certificateSourceFromSecret('tls', { ...options, namespace: 'own' });
+    const source = secretSource('tls', { ...options, namespace: 'own' });
     onTestFinished(() => source.stop().then(() => server.close()));
     source.start();
     const metadata = { name: 'tls', resourceVersion: '1' };
     (await server.next()).reply(200, { metadata, items: secrets.map((data) => ({ metadata, data })) });
     await vi.waitUntil(() => source.read(factsOf(own, t0)), patience);
-    expect(source.read(factsOf(own, t0))).toEqual(
-      reason ? unusableCertificateSource(reason) : { leaf: own.leaf, caPem },
-    );
+    expect(source.read(factsOf(own, t0))).toEqual(reason ? unusableOffer(reason) : { leaf: own.leaf, caPem });
     expect(logger.fields).toEqual(reason ? [{ reason }] : []);
     expect(options.onRejected).toHaveBeenCalledTimes(reason ? 1 : 0);
   });

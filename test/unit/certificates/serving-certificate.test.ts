@@ -1,15 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { webCryptoIssuer } from '../../../src/certificates/issuer.ts';
-import { chainPemOfLeaf } from '../../../src/certificates/certificate.ts';
-import { TrustStateObserver } from '../../../src/certificates/observed-bundle.ts';
-import {
-  ServingCertificateReloader,
-  type ReloadableTlsServer,
-} from '../../../src/certificates/serving-certificate.ts';
-import {
-  unusableCertificateSource,
-  type CertificateSourceContent,
-} from '../../../src/certificates/source.ts';
+import { chainPemOf } from '../../../src/certificates/certificate.ts';
+import { TrustObserver } from '../../../src/certificates/observed-bundle.ts';
+import { LeafReloader, type ReloadableTlsServer } from '../../../src/certificates/serving-certificate.ts';
+import { unusableOffer, type CertificateOffer } from '../../../src/certificates/source.ts';
 import { parseExternalCertificate } from '../../../src/certificates/read-external.ts';
 import * as chains from '../../support/chains.ts';
 import { ManualTime } from '../kube-client/support/manual-time.ts';
@@ -32,21 +26,21 @@ const switched = await rotated(first);
 const replacement = await step(null, 'replaceBroken', t0, { serveAtOnce: false });
 const problemLine = 'error serving certificate not in order';
 const reload = vi.fn<ReloadableTlsServer['reload']>();
-const source = { start: vi.fn(), stop: vi.fn(), read: vi.fn<() => CertificateSourceContent | null>() };
+const source = { start: vi.fn(), stop: vi.fn(), read: vi.fn<() => CertificateOffer | null>() };
 const time = new ManualTime();
 
 let events: string[];
 let nowMs: number;
 let logger: RecordingLogger;
-let view: TrustStateObserver;
-let serving: ServingCertificateReloader;
+let view: TrustObserver;
+let serving: LeafReloader;
 
 beforeEach(async () => {
   events = [];
   nowMs = t0;
   logger = new RecordingLogger();
-  view = new TrustStateObserver({ clock: time, hosts, lifetimes, nowMs: () => nowMs, replicas: () => [] });
-  serving = new ServingCertificateReloader({
+  view = new TrustObserver({ clock: time, hosts, lifetimes, nowMs: () => nowMs, replicas: () => [] });
+  serving = new LeafReloader({
     issuer: webCryptoIssuer,
     source,
     view,
@@ -64,7 +58,7 @@ beforeEach(async () => {
 afterEach(() => serving.stop());
 
 async function check(
-  offered: CertificateSourceContent | null,
+  offered: CertificateOffer | null,
   bundles = [bundle(first)],
 ): Promise<readonly string[]> {
   source.read.mockReturnValue(offered);
@@ -81,7 +75,7 @@ describe('the serving certificate', () => {
     expect(await check(offer(first))).toEqual(['ok']);
     expect(await check(offer(switched))).toEqual(['reload', 'ok']);
     expect(reload).toHaveBeenLastCalledWith({
-      certPem: chainPemOfLeaf(switched.leaf!),
+      certPem: chainPemOf(switched.leaf!),
       keyPem: switched.leaf!.keyPem,
     });
     expect(logger.lines).toEqual(['info serving certificate loaded', 'info serving certificate replaced']);
@@ -161,7 +155,7 @@ it.each([
     bundle(replacement, first),
   ],
   ['stays while the Secret cannot be read', null, ['published', 'published'], 'published'],
-  ['stays while the source has no CA', unusableCertificateSource('junk'), ['published'], 'published'],
+  ['stays while the source has no CA', unusableOffer('junk'), ['published'], 'published'],
   ['is unknown if the entries differ too', null, ['published', 'edited'], null],
   ['is unknown without Secret and entries', null, [], null],
 ])('the CA bundle %s', async (_, offered, bundles, expected) => {

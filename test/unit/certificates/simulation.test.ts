@@ -1,10 +1,10 @@
 /** What the rotation promises, over random schedules of everything that can happen to it. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { carryOutRotationStep } from '../../../src/certificates/carry-out.ts';
-import { caBundleOfSecretState, type CaSecretState } from '../../../src/certificates/authority-state.ts';
-import type { chooseServingCertificate } from '../../../src/certificates/choose-leaf.ts';
-import { whyLifetimesAreInvalid } from '../../../src/certificates/lifetimes.ts';
+import { carryOutStep } from '../../../src/certificates/carry-out.ts';
+import { caBundleOfState, type CaSecretState } from '../../../src/certificates/authority-state.ts';
+import type { chooseLeaf } from '../../../src/certificates/choose-leaf.ts';
+import { lifetimesProblem } from '../../../src/certificates/lifetimes.ts';
 import { planRotation, type RotationPlan } from '../../../src/certificates/plan.ts';
 import { ClusterModel, quick, type Event, type Parts } from './support/cluster-model.ts';
 import { second } from './support/rotation.ts';
@@ -75,7 +75,7 @@ const families = {
 };
 
 describe('a rotation', () => {
-  it('is simulated with lifetimes that can work', () => expect(whyLifetimesAreInvalid(quick)).toBeNull());
+  it('is simulated with lifetimes that can work', () => expect(lifetimesProblem(quick)).toBeNull());
 
   it.each(Object.entries(families))(
     'never fails a call, serves nothing expired and comes to rest when %s',
@@ -118,7 +118,7 @@ function shortCut(
 }
 
 /** A replica that serves what is in the Secret and looks at nothing else. */
-const withoutChecks: typeof chooseServingCertificate = ({ leaf }, served) => ({
+const withoutChecks: typeof chooseLeaf = ({ leaf }, served) => ({
   leaf: leaf ?? served,
   why: '',
   problem: null,
@@ -137,7 +137,7 @@ describe('the simulation', () => {
       parts: {
         plan: shortCut((planned, state) => (state?.next == null ? planned.actions : [doSwitch])),
         carryOut: async (action, state, terms) => {
-          const after = await carryOutRotationStep(action, state, terms);
+          const after = await carryOutStep(action, state, terms);
           return after.next === null ? after : { ...after, next: { ...after.next, cross: null } };
         },
         chooseLeaf: withoutChecks,
@@ -162,7 +162,7 @@ describe('the simulation', () => {
               writes: 'bundle',
               kind: 'narrow',
               why: 'a short cut',
-              bundle: caBundleOfSecretState({ ...state, retired: [] }, state.switchedAtMs ?? 0),
+              bundle: caBundleOfState({ ...state, retired: [] }, state.switchedAtMs ?? 0),
             },
           ];
         }),
@@ -175,7 +175,7 @@ describe('the simulation', () => {
           const planned = planRotation(facts);
           const { authority, nowMs } = facts;
           if (authority.kind !== 'state') return planned;
-          const bundle = caBundleOfSecretState(authority.state, nowMs);
+          const bundle = caBundleOfState(authority.state, nowMs);
           const actions = planned.actions.map((each) =>
             each.kind === 'publish' ? { ...each, bundle } : each,
           );

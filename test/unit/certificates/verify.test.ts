@@ -22,20 +22,16 @@ import {
 } from '@peculiar/x509';
 import { describe, expect, it } from 'vitest';
 import {
-  generateKeyPairForDistinguishedName,
+  generateNamedKeyPair,
   signCertificate,
-  type DistinguishedNameAndKeyPair,
+  type NamedKeyPair,
 } from '../../../src/certificates/authority.ts';
-import { caBundleOfSecretState, type CaSecretState } from '../../../src/certificates/authority-state.ts';
-import { chainPemOfLeaf, type LeafCertificate } from '../../../src/certificates/certificate.ts';
-import {
-  fingerprintsOfVerifyingCas,
-  untrustedCertificateMessage,
-  whyLeafWouldBeRejected,
-} from '../../../src/certificates/verify.ts';
+import { caBundleOfState, type CaSecretState } from '../../../src/certificates/authority-state.ts';
+import { chainPemOf, type LeafCertificate } from '../../../src/certificates/certificate.ts';
+import { trustAnchorsOf, untrustedMessage, leafProblem } from '../../../src/certificates/verify.ts';
 import { bundle, day, hosts, hour, rotated, stable, t0 } from './support/rotation.ts';
 
-type Issued = DistinguishedNameAndKeyPair & LeafCertificate & { readonly pem: string };
+type Issued = NamedKeyPair & LeafCertificate & { readonly pem: string };
 
 const validity = { notBeforeMs: t0 - hour, notAfterMs: t0 + day };
 
@@ -43,9 +39,9 @@ const validity = { notBeforeMs: t0 - hour, notAfterMs: t0 + day };
 async function make(
   name: string,
   extensions: readonly Extension[],
-  by: DistinguishedNameAndKeyPair | null,
+  by: NamedKeyPair | null,
 ): Promise<Issued> {
-  const identity = await generateKeyPairForDistinguishedName(`CN=${name}`);
+  const identity = await generateNamedKeyPair(`CN=${name}`);
   const certificate = await signCertificate(identity, by ?? identity, validity, extensions);
   return { ...identity, certificate, pem: certificate.pem, intermediates: [] };
 }
@@ -80,7 +76,7 @@ function nameConstraints({ permitted, excluded }: Subtrees): Extension {
 }
 
 const verify = (leaf: LeafCertificate, trusted: string, nowMs = t0) =>
-  whyLeafWouldBeRejected(leaf, trusted, { hosts: ['a.svc'], nowMs });
+  leafProblem(leaf, trusted, { hosts: ['a.svc'], nowMs });
 
 /** A leaf below an intermediate below `root`. */
 async function below(root: Issued, middle: readonly Extension[], leaf: readonly Extension[] = [san()]) {
@@ -92,7 +88,7 @@ describe('a leaf', () => {
   it('must be valid, name the hosts, and be trusted', async () => {
     const [state, other] = [await stable(), await stable()];
     const why = (changed: object, trusted: string | null = bundle(state)) =>
-      whyLeafWouldBeRejected(state.leaf!, trusted, { hosts, nowMs: t0, ...changed });
+      leafProblem(state.leaf!, trusted, { hosts, nowMs: t0, ...changed });
     const { notAfterMs, notBeforeMs } = state.leaf!.certificate;
     expect(why({ nowMs: notBeforeMs })).toBeNull();
     expect(why({ nowMs: notBeforeMs - 1 })).toBe('the certificate is valid only from 2026-01-02T02:04:05Z');
@@ -100,7 +96,7 @@ describe('a leaf', () => {
     expect(why({ nowMs: notAfterMs })).toBe('the certificate expired at 2026-02-01T03:04:05Z');
     expect(why({ hosts: [...hosts, 'b.svc', '::1'] })).toBe('the certificate does not name b.svc, ::1');
     expect(why({}, '')).toBe('the webhook configuration trusts no authority');
-    expect(why({}, bundle(other))).toBe(untrustedCertificateMessage);
+    expect(why({}, bundle(other))).toBe(untrustedMessage);
     expect(why({}, null)).toBeNull();
   });
 
@@ -125,7 +121,7 @@ describe('a leaf', () => {
     const leaf = await below(root, ca(0));
     expect(verify(leaf, root.pem)).toBeNull();
     expect(verify(leaf, leaf.intermediates[0]!.pem)).toBeNull();
-    expect(verify({ ...leaf, intermediates: [] }, root.pem)).toBe(untrustedCertificateMessage);
+    expect(verify({ ...leaf, intermediates: [] }, root.pem)).toBe(untrustedMessage);
   });
 
   it('is rejected if the path is too long, an issuer is no CA, or a signature is forged', async () => {
@@ -143,11 +139,11 @@ describe('a leaf', () => {
     ];
     expect(verify(await below(room, cannotSign), room.pem)).toBe(noSigner);
     const impostor = await make('root', ca(1), null);
-    expect(verify(await below(impostor, ca()), room.pem)).toBe(untrustedCertificateMessage);
+    expect(verify(await below(impostor, ca()), room.pem)).toBe(untrustedMessage);
   });
 
   it('is not verified by an authority that has expired', async () => {
-    const root = await generateKeyPairForDistinguishedName('CN=root');
+    const root = await generateNamedKeyPair('CN=root');
     const { pem } = await signCertificate(root, root, { ...validity, notAfterMs: t0 }, ca());
     const leaf = await make('leaf', [san()], root);
     expect([verify(leaf, pem, t0 - 1000), verify(leaf, pem, t0)]).toEqual([
@@ -190,7 +186,7 @@ describe('a leaf', () => {
 describe('a handshake during a rotation', () => {
   /** Connects with what `trusted` trusts; resolves with null, or with the code of the rejection. */
   async function handshake(served: CaSecretState, trusted: string): Promise<string | null> {
-    const server = createServer({ cert: chainPemOfLeaf(served.leaf!), key: served.leaf!.keyPem });
+    const server = createServer({ cert: chainPemOf(served.leaf!), key: served.leaf!.keyPem });
     server.on('tlsClientError', () => undefined);
     server.listen(0, '127.0.0.1');
     await once(server, 'listening');
@@ -211,7 +207,7 @@ describe('a handshake during a rotation', () => {
     const nowMs = Date.now();
     const before = await stable(nowMs);
     const after = await rotated(before, nowMs);
-    const old = caBundleOfSecretState(before, nowMs);
+    const old = caBundleOfState(before, nowMs);
     const now = after.current!.certificate.pem;
     expect(await handshake(before, old)).toBeNull();
     expect(await handshake(after, old)).toBeNull();
@@ -228,9 +224,7 @@ describe('a handshake during a rotation', () => {
     const first = await stable(nowMs);
     const last = await rotated(await rotated(first, nowMs), nowMs);
     expect(last.leaf!.intermediates).toHaveLength(2);
-    expect(await handshake(last, caBundleOfSecretState(first, nowMs))).toBeNull();
-    expect(
-      fingerprintsOfVerifyingCas(chainPemOfLeaf(last.leaf!), caBundleOfSecretState(last, nowMs), nowMs),
-    ).toHaveLength(3);
+    expect(await handshake(last, caBundleOfState(first, nowMs))).toBeNull();
+    expect(trustAnchorsOf(chainPemOf(last.leaf!), caBundleOfState(last, nowMs), nowMs)).toHaveLength(3);
   });
 });

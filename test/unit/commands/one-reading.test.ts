@@ -4,13 +4,13 @@ import { objectPath } from '../../../src/kube-client/paths.ts';
 import { runExplainCommand } from '../../../src/commands/explain/explain.ts';
 import { runLocksCommand } from '../../../src/commands/locks/locks.ts';
 import { runPreflightCommand } from '../../../src/commands/preflight/preflight.ts';
-import { processIoForReviewCommand } from '../../../src/commands/cli/review-io.ts';
+import { processReviewIo } from '../../../src/commands/cli/review-io.ts';
 import { runStatusCommand } from '../../../src/commands/status/status.ts';
 import { renderLockListPage } from '../../../src/commands/ui/page.ts';
 import { LockHistoryStore } from '../../../src/inspect/locks/lock-store.ts';
-import { LiveUiDataSource, type UiPageContent } from '../../../src/commands/ui/live-locks.ts';
+import { LiveLocks, type UiPageContent } from '../../../src/commands/ui/live-locks.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
-import { suspensionRoleBindingPlace } from '../../../src/webhook/judge/suspension.ts';
+import { suspensionPlace } from '../../../src/webhook/judge/suspension.ts';
 import { patience } from '../../support/patience.ts';
 import { failure } from '../kube-client/support/fake-api-server.ts';
 import { lease, orders, t0 } from '../inspect/support/leases.ts';
@@ -60,10 +60,10 @@ const commands = {
 } satisfies Record<string, (output: Output) => Promise<Result>>;
 const names = ['status', 'locks', 'explain'] as const;
 
-async function openPage(): Promise<LiveUiDataSource> {
+async function openPage(): Promise<LiveLocks> {
   const options = { ...common, namespace: 'team', files: [], sinceMs: 0, cluster: true, previous: false };
-  const live = await LiveUiDataSource.start(options, {
-    ...processIoForReviewCommand(),
+  const live = await LiveLocks.start(options, {
+    ...processReviewIo(),
     clock,
     onCaveat: () => undefined,
   });
@@ -118,7 +118,7 @@ it('all commands tell of a write that has bypassed lockwarden', async () => {
 
 it('neither `locks` nor `explain` promises an early release while lockwarden is suspended', async () => {
   releaseEarly();
-  cluster.objects.set(objectPath(suspensionRoleBindingPlace(ownNamespace)), { metadata: {} });
+  cluster.objects.set(objectPath(suspensionPlace(ownNamespace)), { metadata: {} });
   const ifHolderDies = { action: 'Wait', why: 'lockwarden is suspended' };
   expect(JSON.parse((await commands.locks('json')).text)).toMatchObject({ locks: [{ ifHolderDies }] });
   expect(JSON.parse((await commands.explain('json')).text)).toMatchObject({ ifHolderDies });
@@ -292,7 +292,7 @@ describe('the admin of one namespace', () => {
 describe('the page', () => {
   const renewal = (atMs: number) => lease(orders, { holder, renewedAgoMs: -atMs, version: 100 + atMs });
 
-  async function contentAt(live: LiveUiDataSource, atMs: number): Promise<UiPageContent> {
+  async function contentAt(live: LiveLocks, atMs: number): Promise<UiPageContent> {
     nowMs = atMs;
     return live.content();
   }

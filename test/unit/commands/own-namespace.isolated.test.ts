@@ -12,7 +12,7 @@ let cluster: Cluster;
 const { kubeconfig } = clusterPerTest((started) => {
   cluster = started;
   const subjects = [{ kind: 'ServiceAccount', name: 'lockwarden', namespace: 'platform' }];
-  cluster.objects.set(objectPath(own.clusterRoleBindingApiLocation), { subjects });
+  cluster.objects.set(objectPath(own.ownBindingLocation), { subjects });
 });
 
 let printed: string;
@@ -84,7 +84,7 @@ describe('a command', () => {
     'review show 12345678 --cluster',
     'review timeline lease/a --cluster',
   ])('`%s` looks for it with its first request', async (line) => {
-    const find = vi.spyOn(own, 'findOwnNamespaceIfReachable').mockRejectedValue(new Error('ends here'));
+    const find = vi.spyOn(own, 'tryOwnNamespace').mockRejectedValue(new Error('ends here'));
     await main(line.split(' '));
     expect(find, printed).toHaveBeenCalledOnce();
     expect(cluster.asked).toEqual([]);

@@ -3,13 +3,10 @@ import { expect, it } from 'vitest';
 import { runDiagnoseCommand } from '../../../src/commands/diagnose/diagnose.ts';
 import { runLocksCommand } from '../../../src/commands/locks/locks.ts';
 import { runReviewShowCommand } from '../../../src/commands/review/show.ts';
-import {
-  processIoForReviewCommand,
-  logReaderIoPrintingCaveats,
-} from '../../../src/commands/cli/review-io.ts';
+import { processReviewIo, printingCaveats } from '../../../src/commands/cli/review-io.ts';
 import { runStatusCommand } from '../../../src/commands/status/status.ts';
 import { ViolationCounts } from '../../../src/inspect/locks/verdicts.ts';
-import { checkEnforcementReadiness } from '../../../src/commands/review/may-enforce.ts';
+import { checkMayEnforce } from '../../../src/commands/review/may-enforce.ts';
 import type { Decision } from '../../../src/core/decision.ts';
 import { formatMicroTime } from '../../../src/core/locks/recorded-time.ts';
 import { failure } from '../kube-client/support/fake-api-server.ts';
@@ -54,16 +51,13 @@ it.each([
 ])('`review` advises no exception for %j', async (fields) => {
   const files = [fileOf(`${rejectionLine('11:00:00', fields)}\n`)];
   const sources = { ...common, files, cluster: false, previous: false, sinceMs: 0 };
-  const answer = await checkEnforcementReadiness(sources, {
-    ...logReaderIoPrintingCaveats(processIoForReviewCommand()),
+  const answer = await checkMayEnforce(sources, {
+    ...printingCaveats(processReviewIo()),
     onCaveat: () => undefined,
   });
   expect(answer).toMatchObject({ refused: [], policies: '' });
   const { text } = await resultOf((io) =>
-    runReviewShowCommand(
-      { ...sources, uid: 'review', output: 'text' },
-      { ...processIoForReviewCommand(), ...io },
-    ),
+    runReviewShowCommand({ ...sources, uid: 'review', output: 'text' }, { ...processReviewIo(), ...io }),
   );
   expect(text).toContain('This rejection is wanted');
   expect(text).not.toMatch(/exempt|enforcement: Warn/);

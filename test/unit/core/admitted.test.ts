@@ -28,11 +28,7 @@ it('a flood of creations pushes out neither a deletion nor a takeover', () => {
 
 it('a write is forgotten once its version is replaced, and a failed creation after three minutes', () => {
   const admitted = [deletion, creation('failed')];
-  expect(writes.writesThatMayStillBeStored(admitted, held, monotonicMs(180_000))).toEqual(admitted);
-  expect(writes.writesThatMayStillBeStored(admitted, { ...held, version: 11 }, at)).toEqual([
-    creation('failed'),
-  ]);
-  expect(writes.writesThatMayStillBeStored(admitted, held, monotonicMs(180_001))).toBe(
-    writes.noAdmittedWrites,
-  );
+  expect(writes.stillPending(admitted, held, monotonicMs(180_000))).toEqual(admitted);
+  expect(writes.stillPending(admitted, { ...held, version: 11 }, at)).toEqual([creation('failed')]);
+  expect(writes.stillPending(admitted, held, monotonicMs(180_001))).toBe(writes.noAdmittedWrites);
 });

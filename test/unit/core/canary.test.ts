@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { canaryLeasePolicySettings, isDryRunTakeoverOfCanary } from '../../../src/core/canary.ts';
+import { canarySettings, isCanaryProbe } from '../../../src/core/canary.ts';
 import type { LockWrite } from '../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
 
@@ -20,11 +20,11 @@ it.each<[string, Partial<LockWrite>]>([
   ['a lock of that name elsewhere', { lock: { ...attempt.lock, namespace: 'team' } }],
   ['an object of that name of another kind', { lock: { ...attempt.lock, kind: 'ConfigMap' } }],
 ])('%s is not a canary request', (_, change) =>
-  expect(isDryRunTakeoverOfCanary({ ...attempt, ...change }, 'own')).toBe(false),
+  expect(isCanaryProbe({ ...attempt, ...change }, 'own')).toBe(false),
 );
 
 it('a dry-run update is a canary request, and is checked by the defaults under its own policy name', () => {
-  expect(isDryRunTakeoverOfCanary(attempt, 'own')).toBe(true);
+  expect(isCanaryProbe(attempt, 'own')).toBe(true);
   const enforcement = { ...builtInDefaults.enforcement, HandedOn: 'Deny', DeadHolderTakeover: 'Deny' };
-  expect(canaryLeasePolicySettings).toEqual({ ...builtInDefaults, policy: 'built-in canary', enforcement });
+  expect(canarySettings).toEqual({ ...builtInDefaults, policy: 'built-in canary', enforcement });
 });

@@ -1,5 +1,5 @@
 /** Short ways to apply an event to a lock's memory. */
-import type { WriteEffectOnLockMemory } from '../../../src/core/decision.ts';
+import type { WriteEffect } from '../../../src/core/decision.ts';
 import { nextLockMemory, type LockMemory } from '../../../src/core/lock-memory.ts';
 import type { LockState } from '../../../src/core/lock.ts';
 import type { SharedLockFacts } from '../../../src/core/shared-facts.ts';
@@ -8,11 +8,7 @@ import type { Interval, MonotonicMs } from '../../../src/core/time.ts';
 /** The basis of a write whose object and version are not known. */
 export const anyBasis = { uid: '', replaces: null } as const;
 
-export function afterAdmission(
-  memory: LockMemory,
-  effect: WriteEffectOnLockMemory,
-  at: MonotonicMs,
-): LockMemory {
+export function afterAdmission(memory: LockMemory, effect: WriteEffect, at: MonotonicMs): LockMemory {
   return nextLockMemory(memory, { kind: 'admitted', effect, at });
 }
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { possiblePodNamesInIdentity, resolveHolderPod } from '../../../src/core/holder-pod.ts';
-import { identityContainsNodeName, workloadOf } from '../../../src/core/pod-names.ts';
+import { guessPodNames, resolveHolderPod } from '../../../src/core/holder-pod.ts';
+import { containsNodeName, workloadOf } from '../../../src/core/pod-names.ts';
 import { lock } from '../../support/locks.ts';
 
 const uuid = '0f3b1c9e-5a77-4a0e-9b6a-0d1f2e3c4b5a';
@@ -41,12 +41,12 @@ describe('the pod behind an identity', () => {
   });
 
   it('may follow a prefix, or come before a suffix', () => {
-    expect(possiblePodNamesInIdentity(`leader-${replica}`)).toContain(replica);
-    expect(possiblePodNamesInIdentity('queue-1-controller')).toEqual(['queue-1-controller', 'queue-1']);
+    expect(guessPodNames(`leader-${replica}`)).toContain(replica);
+    expect(guessPodNames('queue-1-controller')).toEqual(['queue-1-controller', 'queue-1']);
   });
 
   it('has few possible names, however many parts the identity has', () =>
-    expect(possiblePodNamesInIdentity('a-1-'.repeat(60))).toHaveLength(4));
+    expect(guessPodNames('a-1-'.repeat(60))).toHaveLength(4));
 });
 
 it.each([
@@ -58,7 +58,7 @@ it.each([
 ])('the name %s shows its workload', (name, workload) => expect(workloadOf(name)).toEqual(workload));
 
 it('a node is named by its first label, unless that is a part of an address', () => {
-  expect(identityContainsNodeName(`ip-10-0-0-1_${uuid}`, 'ip-10-0-0-1.ec2.internal')).toBe(true);
-  expect(identityContainsNodeName('10.0.0.2', '10.0.0.1')).toBe(false);
-  expect(identityContainsNodeName('node-1', '')).toBe(false);
+  expect(containsNodeName(`ip-10-0-0-1_${uuid}`, 'ip-10-0-0-1.ec2.internal')).toBe(true);
+  expect(containsNodeName('10.0.0.2', '10.0.0.1')).toBe(false);
+  expect(containsNodeName('node-1', '')).toBe(false);
 });

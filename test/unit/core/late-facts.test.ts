@@ -1,13 +1,13 @@
 /** Shared facts, watch events and reviews reach a replica in any order. */
 import { describe, expect, it } from 'vitest';
-import type { LeaseEndedBy, LeaseEndedByOrSuspected } from '../../../src/core/decision.ts';
+import type { LeaseEndedBy, Attribution } from '../../../src/core/decision.ts';
 import type { DecisionFacts, PodRef } from '../../../src/core/facts.ts';
 import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../../src/core/lock-memory.ts';
 import type { LockState, LockWrite } from '../../../src/core/lock.ts';
-import { decisionFactsFromLockMemory } from '../../../src/core/recall.ts';
-import { deletionFactOf, acquireTimeAndTransitionsOf } from '../../../src/core/shared-facts.ts';
+import { recallFacts } from '../../../src/core/recall.ts';
+import { deletionFactOf, termMarksOf } from '../../../src/core/shared-facts.ts';
 import { lockRecordOf } from '../../../src/core/stamps.ts';
-import { holderAndRenewTimeOf } from '../../../src/core/stored.ts';
+import { renewalPairOf } from '../../../src/core/stored.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
 import {
   at,
@@ -45,11 +45,11 @@ const disappeared: Step = (memory) => afterDeleted(memory, gone, now, at(t0));
 const namespaceDeleted: Step = (memory) => nextLockMemory(memory, { kind: 'namespace deleted' });
 
 function admitted(state: LockState, by: PodRef | null): Step {
-  const { holder, renewTime } = holderAndRenewTimeOf(state);
+  const { holder, renewTime } = renewalPairOf(state);
   return (memory) =>
     afterAdmission(memory, { kind: 'asserted', ...anyBasis, holder: holder!, renewTime, pod: by }, now);
 }
-function admittedDeletion(attribution: LeaseEndedByOrSuspected): Step {
+function admittedDeletion(attribution: Attribution): Step {
   return (memory) => afterAdmission(memory, { kind: 'ended', state: held, attribution }, now);
 }
 function lookedUp(attribution: LeaseEndedBy): Step {
@@ -65,16 +65,16 @@ function sharedAuthor(state: LockState, by: PodRef): Step {
   const fact = {
     uid,
     version: version!,
-    holder: holderAndRenewTimeOf(state).holder!,
+    holder: renewalPairOf(state).holder!,
     pod: by,
-    ...acquireTimeAndTransitionsOf(lockRecordOf(state)),
+    ...termMarksOf(lockRecordOf(state)),
   };
   return (memory) => afterFacts(memory, { asserted: [fact], deleted: null }, now);
 }
 
 const after = (steps: readonly Step[]) => steps.reduce((memory, step) => step(memory), emptyLockMemory);
 const factsAfter = (steps: readonly Step[], write: LockWrite, serverMs = t0): DecisionFacts =>
-  decisionFactsFromLockMemory(after(steps), write, now, at(serverMs), null);
+  recallFacts(after(steps), write, now, at(serverMs), null);
 
 const theft = sharedDeletion('other');
 const acquired = [admitted(held, holderPod), watched(held)];
@@ -125,7 +125,7 @@ describe('a deletion that another replica reports', () => {
   it('protects the name until the lease has certainly expired', () => {
     expect(factsAfter([theft], recreation, t0 + 14_999).tombstone).not.toBeNull();
     expect(factsAfter([theft], recreation, t0 + 15_000).tombstone).toBeNull();
-    expect(decisionFactsFromLockMemory(after([theft]), recreation, now, null, null).tombstone).toMatchObject({
+    expect(recallFacts(after([theft]), recreation, now, null, null).tombstone).toMatchObject({
       observation: { ageMs: { min: 0, max: Infinity } },
     });
   });

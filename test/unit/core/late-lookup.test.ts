@@ -1,6 +1,6 @@
 /** The lookup of the holder's pod may finish after the review was answered. */
 import { describe, expect, it } from 'vitest';
-import { whoEndedLeaseAfterPodLookup, decide, holderProcessLookupFor } from '../../../src/core/decide.ts';
+import { lateAttributionOf, decide, processLookupFor } from '../../../src/core/decide.ts';
 import type { KnownHolderPods } from '../../../src/core/facts.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
 import {
@@ -38,12 +38,10 @@ describe('a write that passes before the lookup has finished', () => {
       attribution: 'suspected',
       ...(write.operation === 'UPDATE' && { isEmptying: true }),
     });
-    expect(whoEndedLeaseAfterPodLookup(write, known('running'), builtInDefaults)).toBe('other');
-    expect(whoEndedLeaseAfterPodLookup(write, known('ended'), builtInDefaults)).toBe('system');
-    expect(whoEndedLeaseAfterPodLookup(write, known('unknown'), builtInDefaults)).toBeNull();
-    expect(
-      whoEndedLeaseAfterPodLookup({ ...write, dryRun: true }, known('running'), builtInDefaults),
-    ).toBeNull();
+    expect(lateAttributionOf(write, known('running'), builtInDefaults)).toBe('other');
+    expect(lateAttributionOf(write, known('ended'), builtInDefaults)).toBe('system');
+    expect(lateAttributionOf(write, known('unknown'), builtInDefaults)).toBeNull();
+    expect(lateAttributionOf({ ...write, dryRun: true }, known('running'), builtInDefaults)).toBeNull();
   });
 
   it.each([
@@ -85,6 +83,4 @@ it.each([
   ['the pod is unknown', null, untracked],
   ['the lock does not exist', holderPod, null],
   ['the lock is free', holderPod, release.after],
-])('there is nothing to look up if %s', (_, ref, state) =>
-  expect(holderProcessLookupFor(ref, state)).toBeNull(),
-);
+])('there is nothing to look up if %s', (_, ref, state) => expect(processLookupFor(ref, state)).toBeNull());

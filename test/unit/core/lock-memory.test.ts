@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import type { WriteEffectOnLockMemory } from '../../../src/core/decision.ts';
+import type { WriteEffect } from '../../../src/core/decision.ts';
 import { emptyDecisionFacts } from '../../../src/core/facts.ts';
 import { emptyLockMemory, type LockMemory } from '../../../src/core/lock-memory.ts';
 import type { LockState, LockWrite } from '../../../src/core/lock.ts';
-import { decisionFactsFromLockMemory } from '../../../src/core/recall.ts';
+import { recallFacts } from '../../../src/core/recall.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
 import {
   create,
@@ -23,23 +23,20 @@ const ms = monotonicMs;
 const renewedByA = stored(record({ holder: 'a', renewed: t0 + 2000, acquired: t0 }), t0 + 2000, 'a', heldByA);
 const heldByB = stored(record({ holder: 'b', renewed: t0 + 20_000 }), t0 + 20_000, 'b', heldByA);
 
-const asserted = (state: LockState, podUid: string | null = null): WriteEffectOnLockMemory => {
+const asserted = (state: LockState, podUid: string | null = null): WriteEffect => {
   if (state.reading.kind !== 'record' || state.reading.record.holder === null)
     throw new Error('nothing asserted');
   const { holder, renewTime } = state.reading.record;
   const pod = podUid === null ? null : { namespace: 'team', name: podUid, uid: podUid };
   return { kind: 'asserted', ...anyBasis, holder, renewTime: renewTime?.raw ?? null, pod };
 };
-const deleted = (
-  state: LockState,
-  attribution: 'holder' | 'system' | 'other' | 'unknown',
-): WriteEffectOnLockMemory => ({
+const deleted = (state: LockState, attribution: 'holder' | 'system' | 'other' | 'unknown'): WriteEffect => ({
   kind: 'ended',
   state,
   attribution,
 });
 const known = (memory: LockMemory, write: LockWrite, at: number, voidBefore: number | null = null) =>
-  decisionFactsFromLockMemory(memory, write, ms(at), null, voidBefore === null ? null : ms(voidBefore));
+  recallFacts(memory, write, ms(at), null, voidBefore === null ? null : ms(voidBefore));
 const takeover = (before: LockState) => update(before, heldByB);
 
 /** Admits a write by `podUid`, and then stores it as the watch would. */

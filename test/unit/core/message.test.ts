@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../src/core/decide.ts';
 import type { DecisionFacts } from '../../../src/core/facts.ts';
-import { withForcedReleaseUserGroup } from '../../../src/core/identity.ts';
+import { withReleasersGroup } from '../../../src/core/identity.ts';
 import type { LockWrite } from '../../../src/core/lock.ts';
 import { quoteUntrustedText } from '../../../src/core/message.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
@@ -123,7 +123,7 @@ describe('the message of a violation', () => {
     expect(messageOf(update(heldByA, freed, user()), known)).toContain(`; to free it by hand: ${command}; [`);
     expect(messageOf(update(heldByA, freed), known)).not.toContain(command);
     const byCommand = { ...update(heldByA, freed, user()), releaseReason: 'it hangs' };
-    const byReleaser = withForcedReleaseUserGroup(update(heldByA, freed, user()));
+    const byReleaser = withReleasersGroup(update(heldByA, freed, user()));
     for (const write of [byCommand, byReleaser]) {
       expect(messageOf(write, known)).toContain('[lockwarden U11 ForeignRelease');
       expect(messageOf(write, known)).not.toContain(command);

@@ -2,9 +2,9 @@
 import { describe, expect, it } from 'vitest';
 import {
   isHolderPod,
-  proveHolderProcessEnded,
+  proveProcessEnded,
   holderProcessStateOf,
-  holderAcquireAndRenewTimesOf,
+  tenancyOf,
   type ContainerRunStatus,
   type PodProcessStatus,
 } from '../../../src/core/process.ts';
@@ -105,7 +105,7 @@ describe('the end of a process is proven', () =>
       'NeverStarted',
     ],
   ])('when %s', (_, report, known, proof) => {
-    expect(proveHolderProcessEnded(report, known)).toEqual({ proof });
+    expect(proveProcessEnded(report, known)).toEqual({ proof });
     expect(holderProcessStateOf(report, known)).toBe('ended');
   }));
 
@@ -164,7 +164,7 @@ describe('the end of a process is not proven', () => {
       'container mesh has not ended',
     ],
   ])('when %s', (_, report, known, why) => {
-    expect(proveHolderProcessEnded(report, known)).toEqual({ proof: null, why });
+    expect(proveProcessEnded(report, known)).toEqual({ proof: null, why });
     expect(holderProcessStateOf(report, known)).toBe('running');
   });
 
@@ -173,7 +173,7 @@ describe('the end of a process is not proven', () => {
     ['a crashed container', pod([running(43_000, 42_000)]), tenancy],
   ])('when the identity of %s is still in use', (_, report, known) => {
     const renewed = { ...known, renewedAt: 44_000 };
-    expect(proveHolderProcessEnded(report, renewed)).toEqual({
+    expect(proveProcessEnded(report, renewed)).toEqual({
       proof: null,
       why: 'the lock was renewed after a container had ended',
     });
@@ -188,7 +188,7 @@ describe('the end of a process is not proven', () => {
     ['a process that another program renews for', { holder: ownUuid, isAppointed: true }, {}],
   ])('when a pod has ended that took the lock for %s', (_, known, more) => {
     const report = pod([ended(30_000)], { ...last, ...more });
-    expect(proveHolderProcessEnded(report, { ...tenancy, ...known }).proof).toBeNull();
+    expect(proveProcessEnded(report, { ...tenancy, ...known }).proof).toBeNull();
     expect(holderProcessStateOf(report, { ...tenancy, ...known })).toBe('unknown');
   });
 
@@ -210,7 +210,7 @@ describe('the times of a tenancy', () => {
     ['are moved forward if the holder writes local time west of UTC', -5 * hourMs, t0, 0],
     ['are never moved back, because the node’s clock may be ahead too', hourMs, t0 + hourMs, hourMs],
   ])('%s', (_, offsetMs, renewedAt, aheadMs) =>
-    expect(holderAcquireAndRenewTimesOf(stored(writtenWith(offsetMs), t0 + 500))).toEqual({
+    expect(tenancyOf(stored(writtenWith(offsetMs), t0 + 500))).toEqual({
       holder: 'a',
       acquiredAt: renewedAt - 60_000,
       renewedAt,
@@ -220,7 +220,7 @@ describe('the times of a tenancy', () => {
   );
 
   it('are unknown without a stamp', () =>
-    expect(holderAcquireAndRenewTimesOf(stored(writtenWith(0), t0, null))).toMatchObject({
+    expect(tenancyOf(stored(writtenWith(0), t0, null))).toMatchObject({
       acquiredAt: null,
       renewedAt: null,
     }));
@@ -228,7 +228,7 @@ describe('the times of a tenancy', () => {
   it('take the renewal from the stamp if they have no zone, so the next pod of a StatefulSet is recognised', () => {
     const local = { raw: '2026-01-01 00:01:40.907000', at: null };
     const written = { ...writtenWith(0), holder: 'op-0', acquireTime: local, renewTime: local };
-    const found = holderAcquireAndRenewTimesOf(stored(written, t0))!;
+    const found = tenancyOf(stored(written, t0))!;
     expect(found).toMatchObject({ acquiredAt: null, renewedAt: t0 });
     const isHolderIfCreated = (createdAt: number): boolean =>
       isHolderPod(pod([running(createdAt)], { createdAt }), { name: 'op-0', uid: 'its-predecessor' }, found);
@@ -237,8 +237,6 @@ describe('the times of a tenancy', () => {
 
   it('come from an appointed holder if another field manager renews', () => {
     const appointed = stored(writtenWith(0), t0, 'picker');
-    expect(
-      holderAcquireAndRenewTimesOf(stored(writtenWith(2_000), t0 + 2_000, 'op', appointed))?.isAppointed,
-    ).toBe(true);
+    expect(tenancyOf(stored(writtenWith(2_000), t0 + 2_000, 'op', appointed))?.isAppointed).toBe(true);
   });
 });

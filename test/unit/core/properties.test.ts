@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../src/core/decide.ts';
 import type { DecisionFacts } from '../../../src/core/facts.ts';
-import type { LockRecord, LockState, LockWrite, ManagedFieldsStamp } from '../../../src/core/lock.ts';
+import type { LockRecord, LockState, LockWrite, Stamp } from '../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
 import { serverMs } from '../../../src/core/time.ts';
 import { facts, lock, observedFor, pod, record, stored, t0, update } from '../../support/locks.ts';
@@ -126,7 +126,7 @@ const anyRecord: fc.Arbitrary<LockRecord> = fc.record({
   acquireTime: recordedTime,
   transitions: fc.option(fc.integer()),
 });
-const anyEntry: fc.Arbitrary<ManagedFieldsStamp> = fc.record({
+const anyEntry: fc.Arbitrary<Stamp> = fc.record({
   key: fc.string({ maxLength: 3 }),
   manager: fc.constantFrom('x', 'y', 'ancient-changes', 'before-first-apply'),
   at: fc.option(fc.integer().map(serverMs)),

@@ -1,10 +1,6 @@
 /** The default enforcement of each reason. */
 import { describe, expect, it } from 'vitest';
-import {
-  compatibleEnforcementProfile,
-  violationReasonDescriptions,
-  type ViolationReason,
-} from '../../../src/core/reasons.ts';
+import { compatibleProfile, reasonDescriptions, type ViolationReason } from '../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
 
 const rejected: readonly ViolationReason[] = [
@@ -45,25 +41,25 @@ const askedForByPolicies: readonly ViolationReason[] = [
 
 describe('without a policy', () => {
   it.each(rejected)('%s, which needs proof, is rejected', (reason) =>
-    expect(compatibleEnforcementProfile[reason]).toBe('Deny'),
+    expect(compatibleProfile[reason]).toBe('Deny'),
   );
 
   it.each(warnedAbout)('%s, which doubt or an honest client may cause, is warned about', (reason) =>
-    expect(compatibleEnforcementProfile[reason]).toBe('Warn'),
+    expect(compatibleProfile[reason]).toBe('Warn'),
   );
 
   it.each(askedForByPolicies)('%s, which only a policy asks for, is rejected', (reason) =>
-    expect(compatibleEnforcementProfile[reason]).toBe('Deny'),
+    expect(compatibleProfile[reason]).toBe('Deny'),
   );
 
   it('these lists cover every reason', () => {
     const all = [...rejected, ...warnedAbout, ...askedForByPolicies];
-    expect(all.sort()).toEqual(Object.keys(violationReasonDescriptions).sort());
+    expect(all.sort()).toEqual(Object.keys(reasonDescriptions).sort());
   });
 
   it('the compatible profile applies, nobody is exempt, and a deletion leaves a tombstone', () =>
     expect(builtInDefaults).toMatchObject({
-      enforcement: compatibleEnforcementProfile,
+      enforcement: compatibleProfile,
       exempt: { usernames: [], groups: [] },
       deletion: 'Tombstone',
     }));

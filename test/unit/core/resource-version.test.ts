@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { isOlderResourceVersion } from '../../../src/kube-client/resource.ts';
+import { isOlderVersion } from '../../../src/kube-client/resource.ts';
 import {
   compareVersions,
   laterVersion,
@@ -23,7 +23,7 @@ it('versions of any length compare as integers do', () =>
       expect(versionOf(a) === versionOf(b)).toBe(a === b);
       expect(compareVersions(versionOf(a), versionOf(b))).toBe(Math.sign(Number(a - b)));
       expect(String(laterVersion(versionOf(a), versionOf(b)))).toBe(String(a > b ? a : b));
-      expect(isOlderResourceVersion(String(a), String(b))).toBe(a < b);
+      expect(isOlderVersion(String(a), String(b))).toBe(a < b);
     }),
   ));
 

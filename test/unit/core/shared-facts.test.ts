@@ -3,19 +3,19 @@ import { describe, expect, it } from 'vitest';
 import type { LeaseEndedBy } from '../../../src/core/decision.ts';
 import type { LockState } from '../../../src/core/lock.ts';
 import {
-  lockStateFromDeletionFact,
+  deletedStateOf,
   deletionFactOf,
-  mergeSharedLockFacts,
+  mergeSharedFacts,
   lastIdentityOfPod,
-  leastSuspiciousDeleter,
+  lessSuspicious,
   noSharedLockFacts,
-  holderPodFactsOfTerm,
+  podFactsOfTerm,
   type HolderPodFact,
   type LockDeletionFact,
   type SharedLockFacts,
-  type HolderTermVersionRange,
+  type TermVersionRange,
 } from '../../../src/core/shared-facts.ts';
-import { lockRecordOf, renewTimeManagedFieldsTime } from '../../../src/core/stamps.ts';
+import { lockRecordOf, renewTimeStampOf } from '../../../src/core/stamps.ts';
 import { serverMs } from '../../../src/core/time.ts';
 import { record, stored, t0 } from '../../support/locks.ts';
 
@@ -63,18 +63,18 @@ const oneFact: fc.Arbitrary<SharedLockFacts> = fc.oneof(
 );
 const someFacts = fc
   .array(oneFact, { maxLength: 30 })
-  .map((facts) => facts.reduce((a, b) => mergeSharedLockFacts(a, b), noSharedLockFacts));
+  .map((facts) => facts.reduce((a, b) => mergeSharedFacts(a, b), noSharedLockFacts));
 
 describe('facts of one lock', () => {
   it('merge commutatively, associatively and idempotently', () =>
     fc.assert(
       fc.property(someFacts, someFacts, someFacts, (a, b, c) => {
-        expect(mergeSharedLockFacts(a, b)).toEqual(mergeSharedLockFacts(b, a));
-        expect(mergeSharedLockFacts(mergeSharedLockFacts(a, b), c)).toEqual(
-          mergeSharedLockFacts(a, mergeSharedLockFacts(b, c)),
+        expect(mergeSharedFacts(a, b)).toEqual(mergeSharedFacts(b, a));
+        expect(mergeSharedFacts(mergeSharedFacts(a, b), c)).toEqual(
+          mergeSharedFacts(a, mergeSharedFacts(b, c)),
         );
-        expect(mergeSharedLockFacts(a, a)).toBe(a);
-        expect(mergeSharedLockFacts(mergeSharedLockFacts(a, b), b)).toEqual(mergeSharedLockFacts(a, b));
+        expect(mergeSharedFacts(a, a)).toBe(a);
+        expect(mergeSharedFacts(mergeSharedFacts(a, b), b)).toEqual(mergeSharedFacts(a, b));
       }),
     ));
 
@@ -83,25 +83,25 @@ describe('facts of one lock', () => {
       asserted: Array.from({ length: 20 }, (_, i) => assertionOf(i + 1, 'a', `p${i}`)),
       deleted: null,
     };
-    expect(mergeSharedLockFacts(noSharedLockFacts, many).asserted.map(({ version }) => version)).toEqual(
+    expect(mergeSharedFacts(noSharedLockFacts, many).asserted.map(({ version }) => version)).toEqual(
       Array.from({ length: 16 }, (_, i) => i + 5),
     );
-    expect(mergeSharedLockFacts(noSharedLockFacts, many, 2).asserted.map(({ version }) => version)).toEqual([
+    expect(mergeSharedFacts(noSharedLockFacts, many, 2).asserted.map(({ version }) => version)).toEqual([
       19, 20,
     ]);
-    const full = mergeSharedLockFacts(noSharedLockFacts, many);
-    expect(mergeSharedLockFacts(full, { asserted: [assertionOf(1, 'b', 'z')], deleted: null })).toBe(full);
+    const full = mergeSharedFacts(noSharedLockFacts, many);
+    expect(mergeSharedFacts(full, { asserted: [assertionOf(1, 'b', 'z')], deleted: null })).toBe(full);
   });
 
   it('keep the later of two deletions, and the less suspicious of two attempts', () => {
     const at = (each: LockDeletionFact): SharedLockFacts => ({ asserted: [], deleted: each });
     const later = deleted('other', { version: 9, uid: 'uid-2' });
-    expect(mergeSharedLockFacts(at(deleted('holder')), at(later)).deleted).toBe(later);
-    expect(mergeSharedLockFacts(at(later), at(deleted('holder'))).deleted).toBe(later);
-    expect(mergeSharedLockFacts(at(deleted('other')), at(deleted('unknown'))).deleted?.attribution).toBe(
+    expect(mergeSharedFacts(at(deleted('holder')), at(later)).deleted).toBe(later);
+    expect(mergeSharedFacts(at(later), at(deleted('holder'))).deleted).toBe(later);
+    expect(mergeSharedFacts(at(deleted('other')), at(deleted('unknown'))).deleted?.attribution).toBe(
       'unknown',
     );
-    const spent = mergeSharedLockFacts(
+    const spent = mergeSharedFacts(
       at(deleted('other', { spentBy: serverMs(2) })),
       at(deleted('other', { spentBy: serverMs(1) })),
     );
@@ -114,8 +114,8 @@ describe('facts of one lock', () => {
     ['system', 'holder', 'holder'],
     ['other', 'other', 'other'],
   ] as const)('rank %s and %s, with %s as the less suspicious', (a, b, most) => {
-    expect(leastSuspiciousDeleter(a, b)).toBe(most);
-    expect(leastSuspiciousDeleter(b, a)).toBe(most);
+    expect(lessSuspicious(a, b)).toBe(most);
+    expect(lessSuspicious(b, a)).toBe(most);
   });
 
   it('give a pod’s last assertion', () => {
@@ -132,7 +132,7 @@ describe('facts of one lock', () => {
 });
 
 describe('the assertions of a term', () => {
-  const span = (more: Partial<HolderTermVersionRange> = {}): HolderTermVersionRange => ({
+  const span = (more: Partial<TermVersionRange> = {}): TermVersionRange => ({
     uid: 'uid-1',
     holder: 'a',
     after: 0,
@@ -145,7 +145,7 @@ describe('the assertions of a term', () => {
   const early = assertionOf(5, 'a', 'p', { acquireTime: 'then', transitions: 1 });
   const list = { seenFrom: 50 };
 
-  it.each<[string, readonly HolderPodFact[], Partial<HolderTermVersionRange>, readonly number[]]>([
+  it.each<[string, readonly HolderPodFact[], Partial<TermVersionRange>, readonly number[]]>([
     ['are empty if nothing is known', [], {}, []],
     ['include an assertion of the holder', [assertionOf(5, 'a', 'p')], {}, [5]],
     ['are in order', [assertionOf(5, 'a', 'p'), assertionOf(6, 'a', 'q')], {}, [5, 6]],
@@ -207,7 +207,7 @@ describe('the assertions of a term', () => {
       [],
     ],
   ])('%s', (_, asserted, more, versions) =>
-    expect(holderPodFactsOfTerm(asserted, span(more)).map(({ version }) => version)).toEqual(versions),
+    expect(podFactsOfTerm(asserted, span(more)).map(({ version }) => version)).toEqual(versions),
   );
 });
 
@@ -215,15 +215,15 @@ describe('the fact of a deletion', () => {
   it('contains the lease and the time at which it expires', () => {
     const fact = deletionFactOf(heldByA, 'other', podRef('a'), now);
     expect(fact).toMatchObject({ uid: 'uid-1', version: 7, holderPod: podRef('a'), spentBy: t0 + 17_000 });
-    const state = lockStateFromDeletionFact(fact!);
+    const state = deletedStateOf(fact!);
     expect(lockRecordOf(state)).toMatchObject({
       holder: 'a',
       leaseDurationMs: 15_000,
       renewTime: { at: t0 },
     });
-    expect(renewTimeManagedFieldsTime(state.stamps)).toBe(renewTimeManagedFieldsTime(heldByA.stamps));
+    expect(renewTimeStampOf(state.stamps)).toBe(renewTimeStampOf(heldByA.stamps));
     const untracked = deletionFactOf({ ...heldByA, stamps: { entries: [], count: 0 } }, 'other', null, now);
-    expect(renewTimeManagedFieldsTime(lockStateFromDeletionFact(untracked!).stamps)).toBeNull();
+    expect(renewTimeStampOf(deletedStateOf(untracked!).stamps)).toBeNull();
   });
 
   it('rounds that time up to whole milliseconds', () => {

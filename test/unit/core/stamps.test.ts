@@ -1,27 +1,26 @@
 import { describe, expect, it } from 'vitest';
-import type { LockState, ManagedFieldsStamp } from '../../../src/core/lock.ts';
-import { renewTimeManagedFieldsTime, managedFieldsEntryOfWrite } from '../../../src/core/stamps.ts';
+import type { LockState, Stamp } from '../../../src/core/lock.ts';
+import { renewTimeStampOf, stampOfWrite } from '../../../src/core/stamps.ts';
 import { entry, record, stored, t0, withEntries } from '../../support/locks.ts';
 
-const stamps = (...entries: ManagedFieldsStamp[]) => ({ entries, count: entries.length });
+const stamps = (...entries: Stamp[]) => ({ entries, count: entries.length });
 
 describe('the stamp of a renew time', () => {
-  const renewing = (manager: string, at: number | null): ManagedFieldsStamp =>
-    entry(manager, at, { renewTime: true });
+  const renewing = (manager: string, at: number | null): Stamp => entry(manager, at, { renewTime: true });
 
   it('is the earliest time of its owners, in any order', () => {
     const [early, late] = [renewing('x', t0), renewing('y', t0 + 9000)];
-    expect(renewTimeManagedFieldsTime(stamps(early, late))).toBe(t0);
-    expect(renewTimeManagedFieldsTime(stamps(late, early))).toBe(t0);
+    expect(renewTimeStampOf(stamps(early, late))).toBe(t0);
+    expect(renewTimeStampOf(stamps(late, early))).toBe(t0);
   });
 
   it('is null if no owner carries a time', () =>
-    expect(renewTimeManagedFieldsTime(stamps(renewing('x', null), entry('y', t0)))).toBeNull());
+    expect(renewTimeStampOf(stamps(renewing('x', null), entry('y', t0)))).toBeNull());
 });
 
 describe('the entry that the API server wrote for a write', () => {
   const held = stored(record({ holder: 'a' }), t0, 'a');
-  const written = (after: LockState) => managedFieldsEntryOfWrite(held, after)?.manager ?? null;
+  const written = (after: LockState) => stampOfWrite(held, after)?.manager ?? null;
 
   it('owns the renew time that the write changed', () =>
     expect(written(stored(record({ holder: 'a', renewed: t0 + 2000 }), t0 + 2000, 'new', held))).toBe('new'));
@@ -47,9 +46,7 @@ describe('the entry that the API server wrote for a write', () => {
     expect(written({ ...held, reading: { kind: 'unreadable', why: 'odd' } })).toBeNull());
 
   it('is found on creation too', () => {
-    expect(managedFieldsEntryOfWrite(null, held)?.manager).toBe('a');
-    expect(
-      managedFieldsEntryOfWrite(null, stored(record({ holder: 'a', renewed: null }), t0, 'a'))?.manager,
-    ).toBe('a');
+    expect(stampOfWrite(null, held)?.manager).toBe('a');
+    expect(stampOfWrite(null, stored(record({ holder: 'a', renewed: null }), t0, 'a'))?.manager).toBe('a');
   });
 });

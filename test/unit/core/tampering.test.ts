@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { LockState } from '../../../src/core/lock.ts';
-import { findForgedManagedFieldsTimes, findPlantedManagedFields } from '../../../src/core/tampering.ts';
+import { findForgedStamps, findPlantedStamps } from '../../../src/core/tampering.ts';
 import { create, entry, record, remove, stored, t0, update, withEntries } from '../../support/locks.ts';
 
 const toleranceMs = 1000;
@@ -24,11 +24,11 @@ describe('no falsified stamps are found', () =>
       'if the renew time is new and an entry already claimed it',
       update(withEntries(stored(record({ renewed: null }), t0), [owner]), held),
     ],
-  ] as const)('%s', (_, write) => expect(findForgedManagedFieldsTimes(write, toleranceMs)).toBeNull()));
+  ] as const)('%s', (_, write) => expect(findForgedStamps(write, toleranceMs)).toBeNull()));
 
 describe('a stamp moves back', () => {
   const movedBack = (ms: number) =>
-    findForgedManagedFieldsTimes(
+    findForgedStamps(
       update(held, withEntries(held, [{ ...owner, at: entry('a', t0 - ms).at }])),
       toleranceMs,
     );
@@ -45,8 +45,8 @@ describe('a stamp moves back', () => {
 });
 
 describe('nothing is planted', () => {
-  it('by a deletion', () => expect(findPlantedManagedFields(remove(held))).toBeNull());
+  it('by a deletion', () => expect(findPlantedStamps(remove(held))).toBeNull());
 
   it('by a creation with the entry that the API server writes for it', () =>
-    expect(findPlantedManagedFields(create(held))).toBeNull());
+    expect(findPlantedStamps(create(held))).toBeNull());
 });

@@ -1,11 +1,7 @@
 /** Validation of an election's durations, and the values derived from them. */
 import { describe, expect, it } from 'vitest';
 import { Elector, type ElectorOptions } from '../../../src/election/elector.ts';
-import {
-  riskyTimingWarning,
-  deriveStateMachineConfig,
-  defaultElectionTiming,
-} from '../../../src/election/timing.ts';
+import { riskyTimingWarning, machineConfigOf, defaultElectionTiming } from '../../../src/election/timing.ts';
 import { LockwardenError } from '../../../src/runtime/errors.ts';
 import { RecordingLogger } from '../kube-client/support/recorder.ts';
 import { MemoryLock } from './support/memory-lock.ts';
@@ -82,7 +78,7 @@ describe('the rules', () => {
   const who = { identity: 'baz', releases: true };
 
   it('are client-go’s by default', () =>
-    expect(deriveStateMachineConfig(defaultElectionTiming, who)).toEqual({
+    expect(machineConfigOf(defaultElectionTiming, who)).toEqual({
       identity: 'baz',
       releases: true,
       leaseDurationSeconds: 15,
@@ -97,12 +93,12 @@ describe('the rules', () => {
     [{ leaseDurationMs: 4_900, renewDeadlineMs: 3_900, retryPeriodMs: 500 }, 3_755],
     [{ leaseDurationMs: 4_000, renewDeadlineMs: 2_500, retryPeriodMs: 500 }, 3_000],
   ])('leave a margin of the lease as written: %j', (timing, certainMs) =>
-    expect(deriveStateMachineConfig(timing, who).certainMs).toBe(certainMs),
+    expect(machineConfigOf(timing, who).certainMs).toBe(certainMs),
   );
 
   it('never let a request time out in less than a second', () => {
     const timing = { leaseDurationMs: 3_000, renewDeadlineMs: 1_500, retryPeriodMs: 250 };
-    expect(deriveStateMachineConfig(timing, who).requestTimeoutMs).toBe(1_000);
+    expect(machineConfigOf(timing, who).requestTimeoutMs).toBe(1_000);
   });
 });
 

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 
 import { leaseLock } from '../../../src/election/lease-lock.ts';
-import { lockWithWatchCachedReads } from '../../../src/election/watched-lock.ts';
+import { withWatchedReads } from '../../../src/election/watched-lock.ts';
 
 const lease = (holderIdentity: string, version: number, second = version) => ({
   metadata: { resourceVersion: String(version) },
@@ -18,7 +18,7 @@ test.for([
   ['the candidate’s own renewal', lease('leader', 6), 'leader', 3],
 ] as const)('three reads while the watch shows %s', async ([, watched, identity, requests]) => {
   const request = vi.fn().mockResolvedValue({ body: lease('leader', 5) });
-  const lock = lockWithWatchCachedReads(
+  const lock = withWatchedReads(
     leaseLock({ api: { request }, namespace: 'n', name: 'l', identity }),
     () => watched,
   );

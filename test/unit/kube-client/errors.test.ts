@@ -2,11 +2,11 @@ import { describe, expect, test } from 'vitest';
 
 import {
   asLockwardenError,
-  kubeErrorFromWatchEvent,
+  kubeErrorFromWatch,
   kubeErrorFromStatus,
-  kubeErrorFromNetworkError,
-  isObjectNotFoundError,
-  isPathNotServedError,
+  kubeErrorFromNetwork,
+  isObjectNotFound,
+  isNotServed,
 } from '../../../src/kube-client/errors.ts';
 import { failure } from './support/fake-api-server.ts';
 
@@ -22,8 +22,8 @@ describe('errors of the API server', () => {
     ['a missing object', failure(404, 'NotFound', 'leases.coordination.k8s.io "a" not found'), false],
     ['a missing namespace', failure(404, 'NotFound', 'namespaces "a" not found'), false],
   ] as const)('the 404 for %s tells whether the path is served', ([, body, expected]) => {
-    expect(isPathNotServedError(kubeErrorFromStatus(404, body))).toBe(expected);
-    expect(isObjectNotFoundError(kubeErrorFromStatus(404, body))).toBe(!expected);
+    expect(isNotServed(kubeErrorFromStatus(404, body))).toBe(expected);
+    expect(isObjectNotFound(kubeErrorFromStatus(404, body))).toBe(!expected);
   });
 
   test.for([
@@ -72,7 +72,7 @@ describe('errors of the API server', () => {
   });
 
   test('hides the password of a proxy', () => {
-    const { message } = kubeErrorFromNetworkError(
+    const { message } = kubeErrorFromNetwork(
       new Error('no'),
       'https://host',
       'http://jane:se@cret@proxy:3128',
@@ -88,10 +88,10 @@ describe('errors of the API server', () => {
   });
 
   test('the Status of an ERROR event is read like an answer', () => {
-    expect(kubeErrorFromWatchEvent(failure(410, 'Expired'))).toMatchObject({ kind: 'gone', status: 410 });
+    expect(kubeErrorFromWatch(failure(410, 'Expired'))).toMatchObject({ kind: 'gone', status: 410 });
     const busy = { ...failure(429, 'TooManyRequests'), details: { retryAfterSeconds: 3 } };
-    expect(kubeErrorFromWatchEvent(busy)).toMatchObject({ kind: 'throttled', retryAfterMs: 3000 });
-    expect(kubeErrorFromWatchEvent('odd')).toMatchObject({ kind: 'server-error' });
+    expect(kubeErrorFromWatch(busy)).toMatchObject({ kind: 'throttled', retryAfterMs: 3000 });
+    expect(kubeErrorFromWatch('odd')).toMatchObject({ kind: 'server-error' });
   });
 
   test.for([
@@ -105,7 +105,7 @@ describe('errors of the API server', () => {
     ],
     ['EODD', 'connect EODD'],
   ])('the system error %s is one sentence', ([code = '', sentence = '']) => {
-    const error = kubeErrorFromNetworkError(
+    const error = kubeErrorFromNetwork(
       Object.assign(new Error(`connect ${code}`), { code }),
       'https://host:6443',
     );

@@ -5,7 +5,7 @@ import {
   buildEventObject,
   eventCollectionFor,
   eventSeriesKey,
-  buildEventSeriesPatch,
+  eventSeriesPatch,
   type EventContent,
 } from '../../../src/kube-client/event.ts';
 import { collectionPath } from '../../../src/kube-client/paths.ts';
@@ -54,7 +54,7 @@ describe('an Event', () => {
   test('that repeats has a count and a last time', () => {
     const often = { ...series, count: 3, lastMs: series.firstMs + 1_000 };
     const patch = { series: { count: 3, lastObservedTime: '2026-03-01T12:00:01.250000Z' } };
-    expect(buildEventSeriesPatch(often)).toEqual(patch);
+    expect(eventSeriesPatch(often)).toEqual(patch);
     expect(buildEventObject(often, 'x')).toMatchObject({
       ...patch,
       eventTime: '2026-03-01T12:00:00.250000Z',

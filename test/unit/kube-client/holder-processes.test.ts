@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
-import type { HolderProcessLookup } from '../../../src/core/facts.ts';
+import type { ProcessLookup } from '../../../src/core/facts.ts';
 import { HolderProcessChecker } from '../../../src/kube-client/holder-processes.ts';
 import { failure, startFakeApiServer, type FakeApiServer } from './support/fake-api-server.ts';
 
@@ -12,7 +12,7 @@ beforeEach(async () => {
 
 afterEach(() => server.close());
 
-const about = (uid = 'uid-1', name = 'a', namespace = 'ns'): HolderProcessLookup => ({
+const about = (uid = 'uid-1', name = 'a', namespace = 'ns'): ProcessLookup => ({
   pod: { namespace, name, uid },
   tenancy: { holder: 'a', acquiredAt: null, renewedAt: null },
   version: 42,

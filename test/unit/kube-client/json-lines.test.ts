@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 
 import { KubeError } from '../../../src/kube-client/errors.ts';
-import { parseJsonLineStream } from '../../../src/kube-client/json-lines.ts';
+import { parseJsonLines } from '../../../src/kube-client/json-lines.ts';
 
 async function* chunksOf(bytes: Buffer, sizes: readonly number[]): AsyncGenerator<Buffer> {
   let start = 0;
@@ -15,7 +15,7 @@ async function* chunksOf(bytes: Buffer, sizes: readonly number[]): AsyncGenerato
 
 async function read(text: string, sizes: readonly number[] = [], lineBytesMax = 1000): Promise<unknown[]> {
   const values: unknown[] = [];
-  for await (const value of parseJsonLineStream(chunksOf(Buffer.from(text), sizes), lineBytesMax))
+  for await (const value of parseJsonLines(chunksOf(Buffer.from(text), sizes), lineBytesMax))
     values.push(value);
   return values;
 }
@@ -47,15 +47,14 @@ describe('lines of JSON', () => {
         yield Buffer.alloc(100, 'x');
       }
     }
-    const reading = parseJsonLineStream(endless(), 1000).next();
+    const reading = parseJsonLines(endless(), 1000).next();
     await expect(reading).rejects.toMatchObject({ kind: 'too-large' });
   });
 
   test('what is not JSON is an error, after the values before it', async () => {
     const values: unknown[] = [];
     const reading = async (): Promise<void> => {
-      for await (const value of parseJsonLineStream(chunksOf(Buffer.from('1\n{\n'), []), 10))
-        values.push(value);
+      for await (const value of parseJsonLines(chunksOf(Buffer.from('1\n{\n'), []), 10)) values.push(value);
     };
     await expect(reading()).rejects.toThrow(new KubeError('malformed', 'a watch event is not JSON'));
     expect(values).toEqual([1]);

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { KubeClient } from '../../../src/kube-client/client.ts';
-import { listPages, readCurrentResourceVersion } from '../../../src/kube-client/list.ts';
+import { listPages, readCurrentVersion } from '../../../src/kube-client/list.ts';
 import { configMaps } from '../../../src/kube-client/resources.ts';
 
 const maps = { ...configMaps, namespace: 'team' };
@@ -8,7 +8,7 @@ const { signal } = new AbortController();
 const ignore = (): void => undefined;
 
 test.each<[string, number, (client: KubeClient) => Promise<unknown>]>([
-  ['the present version', 10_000, (client) => readCurrentResourceVersion(client, maps, signal)],
+  ['the present version', 10_000, (client) => readCurrentVersion(client, maps, signal)],
   [
     'one object',
     10_000,

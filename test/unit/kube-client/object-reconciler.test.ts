@@ -2,11 +2,11 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { JsonObject } from '../../../src/core/locks/json.ts';
 import {
   ObjectReconciler,
-  type ObjectReconcileResult,
+  type ReconcileResult,
   type ReconcileWriteOptions,
 } from '../../../src/kube-client/object-reconciler.ts';
 import { webhookConfigurationPlace } from '../../../src/webhook/registration/webhook-configuration.ts';
-import { driftedSpecFieldPaths } from '../../../src/webhook/registration/webhook-drift.ts';
+import { specDrift } from '../../../src/webhook/registration/webhook-drift.ts';
 import { failure, startFakeApiServer, type FakeApiServer } from './support/fake-api-server.ts';
 import { ManualTime } from './support/manual-time.ts';
 import { Store } from './support/store.ts';
@@ -32,17 +32,14 @@ beforeEach(async () => {
     client: server.client,
     clock: time,
     place: webhookConfigurationPlace,
-    drift: driftedSpecFieldPaths,
+    drift: specDrift,
     backoff: { random: () => 0 },
   });
 });
 
 afterEach(() => server.close());
 
-function keep(
-  desired = wanted(),
-  terms: Partial<ReconcileWriteOptions> = {},
-): Promise<ObjectReconcileResult> {
+function keep(desired = wanted(), terms: Partial<ReconcileWriteOptions> = {}): Promise<ReconcileResult> {
   const { signal } = new AbortController();
   return kept.keep(desired, { signal, writeTimeoutMs: () => 1_000, mayCreate: true, ...terms });
 }

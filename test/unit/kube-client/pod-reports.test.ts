@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Pod } from '../../../src/kube-client/objects.ts';
-import { summarizePodProcesses } from '../../../src/kube-client/pod-reports.ts';
+import { podProcessesOf } from '../../../src/kube-client/pod-reports.ts';
 
 const at = (second: number): string => `2026-01-01T00:00:${String(second).padStart(2, '0')}Z`;
 const terminated = { containerID: 'containerd://1', finishedAt: at(30), reason: 'Error', exitCode: 137 };
@@ -10,8 +10,7 @@ const podWith = (status: object, more: { metadata?: object; spec?: object } = {}
   status: { phase: 'Running', ...status },
 });
 const containerOf = (state: object, lastState: object = {}) =>
-  summarizePodProcesses(podWith({ containerStatuses: [{ name: 'main', state, lastState }] }), false)
-    ?.containers[0];
+  podProcessesOf(podWith({ containerStatuses: [{ name: 'main', state, lastState }] }), false)?.containers[0];
 
 describe('the report of a pod', () => {
   it('has the start of a running container, and the end of its last run', () => {
@@ -43,13 +42,13 @@ describe('the report of a pod', () => {
     ['has failed', {}, { phase: 'Failed' }, false, true],
     ['is gone', {}, {}, true, true],
   ])('of a pod that %s says whether anything may be started again', (_, more, status, isDeleted, isLast) =>
-    expect(summarizePodProcesses(podWith(status, more), isDeleted)).toMatchObject({ isDeleted, isLast }),
+    expect(podProcessesOf(podWith(status, more), isDeleted)).toMatchObject({ isDeleted, isLast }),
   );
 
   it('includes sidecars and ephemeral containers, but no other init containers', () => {
     const initContainers = [{ name: 'setup' }, { name: 'mesh', restartPolicy: 'Always' }];
     const named = (...names: readonly string[]) => names.map((name) => ({ name, state: {} }));
-    const report = summarizePodProcesses(
+    const report = podProcessesOf(
       podWith(
         {
           containerStatuses: named('main'),
@@ -69,15 +68,15 @@ describe('the report of a pod', () => {
       fieldsV1: { 'f:status': { [field]: {} } },
     });
     const managedFields = [stamp(40, 'f:conditions'), stamp(31, 'f:containerStatuses')];
-    expect(summarizePodProcesses(podWith({}, { metadata: { managedFields } }), false)?.reportedAt).toBe(
+    expect(podProcessesOf(podWith({}, { metadata: { managedFields } }), false)?.reportedAt).toBe(
       Date.parse(at(31)),
     );
-    expect(summarizePodProcesses(podWith({}), false)?.reportedAt).toBeNull();
+    expect(podProcessesOf(podWith({}), false)?.reportedAt).toBeNull();
   });
 
   it('leaves out a debug container that has ended', () => {
     const ephemeralContainerStatuses = [{ name: 'debug', state: { terminated } }];
-    expect(summarizePodProcesses(podWith({ ephemeralContainerStatuses }), false)?.containers).toEqual([]);
+    expect(podProcessesOf(podWith({ ephemeralContainerStatuses }), false)?.containers).toEqual([]);
   });
 
   it.each([
@@ -85,23 +84,23 @@ describe('the report of a pod', () => {
     ['Restart', false],
   ])('says whether a rule %s restarts all containers', (action, restartsAll) => {
     const spec = { containers: [{ name: 'main', restartPolicyRules: [{ action }] }] };
-    expect(summarizePodProcesses(podWith({}, { spec }), false)).toMatchObject({ restartsAll });
+    expect(podProcessesOf(podWith({}, { spec }), false)).toMatchObject({ restartsAll });
   });
 
   it.each([
     [{ hostname: 'db' }, ['db', 'node-1']],
     [{ hostNetwork: true }, null],
   ])('with %j has the host names %j', (spec, hostNames) =>
-    expect(summarizePodProcesses(podWith({}, { spec }), false)).toMatchObject({ hostNames }),
+    expect(podProcessesOf(podWith({}, { spec }), false)).toMatchObject({ hostNames }),
   );
 
   it('has every UUID in the object', () => {
     const uuid = 'bbbbbbbb-0000-4000-8000-000000000002';
     const containers = [{ env: [{ name: 'ID', value: uuid.toUpperCase() }] }];
-    expect(summarizePodProcesses(podWith({}, { spec: { containers } }), false)?.uuids).toEqual([uuid]);
+    expect(podProcessesOf(podWith({}, { spec: { containers } }), false)?.uuids).toEqual([uuid]);
   });
 
   it.each([undefined, 'garbage', {}, { kind: 'PodList', items: [] }])('is null for %j', (body) =>
-    expect(summarizePodProcesses(body as Pod, false)).toBeNull(),
+    expect(podProcessesOf(body as Pod, false)).toBeNull(),
   );
 });

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { withRetryOnThrottling } from '../../../src/kube-client/client.ts';
+import { withThrottleRetry } from '../../../src/kube-client/client.ts';
 import { kubeErrorFromStatus, type KubeError } from '../../../src/kube-client/errors.ts';
 import { retryThrottled } from '../../../src/kube-client/throttling.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
@@ -50,10 +50,7 @@ test('a request that is aborted while it waits is not repeated', async () => {
 test('a request that must not be repeated is sent once', async () => {
   const send = vi.fn(() => Promise.reject(kubeErrorFromStatus(429, {}, 1_000)));
   const time = { clock: { monotonicMs: () => monotonicMs(0) }, sleep: () => Promise.resolve() };
-  const client = withRetryOnThrottling(
-    { server: '', request: send, stream: send, close: () => undefined },
-    time,
-  );
+  const client = withThrottleRetry({ server: '', request: send, stream: send, close: () => undefined }, time);
   await expect(client.request({ method: 'PATCH', path: '/', isRepeated: false })).rejects.toThrow();
   expect(send).toHaveBeenCalledOnce();
 });

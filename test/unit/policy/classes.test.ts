@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LockPolicySpec } from '../../../src/policy/api.ts';
-import { groupNamespacesByWebhookSettings } from '../../../src/policy/classes.ts';
+import { classifyNamespaces } from '../../../src/policy/classes.ts';
 import type { Policy } from '../../../src/policy/policy.ts';
 import { cluster, lock, ownNamespace, storeWith, team } from './policies.ts';
 
@@ -14,7 +14,7 @@ const onlyInTeam = [{ renewals: 'inspect', failurePolicy: 'Fail', namespaces: ['
 function classesOf(...policies: Policy[]) {
   const store = storeWith(...policies);
   for (const name of ['team', 'kube-system']) store.putNamespace(name, {});
-  return groupNamespacesByWebhookSettings(store, ['Lease'], ownNamespace).special;
+  return classifyNamespaces(store, ['Lease'], ownNamespace).special;
 }
 
 it('keeps the options for the names that the cluster matches and a team excludes', () => {
@@ -104,6 +104,6 @@ describe('with more overlaps than lockwarden follows', () => {
       ...crossing,
     );
     for (const name of ['shop', 'kube-system', ownNamespace]) store.putNamespace(name, {});
-    expect(groupNamespacesByWebhookSettings(store, ['Lease'], ownNamespace).special).toEqual(onlyInTeam);
+    expect(classifyNamespaces(store, ['Lease'], ownNamespace).special).toEqual(onlyInTeam);
   });
 });

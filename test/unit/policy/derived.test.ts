@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { RateLimitedPolicyComputation } from '../../../src/policy/derived.ts';
+import { DerivedFromPolicies } from '../../../src/policy/derived.ts';
 import { ManualTime } from '../kube-client/support/manual-time.ts';
 
 /** The value is the version that it was computed from. */
 function costing(ms: number) {
   const [time, store, spent] = [new ManualTime(), { version: 0 }, { ms: 0 }];
-  const derived = new RateLimitedPolicyComputation(store, time, () => {
+  const derived = new DerivedFromPolicies(store, time, () => {
     time.advance(ms);
     spent.ms += ms;
     return store.version;

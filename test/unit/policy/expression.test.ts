@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { LockWriteForCel } from '../../../src/core/view.ts';
+import type { CelWrite } from '../../../src/core/view.ts';
 import { compileExpression } from '../../../src/policy/expression.ts';
 
-const view: LockWriteForCel = {
+const view: CelWrite = {
   operation: 'UPDATE',
   transition: 'takeover',
   lock: { kind: 'Lease', namespace: 'team', name: 'orders' },
@@ -74,7 +74,7 @@ describe('an expression', () => {
     const compiled = compileExpression(
       'requester.groups.all(a, requester.groups.all(b, a != b || requester.pod != ""))',
     );
-    const holds = (each: LockWriteForCel): boolean | null => compiled.ok && compiled.holds(each);
+    const holds = (each: CelWrite): boolean | null => compiled.ok && compiled.holds(each);
     expect([write, write, { ...write }].map(holds)).toEqual([true, null, true]);
   });
 });

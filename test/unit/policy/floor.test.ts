@@ -6,17 +6,17 @@ import { isExempt } from '../../../src/core/identity.ts';
 import { milderEnforcement, enforcementSeverity, type ViolationReason } from '../../../src/core/reasons.ts';
 import { suspendedSettings } from '../../../src/webhook/judge/suspension.ts';
 import {
-  clusterLockPolicyKindDefinition,
+  clusterPolicyDefinition,
   deadHolderActions,
-  lockPolicyKindDefinition,
+  lockPolicyDefinition,
   type ClusterLockPolicySpec,
   type LockPolicySpec,
 } from '../../../src/policy/api.ts';
-import { groupNamespacesByWebhookSettings } from '../../../src/policy/classes.ts';
-import { parseDurationToMs } from '../../../src/policy/duration.ts';
+import { classifyNamespaces } from '../../../src/policy/classes.ts';
+import { parseDurationMs } from '../../../src/policy/duration.ts';
 import type { FloorSpec } from '../../../src/policy/floor.ts';
 import type { Policy } from '../../../src/policy/policy.ts';
-import { standInScopeFromPolicies } from '../../../src/features/stand-in/scope-of-policies.ts';
+import { standInScopeOf } from '../../../src/features/stand-in/scope-of-policies.ts';
 import { standInSettingsFor } from '../../../src/features/stand-in/scope.ts';
 import {
   at,
@@ -34,7 +34,7 @@ import {
   update,
   user,
 } from '../../support/locks.ts';
-import { lintAgainstPoliciesInCluster } from '../../../src/features/lint/combinations.ts';
+import { lintAgainstCluster } from '../../../src/features/lint/combinations.ts';
 import { generated } from './generated.ts';
 import { cluster, lock, ownNamespace, storeWith, team } from './policies.ts';
 
@@ -78,15 +78,15 @@ const severityOf = ({ violations: [first] }: Decision) =>
   first === undefined ? -1 : enforcementSeverity[first.enforcement];
 
 describe('for generated policies', () => {
-  const floors = generated(clusterLockPolicyKindDefinition.spec.shape.floor.unwrap());
+  const floors = generated(clusterPolicyDefinition.spec.shape.floor.unwrap());
   const worlds = (without: readonly string[], floor = floors) =>
     fc.record({
       floor,
-      ofCluster: fc.array(generated(clusterLockPolicyKindDefinition.spec, without), {
+      ofCluster: fc.array(generated(clusterPolicyDefinition.spec, without), {
         minLength: 1,
         maxLength: 2,
       }),
-      ofTeam: fc.array(generated(lockPolicyKindDefinition.spec), { minLength: 1, maxLength: 3 }),
+      ofTeam: fc.array(generated(lockPolicyDefinition.spec), { minLength: 1, maxLength: 3 }),
     });
   function storesOf(floor: FloorSpec, ofCluster: ClusterLockPolicySpec[], ofTeam: LockPolicySpec[]) {
     const inherited = ofCluster.map((spec, index) =>
@@ -114,7 +114,7 @@ describe('for generated policies', () => {
       ({ floor, ofCluster, ofTeam }, tried) => {
         const { alone, both } = storesOf(floor, ofCluster, ofTeam);
         const [inherited, actual] = [alone.effectiveFor(lock)!.settings, both.effectiveFor(lock)!.settings];
-        const allowedMs = Math.min(actual.toleranceMs, parseDurationToMs(floor.toleranceMax ?? '') ?? 0);
+        const allowedMs = Math.min(actual.toleranceMs, parseDurationMs(floor.toleranceMax ?? '') ?? 0);
         const reference = { ...inherited, toleranceMs: Math.max(inherited.toleranceMs, allowedMs) };
         for (const [write, known] of tried.map(caseOf)) {
           if (floor.exemptions === 'Allowed' && isExempt(write.requester, actual.exempt)) continue;
@@ -148,7 +148,7 @@ describe('for generated policies', () => {
   it('a floor of Deny keeps the calls of the webhook, and allows no earlier release', () => {
     const property = fc.property(named, ({ floor, ofCluster, ofTeam }) => {
       const { alone, both, floorScope } = storesOf(floor, ofCluster, ofTeam);
-      const [calls] = groupNamespacesByWebhookSettings(both, ['Lease'], ownNamespace).special;
+      const [calls] = classifyNamespaces(both, ['Lease'], ownNamespace).special;
       for (const each of locks.filter(({ name }) => floorScope.nameRank(name) !== null)) {
         const [inherited, { deadHolder }] = [alone.effectiveFor(each)!, both.effectiveFor(each)!];
         if (inherited.renewals === 'inspect') expect(calls?.renewals).toBe('inspect');
@@ -170,7 +170,7 @@ describe('for generated policies', () => {
   it('a floor of Deny keeps the stand-in, which still allows what the floor allows', () => {
     const property = fc.property(named, ({ floor, ofCluster, ofTeam }) => {
       const { alone, both, floorScope } = storesOf(floor, ofCluster, ofTeam);
-      const scopes = [alone, both].map((store) => standInScopeFromPolicies(store, ownNamespace));
+      const scopes = [alone, both].map((store) => standInScopeOf(store, ownNamespace));
       for (const each of locks.filter(({ name }) => floorScope.nameRank(name) !== null)) {
         const [inherited, actual] = scopes.map((scope) => standInSettingsFor(scope, each));
         if (inherited == null) continue;
@@ -180,7 +180,7 @@ describe('for generated policies', () => {
         });
         const { toleranceMs, exempt } = actual!;
         expect(toleranceMs, each.name).toBeLessThanOrEqual(
-          Math.max(inherited.toleranceMs, parseDurationToMs(floor.toleranceMax ?? '') ?? 0),
+          Math.max(inherited.toleranceMs, parseDurationMs(floor.toleranceMax ?? '') ?? 0),
         );
         expect(toleranceMs, each.name).toBeGreaterThanOrEqual(both.effectiveFor(each)!.settings.toleranceMs);
         if (floor.exemptions !== 'Allowed')
@@ -273,7 +273,7 @@ it('the stand-in does not enforce a lock that each enforcing policy excludes', (
   const enforcing = ['o*', '*s'].map((name, i) =>
     team({ enforcement: 'Deny', match: { excludeNames: [name] } }, `p${i}`),
   );
-  const scope = standInScopeFromPolicies(
+  const scope = standInScopeOf(
     storeWith(cluster('audit', { enforcement: 'Audit' }), ...enforcing),
     ownNamespace,
   );
@@ -347,10 +347,7 @@ describe('under a floor', () => {
     const audit = cluster('audit', { enforcement: 'Audit' });
     const orders = cluster('orders', { match: { names: ['orders'] }, enforcement: 'Deny' });
     const standIn = (...more: Policy[]) =>
-      standInSettingsFor(
-        standInScopeFromPolicies(storeWith(audit, orders, ...long, ...more), ownNamespace),
-        lock,
-      );
+      standInSettingsFor(standInScopeOf(storeWith(audit, orders, ...long, ...more), ownNamespace), lock);
     expect(standIn()).toBeNull();
     expect(standIn(floor)).toMatchObject({ toleranceMs: 1_000 });
   });
@@ -382,7 +379,5 @@ describe('without a floor, a rejection names the team only if the cluster would 
 it('a cancelled value is reported although the floor excludes the shortest name of its pattern', () => {
   const lax = team({ match: { names: ['orders*'] }, enforcement: 'Audit' });
   const store = storeWith(cluster('floor', { ...floor.spec, match: { excludeNames: ['orders'] } }), lax);
-  expect([...lintAgainstPoliciesInCluster(lax, store, ownNamespace)].flat()).toMatchObject([
-    { rule: 'BelowFloor' },
-  ]);
+  expect([...lintAgainstCluster(lax, store, ownNamespace)].flat()).toMatchObject([{ rule: 'BelowFloor' }]);
 });

@@ -1,10 +1,10 @@
 /** A tenant's objects have a bounded cost, and those beyond a limit are reported. */
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
-import { groupNamespacesByWebhookSettings } from '../../../src/policy/classes.ts';
+import { classifyNamespaces } from '../../../src/policy/classes.ts';
 import { compileExpression } from '../../../src/policy/expression.ts';
 import type { UnvalidatedPolicy } from '../../../src/policy/policy.ts';
-import { describeWhyPolicyNotInForce } from '../../../src/features/policy-conditions/status.ts';
+import { whyNotInForce } from '../../../src/features/policy-conditions/status.ts';
 import { local, lock, ownNamespace, storeWith, team } from './policies.ts';
 
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index);
@@ -42,7 +42,7 @@ describe('the LockPolicies of a namespace', () => {
     expect(store.policiesFor('team').map(({ ref }) => ref)).toEqual(
       range(count).map((index) => policyOf(index, spec).ref),
     );
-    expect(describeWhyPolicyNotInForce(store.get(policyOf(count, spec).ref)!)).toContain(
+    expect(whyNotInForce(store.get(policyOf(count, spec).ref)!)).toContain(
       `no effect: a namespace may have ${limit}`,
     );
     expect(store.policiesFor('other')).toHaveLength(1);
@@ -81,12 +81,12 @@ describe('the LockPolicies of a namespace', () => {
     const store = storeWith(
       team({ inspectRenewals: true, match: { ...manyNames.match, excludeNames: ['*'] } }),
     );
-    const classes = groupNamespacesByWebhookSettings(store, ['Lease'], ownNamespace);
+    const classes = classifyNamespaces(store, ['Lease'], ownNamespace);
     const effective = store.effectiveFor(lock);
     const resolve = vi.spyOn(store, 'resolve');
-    expect(groupNamespacesByWebhookSettings(store, ['Lease'], ownNamespace)).toBe(classes);
+    expect(classifyNamespaces(store, ['Lease'], ownNamespace)).toBe(classes);
     store.put(local('other', 'p', { inspectRenewals: true }));
-    expect(groupNamespacesByWebhookSettings(store, ['Lease'], ownNamespace).special).toMatchObject([
+    expect(classifyNamespaces(store, ['Lease'], ownNamespace).special).toMatchObject([
       { namespaces: ['other'] },
     ]);
     expect(resolve.mock.calls.map(([{ namespace }]) => namespace)).toEqual(['other']);

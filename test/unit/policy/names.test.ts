@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { isValidName, exampleNameForPattern } from '../../../src/policy/names.ts';
-import { labelsSatisfyingSelectors } from '../../../src/features/lint/example-locks.ts';
-import { patternsWithTheirOverlaps } from '../../../src/policy/overlaps.ts';
+import { isValidName, exampleNameFor } from '../../../src/policy/names.ts';
+import { labelsSatisfying } from '../../../src/features/lint/example-locks.ts';
+import { withOverlaps } from '../../../src/policy/overlaps.ts';
 import { isPatternSubsetOf, matchesPattern, patternsOverlap } from '../../../src/policy/pattern.ts';
 import {
   selectorMatches,
@@ -12,7 +12,7 @@ import {
 
 const long = 'a'.repeat(63);
 
-describe('exampleNameForPattern', () => {
+describe('exampleNameFor', () => {
   it.each([
     ['orders', 'orders'],
     ['*', 'x'],
@@ -29,7 +29,7 @@ describe('exampleNameForPattern', () => {
     ['*.-b', null],
     ['a'.repeat(253), 'a'.repeat(253)],
     [`${'a'.repeat(252)}*`, 'a'.repeat(252)],
-  ])('%s: %s', (pattern, name) => expect(exampleNameForPattern(pattern, 'lock')).toBe(name));
+  ])('%s: %s', (pattern, name) => expect(exampleNameFor(pattern, 'lock')).toBe(name));
 
   it.each([
     ['team-*', 'team-x'],
@@ -39,9 +39,7 @@ describe('exampleNameForPattern', () => {
     [`${long}*`, long],
     [`${long}a`, null],
     [`${long.slice(1)}-*`, null],
-  ])('%s, a namespace: %s', (pattern, name) =>
-    expect(exampleNameForPattern(pattern, 'namespace')).toBe(name),
-  );
+  ])('%s, a namespace: %s', (pattern, name) => expect(exampleNameFor(pattern, 'namespace')).toBe(name));
 
   const pattern = fc.stringMatching(/^[ab*]([-.ab*]{0,6}[ab*])?$/);
   const name = fc.stringMatching(/^[ab]([-.ab]{0,6}[ab])?$/).filter((each) => isValidName(each, 'lock'));
@@ -49,16 +47,16 @@ describe('exampleNameForPattern', () => {
   it('finds a name if there is one', () =>
     fc.assert(
       fc.property(pattern, name, (text, some) => {
-        const found = exampleNameForPattern(text, 'lock');
+        const found = exampleNameFor(text, 'lock');
         if (found === null) expect(matchesPattern(text, some)).toBe(false);
         else expect(isValidName(found, 'lock') && matchesPattern(text, found)).toBe(true);
       }),
     ));
 
-  it('patternsWithTheirOverlaps and shareNames: find all common names, and only those', () =>
+  it('withOverlaps and shareNames: find all common names, and only those', () =>
     fc.assert(
       fc.property(pattern, pattern, name, (a, b, some) => {
-        const { patterns } = patternsWithTheirOverlaps([[a], [b]], { overlaps: Infinity, steps: Infinity });
+        const { patterns } = withOverlaps([[a], [b]], { overlaps: Infinity, steps: Infinity });
         const shared = patterns.filter((each) => isPatternSubsetOf(each, a) && isPatternSubsetOf(each, b));
         expect(patternsOverlap(a, b)).toBe(shared.length > 0);
         expect(shared.some((each) => matchesPattern(each, some))).toBe(
@@ -90,7 +88,7 @@ describe('exampleNameForPattern', () => {
   );
 });
 
-describe('labelsSatisfyingSelectors', () => {
+describe('labelsSatisfying', () => {
   const isTeam = { matchLabels: { 'kubernetes.io/metadata.name': 'team' } };
 
   const a = (operator: LabelSelectorRequirement['operator'], ...values: string[]) => ({
@@ -105,7 +103,7 @@ describe('labelsSatisfyingSelectors', () => {
     ['absence', [a('DoesNotExist')]],
     ['the name of the namespace', [isTeam]],
   ])('meets %s', (_, selectors) => {
-    const labels = labelsSatisfyingSelectors([isTeam, ...selectors]);
+    const labels = labelsSatisfying([isTeam, ...selectors]);
     expect(labels).not.toBeNull();
     for (const selector of selectors) expect(selectorMatches(selector, labels ?? {})).toBe(true);
   });
@@ -114,7 +112,5 @@ describe('labelsSatisfyingSelectors', () => {
     ['two values at once', [{ matchLabels: { a: '1' } }, { matchLabels: { a: '2' } }]],
     ['presence and absence', [{ matchLabels: { a: '1' }, ...a('DoesNotExist') }]],
     ['another name of the namespace', [{ matchLabels: { 'kubernetes.io/metadata.name': 'other' } }]],
-  ])('gives up on %s', (_, selectors) =>
-    expect(labelsSatisfyingSelectors([isTeam, ...selectors])).toBeNull(),
-  );
+  ])('gives up on %s', (_, selectors) => expect(labelsSatisfying([isTeam, ...selectors])).toBeNull());
 });

@@ -1,10 +1,10 @@
 /** The namespaces of OpenShift are spared like kube-system: by the store, the webhook configuration, the stand-in and `lint` alike. */
 import { describe, expect, it } from 'vitest';
 import { lint } from '../../../src/features/lint/lint.ts';
-import { describeWhyLockIsExcluded } from '../../../src/policy/built-in.ts';
-import { groupNamespacesByWebhookSettings } from '../../../src/policy/classes.ts';
+import { whyExcluded } from '../../../src/policy/built-in.ts';
+import { classifyNamespaces } from '../../../src/policy/classes.ts';
 import type { Policy } from '../../../src/policy/policy.ts';
-import { standInScopeFromPolicies } from '../../../src/features/stand-in/scope-of-policies.ts';
+import { standInScopeOf } from '../../../src/features/stand-in/scope-of-policies.ts';
 import { standInSettingsFor } from '../../../src/features/stand-in/scope.ts';
 import { cluster, local, ownNamespace, storeWith } from './policies.ts';
 
@@ -15,11 +15,11 @@ function treatmentOf(namespace: string, ...policies: readonly Policy[]): object 
   const store = storeWith(...policies);
   store.putNamespace(namespace, {});
   const lock = { kind: 'Lease', namespace, name: 'leader' } as const;
-  const { unguarded, special } = groupNamespacesByWebhookSettings(store, ['Lease'], ownNamespace);
+  const { unguarded, special } = classifyNamespaces(store, ['Lease'], ownNamespace);
   return {
     isJudged: store.effectiveFor(lock) !== null,
     isSent: !unguarded.includes(namespace),
-    hasStandIn: standInSettingsFor(standInScopeFromPolicies(store, ownNamespace), lock) !== null,
+    hasStandIn: standInSettingsFor(standInScopeOf(store, ownNamespace), lock) !== null,
     failsClosed: special.some(({ namespaces }) => namespaces.includes(namespace)),
   };
 }
@@ -42,8 +42,8 @@ describe('a namespace of OpenShift', () => {
 
   it('is spared by a stand-in that has never seen it', () => {
     const lock = { kind: 'Lease', namespace: scheduler, name: 'leader' } as const;
-    expect(standInSettingsFor(standInScopeFromPolicies(storeWith(), ownNamespace), lock)).toBeNull();
-    expect(describeWhyLockIsExcluded(lock, ownNamespace)).toContain('ClusterLockPolicy');
+    expect(standInSettingsFor(standInScopeOf(storeWith(), ownNamespace), lock)).toBeNull();
+    expect(whyExcluded(lock, ownNamespace)).toContain('ClusterLockPolicy');
   });
 
   it.each(['openshift', 'openshifty', 'my-openshift-app'])('is not %s', (namespace) =>

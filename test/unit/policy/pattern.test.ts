@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { parseDurationToMs } from '../../../src/policy/duration.ts';
+import { parseDurationMs } from '../../../src/policy/duration.ts';
 import { matchesPattern, patternSpecificity } from '../../../src/policy/pattern.ts';
 import { selectorMatches } from '../../../src/policy/selector.ts';
 
@@ -43,7 +43,7 @@ describe('matchesPattern', () => {
   });
 });
 
-describe('parseDurationToMs', () =>
+describe('parseDurationMs', () =>
   it.each([
     ['500ms', 500],
     ['1.5s', 1_500],
@@ -58,7 +58,7 @@ describe('parseDurationToMs', () =>
     ['-1s', null],
     ['1 s', null],
     ['', null],
-  ])('%s is %s', (text, expected) => expect(parseDurationToMs(text)).toBe(expected)));
+  ])('%s is %s', (text, expected) => expect(parseDurationMs(text)).toBe(expected)));
 
 describe('selectorMatches', () => {
   const labels = { team: 'a', tier: 'gold' };

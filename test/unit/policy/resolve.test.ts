@@ -2,10 +2,10 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LockRef } from '../../../src/core/lock.ts';
 import {
-  compatibleEnforcementProfile,
+  compatibleProfile,
   enforcementActions,
   enforcementSeverity,
-  strictEnforcementProfile,
+  strictProfile,
   type Enforcement,
 } from '../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
@@ -89,10 +89,10 @@ describe('the built-in defaults', () => {
     const relaxed = { PrematureTakeover: 'Warn', ForeignRelease: 'Warn', PrematureRecreation: 'Warn' };
     const named = cluster('p', { match: { names: [istio.name] }, enforcement: 'Deny' });
     expect(effectiveFor(istio, everywhere)?.settings.enforcement).toEqual({
-      ...compatibleEnforcementProfile,
+      ...compatibleProfile,
       ...relaxed,
     });
-    expect(effectiveFor(istio, named)?.settings.enforcement).toEqual(compatibleEnforcementProfile);
+    expect(effectiveFor(istio, named)?.settings.enforcement).toEqual(compatibleProfile);
   });
 });
 
@@ -142,7 +142,7 @@ describe('the more specific policy', () => {
       candidates: { usernames: ['system:serviceaccount:team:orders'], holder: 'PodName' },
       conditions: [{ name: 'clusterlockpolicy/wide: a' }, { name: 'lockpolicy/team/p: b' }],
       note: 'ask the platform team',
-      enforcement: strictEnforcementProfile,
+      enforcement: strictProfile,
     });
     expect([renewals, failurePolicy]).toEqual(['inspect', 'Fail']);
     expect(sources.get('tolerance')).toBe('lockpolicy/team/p');
@@ -159,7 +159,7 @@ it('a ServiceAccount without a namespace is in the policy’s namespace', () => 
 
 describe('enforcement', () => {
   it('is a ceiling, and raises no warning', () => {
-    expect(settingsOf(team({ enforcement: 'Deny' })).enforcement).toEqual(compatibleEnforcementProfile);
+    expect(settingsOf(team({ enforcement: 'Deny' })).enforcement).toEqual(compatibleProfile);
     const { enforcement } = settingsOf(team({ enforcement: 'Audit' }));
     expect(new Set(Object.values(enforcement))).toEqual(new Set(['Audit']));
   });
@@ -220,7 +220,7 @@ describe('a floor', () => {
 
   it('lowers nothing', () => {
     const settings = settingsOf(floor, team({ profile: 'Strict', tolerance: '0s' }));
-    expect(settings).toMatchObject({ enforcement: strictEnforcementProfile, toleranceMs: 0 });
+    expect(settings).toMatchObject({ enforcement: strictProfile, toleranceMs: 0 });
   });
 
   it('does not raise the values of a ClusterLockPolicy', () => {

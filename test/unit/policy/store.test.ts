@@ -1,13 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { standInScopeFromPolicies } from '../../../src/features/stand-in/scope-of-policies.ts';
+import { standInScopeOf } from '../../../src/features/stand-in/scope-of-policies.ts';
 import type { LockRef } from '../../../src/core/lock.ts';
 import { enforcementActions } from '../../../src/core/reasons.ts';
-import {
-  groupNamespacesByWebhookSettings,
-  isNamespaceNamedByLeasePolicy,
-  nonElectionLeasesWithoutPolicy,
-} from '../../../src/policy/classes.ts';
+import { classifyNamespaces, isNamedForLeases, ignoredLeases } from '../../../src/policy/classes.ts';
 import type { Policy } from '../../../src/policy/policy.ts';
 import type { PolicyStore } from '../../../src/policy/store.ts';
 import { cluster, local, lock, ownNamespace, storeWith, team } from './policies.ts';
@@ -32,7 +28,7 @@ describe('PolicyStore', () => {
     );
     const answersOf = (store: PolicyStore) => [
       namespaces.map((namespace) => store.effectiveFor({ ...lock, namespace })),
-      standInScopeFromPolicies(store, ownNamespace),
+      standInScopeOf(store, ownNamespace),
     ];
     fc.assert(
       fc.property(fc.array(change, { maxLength: 12 }), (changes) => {
@@ -128,10 +124,10 @@ it.each<[object, boolean]>([
   [{ namespaces: ['kube-*'] }, false],
   [{}, false],
 ])('%j names the Leases of nodes: %s', (match, expected) =>
-  expect(isNamespaceNamedByLeasePolicy(storeWith(cluster('c', { match })), 'kube-node-lease')).toBe(expected),
+  expect(isNamedForLeases(storeWith(cluster('c', { match })), 'kube-node-lease')).toBe(expected),
 );
 
-describe('groupNamespacesByWebhookSettings', () => {
+describe('classifyNamespaces', () => {
   const unguarded = ['kube-node-lease', 'kube-public', 'kube-system', ownNamespace, 'longhorn-system'];
   const on = { failurePolicy: 'Fail', inspectRenewals: true } as const;
   const off = { failurePolicy: 'Ignore', inspectRenewals: false } as const;
@@ -140,7 +136,7 @@ describe('groupNamespacesByWebhookSettings', () => {
   function classesOf(...policies: Policy[]) {
     const store = storeWith(...policies);
     for (const name of ['shop', 'team', ...unguarded]) store.putNamespace(name, {});
-    return groupNamespacesByWebhookSettings(store, ['Lease'], ownNamespace);
+    return classifyNamespaces(store, ['Lease'], ownNamespace);
   }
 
   it('groups namespaces by their options', () => {
@@ -157,10 +153,8 @@ describe('groupNamespacesByWebhookSettings', () => {
 
   it('considers the kinds that a policy covers', () => {
     const store = storeWith(team({ ...on, match: { kinds: ['ConfigMap'] } }));
-    expect(groupNamespacesByWebhookSettings(store, ['Lease'], ownNamespace).special).toEqual([]);
-    expect(
-      groupNamespacesByWebhookSettings(store, ['ConfigMap', 'Endpoints'], ownNamespace).special,
-    ).toHaveLength(1);
+    expect(classifyNamespaces(store, ['Lease'], ownNamespace).special).toEqual([]);
+    expect(classifyNamespaces(store, ['ConfigMap', 'Endpoints'], ownNamespace).special).toHaveLength(1);
   });
 
   it.each([
@@ -180,11 +174,11 @@ describe('groupNamespacesByWebhookSettings', () => {
   });
 
   it('sends a known non-lock only if a policy names it', () => {
-    expect(nonElectionLeasesWithoutPolicy(storeWith(cluster('all', {})))).toHaveLength(2);
+    expect(ignoredLeases(storeWith(cluster('all', {})))).toHaveLength(2);
     const named = storeWith(local('kyverno', 'p', { match: { names: ['kyverno-health'] } }));
-    expect(nonElectionLeasesWithoutPolicy(named)).toEqual([{ name: 'kyvernopre-lock' }]);
+    expect(ignoredLeases(named)).toEqual([{ name: 'kyvernopre-lock' }]);
     const elsewhere = storeWith(local('policy', 'p', { match: { names: ['kyverno-health'] } }));
-    expect(nonElectionLeasesWithoutPolicy(elsewhere)[0]).toEqual({
+    expect(ignoredLeases(elsewhere)[0]).toEqual({
       namespace: 'kyverno',
       name: 'kyverno-health',
     });

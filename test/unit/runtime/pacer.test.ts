@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { WorkTimeSlicer, urgentWorkTimeSlices } from '../../../src/runtime/pacer.ts';
+import { TimeSlicer, urgentPace } from '../../../src/runtime/pacer.ts';
 import { ManualTime } from '../kube-client/support/manual-time.ts';
 
 /** Visits items that take a millisecond each. Returns each pause, and the number of items before it. */
@@ -11,7 +11,7 @@ async function pass(items: number) {
     pauses.push({ after: visited, ms });
     return Promise.resolve().then(() => clock.advance(ms));
   };
-  const pacer = new WorkTimeSlicer({ clock, sleep }, new AbortController().signal);
+  const pacer = new TimeSlicer({ clock, sleep }, new AbortController().signal);
   await pacer.forEach(Array.from({ length: items }), () => {
     visited += 1;
     clock.advance(1);
@@ -40,7 +40,7 @@ it('urgent work that comes in batches pauses after each slice of computing, and 
   const clock = new ManualTime();
   const pauses: number[] = [];
   const sleep = (ms: number): Promise<void> => Promise.resolve(void pauses.push(ms));
-  const pacer = new WorkTimeSlicer({ clock, sleep }, new AbortController().signal, urgentWorkTimeSlices);
+  const pacer = new TimeSlicer({ clock, sleep }, new AbortController().signal, urgentPace);
   for (let batch = 0; batch < 1_100; batch += 1) {
     clock.advance(100);
     await pacer.forEachOfBatch([1, 1], (ms) => clock.advance(ms));

@@ -2,12 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { timerSleep, untilAborted } from '../../../src/runtime/ports.ts';
 import type { RawServeFlags } from '../../../src/webhook/replica/config.ts';
-import { ComponentLifecycleManager, type ReplicaComponent } from '../../../src/webhook/replica/components.ts';
-import {
-  shutdownDeadline,
-  takeReplicaOutOfService,
-  type ShutdownOptions,
-} from '../../../src/webhook/shutdown.ts';
+import { ReplicaComponents, type ReplicaComponent } from '../../../src/webhook/replica/components.ts';
+import { shutdownDeadline, leaveService, type ShutdownOptions } from '../../../src/webhook/shutdown.ts';
 import { configure, logger, standalone, renewFixture } from './fixture.ts';
 import { removeStandIn } from '../../../src/features/stand-in/plug-in.ts';
 
@@ -34,11 +30,11 @@ function run(
     webhook: { drain: step('drain') },
     ...overrides,
   };
-  const components = new ComponentLifecycleManager();
+  const components = new ReplicaComponents();
   components.add('reporting', { stop: step('reporter') });
   components.add('checks', overrides.canary ?? { stop: step('canary') });
   components.add('background', { stop: step('rest') });
-  components.add('service', { stop: (signal) => takeReplicaOutOfService(parts, signal) });
+  components.add('service', { stop: (signal) => leaveService(parts, signal) });
   return {
     hurry,
     calls,
@@ -136,7 +132,7 @@ test('a component whose stop fails skips no other, and its error is logged and t
   const [first, second] = [new Error('first'), new Error('second')];
   const calls: string[] = [];
   const slow = Promise.withResolvers<undefined>();
-  const components = new ComponentLifecycleManager();
+  const components = new ReplicaComponents();
   const throwAtOnce = (): never => {
     throw first;
   };

@@ -6,7 +6,7 @@
  */
 import { formatRfc3339Seconds } from '../../../text/print/words.ts';
 import { printable } from '../../../text/print/text.ts';
-import { describeReportTimeCoverage, type ReportTimeCoverage } from '../../../features/summary/coverage.ts';
+import { describeCoverage, type TimeCoverage } from '../../../features/summary/coverage.ts';
 import { lockDisplayName, type LoggedViolation } from '../../../inspect/logs/entry.ts';
 import {
   describeOutcome,
@@ -16,13 +16,13 @@ import {
 } from '../../../inspect/logs/rejections.ts';
 import type { TimelineSpan, LockTimeline } from '../../../inspect/logs/timeline.ts';
 import {
-  holderLabelOfTimelineSpan,
-  timelineLanesByHolder,
+  spanLabelOf,
+  lanesOf,
   positionOnTimeAxis,
   timelineSummaryOf,
   timeAxisTicks,
-  formatTimelineSpanTimes,
-  rejectionsInDrawnPeriod,
+  formatSpanTimes,
+  drawnRejections,
 } from './layout.ts';
 
 const width = 1160;
@@ -40,7 +40,7 @@ const barMin = 2;
 /** LIMIT: only the latest table rows and markers are shown, so that the page opens instantly. */
 const listMax = 2_000;
 
-export function renderTimelineHtmlPage(timeline: LockTimeline, coverage: ReportTimeCoverage): string {
+export function renderTimelinePage(timeline: LockTimeline, coverage: TimeCoverage): string {
   const title = lockDisplayName(timeline.lock);
   return `<!doctype html>
 <html lang="en">
@@ -55,12 +55,12 @@ export function renderTimelineHtmlPage(timeline: LockTimeline, coverage: ReportT
 <main>
 <h1>${escapeHtml(title)}</h1>
 <p>${escapeHtml(timelineSummaryOf(timeline))}. ${formatRfc3339Seconds(timeline.fromMs)} to ${formatRfc3339Seconds(timeline.toMs)}, UTC.</p>
-${renderTimelineSvgFigure(timeline)}
+${renderTimelineFigure(timeline)}
 <h2>Holders</h2>
-${renderHolderHistoryTable(timeline)}
+${renderHolderTable(timeline)}
 <h2>Rejections</h2>
 ${timeline.rejections.length === 0 ? '<p>None.</p>' : rejectionTable(timeline)}
-<p class="seen">${describeReportTimeCoverage(coverage).map(escapeHtml).join('<br>')}</p>
+<p class="seen">${describeCoverage(coverage).map(escapeHtml).join('<br>')}</p>
 </main>
 </body>
 </html>
@@ -106,15 +106,12 @@ export function renderTimelineLegend(kinds = Object.keys(legend) as (keyof typeo
 type Scale = (ms: number) => number;
 
 /** With `linkTo`, the marker of each rejection is a link. */
-export function renderTimelineSvgFigure(
-  timeline: LockTimeline,
-  linkTo?: (reviewUid: string) => string,
-): string {
+export function renderTimelineFigure(timeline: LockTimeline, linkTo?: (reviewUid: string) => string): string {
   const x: Scale = (ms) => round(left + positionOnTimeAxis(timeline, ms) * (width - right - left));
-  const lanes = timelineLanesByHolder(timeline);
+  const lanes = lanesOf(timeline);
   const axisY = top + lanes.length * laneHeight + markHeight;
   const markY = axisY - markHeight / 2;
-  const marks = rejectionsInDrawnPeriod(timeline)
+  const marks = drawnRejections(timeline)
     .slice(-listMax)
     .map((rejection) => {
       const shape = mark(rejection, x, markY);
@@ -134,10 +131,10 @@ export function renderTimelineSvgFigure(
   ].join('\n');
 }
 
-export function renderOneRowTimelineSvg(timeline: LockTimeline): string {
+export function renderTimelineStrip(timeline: LockTimeline): string {
   const x: Scale = (ms) => round(positionOnTimeAxis(timeline, ms) * width);
-  const shapes = timeline.spans.map((span) => bar(span, timeline, holderLabelOfTimelineSpan(span), x, 0));
-  for (const rejection of rejectionsInDrawnPeriod(timeline).slice(-listMax)) {
+  const shapes = timeline.spans.map((span) => bar(span, timeline, spanLabelOf(span), x, 0));
+  for (const rejection of drawnRejections(timeline).slice(-listMax)) {
     const position = `x1="${x(rejection.atMs)}" x2="${x(rejection.atMs)}" y1="0" y2="${laneHeight}"`;
     shapes.push(`<line class="${rejection.record.enforcement}" ${position}>${tooltip(rejection)}</line>`);
   }
@@ -160,9 +157,9 @@ function tick(label: string, x: number, y: number): string {
 }
 
 function bar(span: TimelineSpan, timeline: LockTimeline, lane: string, x: Scale, y: number): string {
-  const { from, to, length } = formatTimelineSpanTimes(span, timeline);
+  const { from, to, length } = formatSpanTimes(span, timeline);
   const prefix = span.kind === 'held' && span.holder !== lane ? `${lane}: ` : '';
-  const title = `${prefix}${holderLabelOfTimelineSpan(span)}\n${from} to ${to} (${length})`;
+  const title = `${prefix}${spanLabelOf(span)}\n${from} to ${to} (${length})`;
   const open = span.isFromKnown && span.isToKnown ? '' : ' open';
   const position = `x="${x(span.fromMs)}" y="${y + (laneHeight - barHeight) / 2}"`;
   const size = `width="${Math.max(barMin, round(x(span.toMs) - x(span.fromMs)))}" height="${barHeight}" rx="2"`;
@@ -185,12 +182,12 @@ function tooltip({ record, atMs }: LoggedViolation): string {
   return `<title>${escapeHtml(`${what}\n${who}\n${record.reviewUid}`)}</title>`;
 }
 
-export function renderHolderHistoryTable(timeline: LockTimeline): string {
+export function renderHolderTable(timeline: LockTimeline): string {
   const holders = table(timeline.spans, {
-    From: (span) => cell(formatTimelineSpanTimes(span, timeline).from, 'time'),
-    To: (span) => cell(formatTimelineSpanTimes(span, timeline).to, 'time'),
-    For: (span) => cell(formatTimelineSpanTimes(span, timeline).length, 'time'),
-    Holder: (span) => cell(holderLabelOfTimelineSpan(span)),
+    From: (span) => cell(formatSpanTimes(span, timeline).from, 'time'),
+    To: (span) => cell(formatSpanTimes(span, timeline).to, 'time'),
+    For: (span) => cell(formatSpanTimes(span, timeline).length, 'time'),
+    Holder: (span) => cell(spanLabelOf(span)),
     'Written by': (span) => cell(span.pod ?? shortUsername(span.requester ?? '')),
   });
   if (timeline.incidents.length === 0) return holders;

@@ -3,7 +3,7 @@ import { formatTimeSpan as duration } from '../../../core/span.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../../text/print/words.ts';
 import type { LoggedViolation } from '../../../inspect/logs/entry.ts';
 import { countWrites, isReplayed } from '../../../inspect/logs/rejections.ts';
-import { totalLengthOfPeriodsMs, type TimePeriod } from '../../../features/summary/coverage.ts';
+import { totalLengthMs, type TimePeriod } from '../../../features/summary/coverage.ts';
 import type { TimelineSpan, LockTimeline } from '../../../inspect/logs/timeline.ts';
 
 interface Lane {
@@ -19,15 +19,15 @@ const lanesMax = 12;
  * A lane for each of the longest holders, in order of first appearance. Three more show all other holders, the times without a holder, and
  * those with an unknown one.
  */
-export function timelineLanesByHolder(timeline: LockTimeline): readonly Lane[] {
+export function lanesOf(timeline: LockTimeline): readonly Lane[] {
   const { held = [], free = [], unknown = [] } = Object.groupBy(timeline.spans, ({ kind }) => kind);
-  const holders = [...Map.groupBy(held, holderLabelOfTimelineSpan)].map(([label, spans]): Lane => ({
+  const holders = [...Map.groupBy(held, spanLabelOf)].map(([label, spans]): Lane => ({
     label,
     kind: 'held',
     spans,
   }));
   const longest = holders
-    .toSorted((a, b) => totalLengthOfPeriodsMs(b.spans) - totalLengthOfPeriodsMs(a.spans))
+    .toSorted((a, b) => totalLengthMs(b.spans) - totalLengthMs(a.spans))
     .slice(0, lanesMax);
   const others = holders.filter((lane) => !longest.includes(lane));
   const lanes: Lane[] = [
@@ -44,11 +44,7 @@ export function positionOnTimeAxis({ fromMs, toMs }: TimePeriod, atMs: number): 
   return Math.max(0, Math.min(1, (atMs - fromMs) / (toMs - fromMs)));
 }
 
-export function rejectionsInDrawnPeriod({
-  rejections,
-  fromMs,
-  toMs,
-}: LockTimeline): readonly LoggedViolation[] {
+export function drawnRejections({ rejections, fromMs, toMs }: LockTimeline): readonly LoggedViolation[] {
   return rejections.filter(({ atMs, lastMs }) => lastMs >= fromMs && atMs <= toMs);
 }
 
@@ -74,7 +70,7 @@ export function* timeAxisTicks(
 }
 
 /** `-` means unknown, because the span reaches the timeline's edge. */
-export function formatTimelineSpanTimes(
+export function formatSpanTimes(
   span: TimelineSpan,
   timeline: LockTimeline,
 ): Record<'from' | 'to' | 'length', string> {
@@ -89,26 +85,22 @@ export function formatTimelineSpanTimes(
   };
 }
 
-export function holderLabelOfTimelineSpan({ kind, holder, cause }: TimelineSpan): string {
+export function spanLabelOf({ kind, holder, cause }: TimelineSpan): string {
   if (cause !== undefined) return `(nobody: not renewed, ${cause})`;
   return kind === 'unknown' ? '(not known)' : (holder ?? '(nobody)');
 }
 
 export function timelineSummaryOf({ spans, rejections, fromMs, toMs }: LockTimeline): string {
   const { held = [], free = [], unknown = [] } = Object.groupBy(spans, ({ kind }) => kind);
-  const freeMs = totalLengthOfPeriodsMs(
-    free.filter(({ isFromKnown, isToKnown }) => isFromKnown && isToKnown),
-  );
+  const freeMs = totalLengthMs(free.filter(({ isFromKnown, isToKnown }) => isFromKnown && isToKnown));
   const rejected = countWrites(
     rejections.filter(({ record }) => record.enforcement === 'Deny' && !record.dryRun),
   );
   return [
     duration(toMs - fromMs),
-    countWithNoun(new Set(held.map(holderLabelOfTimelineSpan)).size, 'holder'),
+    countWithNoun(new Set(held.map(spanLabelOf)).size, 'holder'),
     `${rejected} ${rejections.some(({ record }) => isReplayed(record)) ? 'would have been rejected' : 'rejected'}`,
     ...(freeMs > 0 ? [`free for ${duration(freeMs)}`] : []),
-    ...(totalLengthOfPeriodsMs(unknown) > 0
-      ? [`not known for ${duration(totalLengthOfPeriodsMs(unknown))}`]
-      : []),
+    ...(totalLengthMs(unknown) > 0 ? [`not known for ${duration(totalLengthMs(unknown))}`] : []),
   ].join(', ');
 }

@@ -1,7 +1,7 @@
 /** Draws a lock's timeline as text for a terminal. */
 import { enforcementActions } from '../../../core/reasons.ts';
-import { lockNameInLogRecord } from '../../../features/diagnosis/checked-writes.ts';
-import { shortenHolderIdentity } from '../../../text/print/cells.ts';
+import { loggedLockName } from '../../../features/diagnosis/checked-writes.ts';
+import { shortenHolder } from '../../../text/print/cells.ts';
 import { Table, truncateMiddle } from '../../../text/print/table.ts';
 import {
   createTextStyler,
@@ -11,21 +11,21 @@ import {
 } from '../../../text/print/terminal.ts';
 import { printable } from '../../../text/print/text.ts';
 import { formatRfc3339Seconds } from '../../../text/print/words.ts';
-import { describeReportTimeCoverage, type ReportTimeCoverage } from '../../../features/summary/coverage.ts';
-import { formatLockLossesByCause } from '../../output/incident-text.ts';
-import type { ReviewCommandIo } from '../../cli/review-io.ts';
+import { describeCoverage, type TimeCoverage } from '../../../features/summary/coverage.ts';
+import { formatIncidents } from '../../output/incident-text.ts';
+import type { ReviewIo } from '../../cli/review-io.ts';
 import { lockDisplayName } from '../../../inspect/logs/entry.ts';
 import { outcomeLabels, outcomeColors, shortUsername } from '../../../inspect/logs/rejections.ts';
 import type { TimelineSpan, LockTimeline } from '../../../inspect/logs/timeline.ts';
 import { rejectionTable } from '../../output/rejection-table.ts';
 import {
-  holderLabelOfTimelineSpan,
-  timelineLanesByHolder,
+  spanLabelOf,
+  lanesOf,
   positionOnTimeAxis,
   timelineSummaryOf,
   timeAxisTicks,
-  formatTimelineSpanTimes,
-  rejectionsInDrawnPeriod,
+  formatSpanTimes,
+  drawnRejections,
 } from './layout.ts';
 
 const unicode = {
@@ -47,10 +47,10 @@ const [labelMin, labelMax] = [10, 28];
 /** LIMIT: this many rows of a table fill a screen or two. `-o json` has all. */
 const listMax = 40;
 
-export function renderTimelineForTerminal(
+export function renderTimelineText(
   timeline: LockTimeline,
-  coverage: ReportTimeCoverage,
-  { stdout, env }: ReviewCommandIo,
+  coverage: TimeCoverage,
+  { stdout, env }: ReviewIo,
 ): string {
   const width = Math.max(widthMin, Math.min(widthMax, stdout.columns ?? 100));
   const paint = createTextStyler(supportsColour(stdout, env));
@@ -60,9 +60,9 @@ export function renderTimelineForTerminal(
     paint('bold', `${lockDisplayName(timeline.lock)}: ${timelineSummaryOf(timeline)}`),
     `\nDrawn: ${formatRfc3339Seconds(timeline.fromMs)} to ${formatRfc3339Seconds(timeline.toMs)} (UTC)`,
     ...chart(timeline, { width, isUtf8, isPiped: terminalWidthOrInfinity(stdout) === Infinity }, paint),
-    `\n${[tables(timeline, terminalWidthOrInfinity(stdout)), ...formatLockLossesByCause(timeline.incidents, supportsColour(stdout, env))].join('\n\n')}\n`,
-    ...describeReportTimeCoverage(coverage),
-    `This is drawn from logs alone. For what the cluster has kept besides: lockwarden diagnose ${printable(lockNameInLogRecord(timeline.lock))}\n`,
+    `\n${[tables(timeline, terminalWidthOrInfinity(stdout)), ...formatIncidents(timeline.incidents, supportsColour(stdout, env))].join('\n\n')}\n`,
+    ...describeCoverage(coverage),
+    `This is drawn from logs alone. For what the cluster has kept besides: lockwarden diagnose ${printable(loggedLockName(timeline.lock))}\n`,
   ].join('\n');
   return isUtf8 ? text : text.replaceAll('…', '...').replaceAll('’', "'");
 }
@@ -81,9 +81,9 @@ function* chart(
   paint: TextStyler,
 ): Iterable<string> {
   const glyphs = isUtf8 ? unicode : ascii;
-  const lanes = timelineLanesByHolder(timeline).map((lane) => ({
+  const lanes = lanesOf(timeline).map((lane) => ({
     ...lane,
-    label: truncateMiddle(printable(shortenHolderIdentity(lane.label)), isPiped ? Infinity : labelMax),
+    label: truncateMiddle(printable(shortenHolder(lane.label)), isPiped ? Infinity : labelMax),
   }));
   const labelWidth = Math.max(labelMin, ...lanes.map(({ label }) => label.length)) + 2;
   const cells = width - Math.min(labelWidth, labelMax + 2) - 1;
@@ -101,7 +101,7 @@ function* chart(
 
   for (const enforcement of enforcementActions) {
     const row = Array<string>(cells).fill(' ');
-    for (const { record, atMs, lastMs } of rejectionsInDrawnPeriod(timeline))
+    for (const { record, atMs, lastMs } of drawnRejections(timeline))
       if (record.enforcement === enforcement) row[cellAt(atMs)] = row[cellAt(lastMs)] = glyphs[enforcement];
     const marks = row.join('').trimEnd();
     if (marks !== '') yield line(outcomeLabels[enforcement], paint(outcomeColors[enforcement], marks));
@@ -120,17 +120,13 @@ function* chart(
 
 function tables(timeline: LockTimeline, width: number): string {
   const { spans, rejections } = timeline;
-  const nameOf = width === Infinity ? String : shortenHolderIdentity;
+  const nameOf = width === Infinity ? String : shortenHolder;
   const holders = new Table<TimelineSpan>(
     [
-      ['FROM', (span) => formatTimelineSpanTimes(span, timeline).from],
-      ['TO', (span) => formatTimelineSpanTimes(span, timeline).to],
-      ['FOR', (span) => formatTimelineSpanTimes(span, timeline).length],
-      [
-        'HOLDER',
-        (span) =>
-          span.cause === undefined ? nameOf(holderLabelOfTimelineSpan(span)) : `(lost: ${span.cause})`,
-      ],
+      ['FROM', (span) => formatSpanTimes(span, timeline).from],
+      ['TO', (span) => formatSpanTimes(span, timeline).to],
+      ['FOR', (span) => formatSpanTimes(span, timeline).length],
+      ['HOLDER', (span) => (span.cause === undefined ? nameOf(spanLabelOf(span)) : `(lost: ${span.cause})`)],
       ['WRITTEN BY', (span) => span.pod ?? shortUsername(span.requester ?? '-')],
     ],
     { fit: { width, shorten: ['HOLDER', 'WRITTEN BY'] } },

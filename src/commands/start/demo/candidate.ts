@@ -7,15 +7,15 @@ import { parseArgs } from 'node:util';
 import { createKubeClient, type KubeClient } from '../../../kube-client/client.ts';
 import { loadKubeconfig } from '../../../kube-client/login/kubeconfig.ts';
 import type { ConfigMap } from '../../../kube-client/objects.ts';
-import type { ObjectApiLocation } from '../../../kube-client/paths.ts';
+import type { ObjectLocation } from '../../../kube-client/paths.ts';
 import { getOrThrow, patch } from '../../../kube-client/requests.ts';
 import { configMaps } from '../../../kube-client/resources.ts';
 import { Elector, leaseLock, type ElectorOptions } from '../../../election/elector.ts';
 import { messageOf } from '../../../runtime/errors.ts';
 import { textAt } from '../../../core/locks/json.ts';
-import type { CandidateOutputEvent } from './elector.ts';
+import type { CandidateEvent } from './elector.ts';
 
-type Report = (event: CandidateOutputEvent['event'], details?: Partial<CandidateOutputEvent>) => void;
+type Report = (event: CandidateEvent['event'], details?: Partial<CandidateEvent>) => void;
 
 /** LIMIT: looks busy, and is cheap for a small machine. */
 const numberPeriodMs = 250;
@@ -66,7 +66,7 @@ export async function runCandidate(args: readonly string[]): Promise<number> {
 interface Work {
   readonly client: KubeClient;
   /** The ConfigMap with the counter. */
-  readonly numbers: ObjectApiLocation<ConfigMap>;
+  readonly numbers: ObjectLocation<ConfigMap>;
   readonly identity: string;
   readonly signal: AbortSignal;
   readonly report: Report;

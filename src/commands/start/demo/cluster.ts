@@ -12,8 +12,8 @@ import { configMaps, namespaces, pods } from '../../../kube-client/resources.ts'
 import { loadKubeconfig } from '../../../kube-client/login/kubeconfig.ts';
 import type { JsonObject } from '../../../core/locks/json.ts';
 import { pollUntil } from '../../../runtime/until.ts';
-import { fencePolicyAndBindings } from '../../../features/fences/objects.ts';
-import { apiVersion, lockPolicyKindDefinition, policyResources } from '../../../policy/api.ts';
+import { fenceObjects } from '../../../features/fences/objects.ts';
+import { apiVersion, lockPolicyDefinition, policyResources } from '../../../policy/api.ts';
 import type { ControlPlane } from '../sandbox/control-plane.ts';
 import { credentialValiditySeconds } from '../sandbox/credentials.ts';
 import { formatKubeconfig } from '../sandbox/kubeconfig.ts';
@@ -24,7 +24,7 @@ export const namespace = 'demo';
 export const lockName = 'orders';
 /** The pod and ServiceAccount that try to steal the lock. */
 export const rogueClientName = 'rogue';
-export const leaderCounterConfigMapName = 'numbers';
+export const counterName = 'numbers';
 
 /** LIMIT: a new policy takes effect in a second or two, or later on a busy machine. */
 const policyTimeoutMs = 60_000;
@@ -42,7 +42,7 @@ export async function createDemoObjects(admin: KubeClient): Promise<void> {
     { apiGroups: [''], resources: ['configmaps'], verbs: ['get', 'patch'] },
   ]);
 
-  const counter = { metadata: { name: leaderCounterConfigMapName }, data: { last: '0' } };
+  const counter = { metadata: { name: counterName }, data: { last: '0' } };
   await create(admin, { ...configMaps, namespace }, counter);
   const writes = [{ resources: ['configmaps'], namespaces: [namespace] }];
   const fence = {
@@ -52,14 +52,11 @@ export async function createDemoObjects(admin: KubeClient): Promise<void> {
     candidates: { serviceAccount: lockName },
     writes,
   };
-  for (const object of fencePolicyAndBindings(fence)) await createObjectFromManifest(admin, object);
+  for (const object of fenceObjects(fence)) await createFromManifest(admin, object);
 }
 
 /** Guesses the resource from the kind, which works for all kinds in the demo. */
-export async function createObjectFromManifest(
-  admin: KubeClient,
-  object: KubeObject & JsonObject,
-): Promise<void> {
+export async function createFromManifest(admin: KubeClient, object: KubeObject & JsonObject): Promise<void> {
   const { kind = '', metadata } = object;
   const plural = `${kind.toLowerCase().replace(/y$/, 'ie')}s`;
   await create<KubeObject>(
@@ -138,7 +135,7 @@ async function reportStatus(
 
 /** Resolves once lockwarden has written the policy's Ready condition. */
 export async function applyFailoverPolicy(admin: KubeClient, signal: AbortSignal): Promise<void> {
-  const { kind } = lockPolicyKindDefinition;
+  const { kind } = lockPolicyDefinition;
   const policies = { ...policyResources[kind], namespace };
   const metadata = { name: 'fast-failover' };
   const body = { apiVersion, kind, metadata, spec: { deadHolder: { action: 'Release' } } };

@@ -3,11 +3,7 @@ import { closeSync, openSync } from 'node:fs';
 import { textAt } from '../../../core/locks/json.ts';
 import { printable } from '../../../text/print/text.ts';
 import { logLevels, type LogLevel } from '../../../webhook/log/log-level.ts';
-import {
-  createLoggerWithFlushAndClose,
-  type Log,
-  type LoggerWithFlushAndClose,
-} from '../../../webhook/log/logger.ts';
+import { createBufferedLogger, type Log, type BufferedLogger } from '../../../webhook/log/logger.ts';
 import { writeRejectedLogMessage } from '../../../webhook/log/record.ts';
 
 /** Writes JSON lines to `file`, and prints each warning and error as one sentence. */
@@ -17,7 +13,7 @@ export class DemoLog {
     logLevels.map((level) => [level, (fields: object, msg: string) => this.#write(level, fields, msg)]),
   ) as Log;
   readonly #fd: number;
-  readonly #logging: LoggerWithFlushAndClose;
+  readonly #logging: BufferedLogger;
   readonly #print: (line: string) => void;
   #showsRejections = false;
   #hasLackedPermission = false;
@@ -25,7 +21,7 @@ export class DemoLog {
   constructor(file: string, print: (line: string) => void) {
     this.file = file;
     this.#fd = openSync(file, 'a', 0o600);
-    this.#logging = createLoggerWithFlushAndClose({ level: 'info', fd: this.#fd, pretty: false });
+    this.#logging = createBufferedLogger({ level: 'info', fd: this.#fd, pretty: false });
     this.#print = print;
   }
 

@@ -2,7 +2,7 @@ import { createInterface } from 'node:readline';
 import { Subprocess } from '../sandbox/subprocess.ts';
 
 /** One JSON line that a candidate prints. `at` is in RFC 3339, by its own clock. */
-export interface CandidateOutputEvent {
+export interface CandidateEvent {
   readonly event: 'started' | 'started-leading' | 'stopped-leading' | 'new-leader' | 'number' | 'error';
   readonly at: string;
   readonly identity: string;
@@ -14,7 +14,7 @@ export interface CandidateOutputEvent {
 }
 
 /** A Lease stores the durations as whole seconds. */
-export interface CandidateProcessOptions {
+export interface CandidateOptions {
   readonly binary: string;
   /** Arguments before the election flags, such as a script and a subcommand. */
   readonly command?: readonly string[];
@@ -41,21 +41,21 @@ const eventTimeoutMs = 60_000;
 export class CandidateProcess extends Subprocess {
   readonly identity: string;
   /** Oldest first. */
-  readonly events: CandidateOutputEvent[] = [];
+  readonly events: CandidateEvent[] = [];
   readonly #lines = createInterface({ input: this.child.stdout });
 
-  constructor(options: CandidateProcessOptions) {
+  constructor(options: CandidateOptions) {
     super(options.binary, [...(options.command ?? []), ...flagsOf(options)]);
     this.identity = options.identity;
-    this.#lines.on('line', (line) => this.events.push(JSON.parse(line) as CandidateOutputEvent));
+    this.#lines.on('line', (line) => this.events.push(JSON.parse(line) as CandidateEvent));
   }
 
   /** Resolves to the first matching event, past or future. Rejects after a timeout, or if the process exits. */
   until(
-    kind: CandidateOutputEvent['event'],
-    matches: (event: CandidateOutputEvent) => boolean = () => true,
-  ): Promise<CandidateOutputEvent> {
-    const { promise, resolve, reject } = Promise.withResolvers<CandidateOutputEvent>();
+    kind: CandidateEvent['event'],
+    matches: (event: CandidateEvent) => boolean = () => true,
+  ): Promise<CandidateEvent> {
+    const { promise, resolve, reject } = Promise.withResolvers<CandidateEvent>();
     const check = (): void => {
       const found = this.events.find((each) => each.event === kind && matches(each));
       if (found !== undefined) resolve(found);
@@ -76,19 +76,19 @@ export class CandidateProcess extends Subprocess {
     });
   }
 
-  untilFollowing(leader: string): Promise<CandidateOutputEvent> {
+  untilFollowing(leader: string): Promise<CandidateEvent> {
     return this.until('new-leader', (event) => event.leader === leader);
   }
 
   /** Resolves to the error once a fence rejects a write. Ignores the first `skipped` events. */
   async untilRejected(skipped = 0): Promise<string> {
-    const isRejection = (event: CandidateOutputEvent): boolean =>
+    const isRejection = (event: CandidateEvent): boolean =>
       event.error?.includes('NotTheHolder') === true && this.events.indexOf(event) >= skipped;
     return (await this.until('error', isRejection)).error ?? '';
   }
 }
 
-function flagsOf(options: CandidateProcessOptions): string[] {
+function flagsOf(options: CandidateOptions): string[] {
   const { impatienceMs, numbers } = options;
   return [
     `--kubeconfig=${options.kubeconfig}`,

@@ -16,10 +16,10 @@ import { goModuleFolder } from '../sandbox/pins.ts';
 import type { ProgressPrinter } from '../../../text/print/progress.ts';
 import * as cluster from './cluster.ts';
 import { DemoLog } from './demo-log.ts';
-import { CandidateProcess, type CandidateProcessOptions } from './elector.ts';
+import { CandidateProcess, type CandidateOptions } from './elector.ts';
 import { installLockwarden } from './installation.ts';
-import { runLockwardenReplica } from './replica.ts';
-import { demoElectionDurations, DemoScenario } from './scenario.ts';
+import { runDemoReplica } from './replica.ts';
+import { demoDurations, DemoScenario } from './scenario.ts';
 
 interface DemoOptions {
   /** Prints a line that explains the demo's steps. */
@@ -75,7 +75,7 @@ export function lockwardenCommandLine(): readonly [string, ...string[]] {
 }
 
 /** lockwarden itself is the candidate (see main.ts). */
-function candidateProgram(): Pick<CandidateProcessOptions, 'binary' | 'command'> {
+function candidateProgram(): Pick<CandidateOptions, 'binary' | 'command'> {
   const [binary, ...script] = lockwardenCommandLine();
   return { binary, command: [...script, 'demo-candidate'] };
 }
@@ -102,7 +102,7 @@ async function beside(
  */
 async function restartLosers(
   electors: CandidateProcess[],
-  candidates: readonly CandidateProcessOptions[],
+  candidates: readonly CandidateOptions[],
   admin: KubeClient,
   signal: AbortSignal,
 ): Promise<void> {
@@ -121,12 +121,7 @@ async function runScenario(plane: ControlPlane, admin: KubeClient, options: Demo
   const { print, clock } = options;
   const stopping = new AbortController();
   const signal = AbortSignal.any([options.signal, stopping.signal]);
-  const {
-    namespace,
-    lockName: lock,
-    leaderCounterConfigMapName: numbers,
-    rogueClientName: rogueName,
-  } = cluster;
+  const { namespace, lockName: lock, counterName: numbers, rogueClientName: rogueName } = cluster;
   const podOf = (name: string, account: string) =>
     cluster.createPodWithKubeconfig(plane, admin, { name, account, signal });
   const pods = await Promise.all(candidateNames.map((name) => podOf(name, lock)));
@@ -136,14 +131,14 @@ async function runScenario(plane: ControlPlane, admin: KubeClient, options: Demo
   const electors: CandidateProcess[] = [];
   try {
     print(`The demo runs on an embedded kube-apiserver ${plane.version}. No other cluster is touched.\n`);
-    const common = { ...demoElectionDurations, ...candidateProgram(), namespace, name: lock, numbers };
+    const common = { ...demoDurations, ...candidateProgram(), namespace, name: lock, numbers };
     const candidates = pods.map((pod) => ({ ...pod, ...common }));
     electors.push(...candidates.map((each) => new CandidateProcess(each)));
     for (const name of candidateNames) await cluster.reportPodRunning(admin, name);
     const leader = await scenario.elect(electors);
     await installLockwarden(admin);
     const tasks = [
-      (until: AbortSignal) => runLockwardenReplica({ plane, admin, demoLog, clock, signal: until }),
+      (until: AbortSignal) => runDemoReplica({ plane, admin, demoLog, clock, signal: until }),
       (until: AbortSignal) => runNamespaceController(admin, plane.kubeconfig, until),
     ];
     await beside(tasks, stopping, async () => {

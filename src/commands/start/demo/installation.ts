@@ -4,7 +4,7 @@ import { parseAllDocuments } from 'yaml';
 import type { KubeClient } from '../../../kube-client/client.ts';
 import type { KubeObject } from '../../../kube-client/objects.ts';
 import { packageFilePath } from '../../../runtime/version.ts';
-import { createObjectFromManifest, lockwardenNamespace, namespace } from './cluster.ts';
+import { createFromManifest, lockwardenNamespace, namespace } from './cluster.ts';
 
 const manifests = [
   'install.yaml',
@@ -13,7 +13,7 @@ const manifests = [
   'components/failover/release-only.yaml',
 ];
 /** Also the name of its container and its ServiceAccount. */
-export const lockwardenDeploymentName = 'lockwarden';
+export const deploymentName = 'lockwarden';
 
 /** Also lets lockwarden release dead leaders' locks in the demo's namespace. */
 export async function installLockwarden(admin: KubeClient): Promise<void> {
@@ -21,13 +21,13 @@ export async function installLockwarden(admin: KubeClient): Promise<void> {
     manifests.map((file) => readFile(packageFilePath(`manifests/${file}`), 'utf8')),
   );
   const objects = texts.flatMap((text) => parseAllDocuments(text).map((each) => each.toJS() as KubeObject));
-  for (const object of objects) await createObjectFromManifest(admin, asApplied(object));
-  await createObjectFromManifest(admin, {
+  for (const object of objects) await createFromManifest(admin, asApplied(object));
+  await createFromManifest(admin, {
     apiVersion: 'rbac.authorization.k8s.io/v1',
     kind: 'RoleBinding',
     metadata: { name: 'lockwarden-failover', namespace },
     roleRef: { kind: 'ClusterRole', name: 'lockwarden-failover' },
-    subjects: [{ kind: 'ServiceAccount', namespace: lockwardenNamespace, name: lockwardenDeploymentName }],
+    subjects: [{ kind: 'ServiceAccount', namespace: lockwardenNamespace, name: deploymentName }],
   });
 }
 

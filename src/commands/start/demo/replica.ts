@@ -9,7 +9,7 @@ import type { KubeClient } from '../../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../../kube-client/errors.ts';
 import type { TokenBoundPod } from '../../../kube-client/login/identity.ts';
 import type { KubeObject } from '../../../kube-client/objects.ts';
-import type { ObjectApiLocation } from '../../../kube-client/paths.ts';
+import type { ObjectLocation } from '../../../kube-client/paths.ts';
 import { create, get, remove } from '../../../kube-client/requests.ts';
 import { deployments, pods } from '../../../kube-client/resources.ts';
 import { parseServeConfig, type ServeConfig } from '../../../webhook/replica/config.ts';
@@ -17,15 +17,15 @@ import { Server } from '../../../webhook/server.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { ControlPlane } from '../sandbox/control-plane.ts';
 import { loopbackAddress } from '../sandbox/free-port.ts';
-import { startLogServingKubelet } from '../sandbox/kubelet.ts';
+import { startKubelet } from '../sandbox/kubelet.ts';
 import {
-  createObjectFromManifest,
+  createFromManifest,
   writePodKubeconfig,
   lockwardenNamespace as namespace,
   reportPodRunning,
 } from './cluster.ts';
 import type { DemoLog } from './demo-log.ts';
-import { lockwardenDeploymentName } from './installation.ts';
+import { deploymentName } from './installation.ts';
 import { addFeatures } from '../../../features/all.ts';
 
 interface ReplicaOptions {
@@ -37,7 +37,7 @@ interface ReplicaOptions {
 }
 
 const nodeName = 'sandbox';
-const ownDeployment = { ...deployments, namespace, name: lockwardenDeploymentName };
+const ownDeployment = { ...deployments, namespace, name: deploymentName };
 /** LIMIT: users do not notice this delay. */
 const pollMs = 500;
 
@@ -45,15 +45,15 @@ const pollMs = 500;
  * Starts a new replica if the user deletes the pod or reinstalls lockwarden. Resolves after `signal` has aborted and the replica has
  * stopped.
  */
-export async function runLockwardenReplica(options: ReplicaOptions): Promise<void> {
+export async function runDemoReplica(options: ReplicaOptions): Promise<void> {
   const { plane, admin, demoLog, signal } = options;
   const log = { file: demoLog.file, start: 0 };
-  const kubelet = await startLogServingKubelet(dirname(plane.kubeconfig), () => log);
+  const kubelet = await startKubelet(dirname(plane.kubeconfig), () => log);
   try {
     await createNode(admin, kubelet.port);
     let count = 0;
     while (!signal.aborted) {
-      const pod = await createPod(admin, `${lockwardenDeploymentName}-${count}`);
+      const pod = await createPod(admin, `${deploymentName}-${count}`);
       if (pod === null) {
         await sleep(pollMs);
         continue;
@@ -72,10 +72,10 @@ async function runReplica(pod: TokenBoundPod, options: ReplicaOptions): Promise<
   const place = { ...pods, namespace, name: pod.name };
   const kubeconfig = await writePodKubeconfig(plane, admin, {
     pod,
-    account: lockwardenDeploymentName,
+    account: deploymentName,
     signal,
   });
-  await reportPodRunning(admin, pod.name, { namespace, container: lockwardenDeploymentName });
+  await reportPodRunning(admin, pod.name, { namespace, container: deploymentName });
   const server = new Server(configOf(pod, kubeconfig), { log: demoLog.log, clock, addFeatures });
   const untilUnwanted = async (): Promise<void> => {
     while (
@@ -91,7 +91,7 @@ async function runReplica(pod: TokenBoundPod, options: ReplicaOptions): Promise<
 }
 
 /** Null if the object does not exist or is being deleted. */
-async function find<T extends KubeObject>(admin: KubeClient, place: ObjectApiLocation<T>): Promise<T | null> {
+async function find<T extends KubeObject>(admin: KubeClient, place: ObjectLocation<T>): Promise<T | null> {
   const found = await get(admin, place);
   return found?.metadata?.deletionTimestamp == null ? found : null;
 }
@@ -118,7 +118,7 @@ async function createNode(admin: KubeClient, port: number): Promise<void> {
     addresses: [{ type: 'InternalIP', address: loopbackAddress }],
     daemonEndpoints: { kubeletEndpoint: { Port: port } },
   };
-  await createObjectFromManifest(admin, {
+  await createFromManifest(admin, {
     apiVersion: 'v1',
     kind: 'Node',
     metadata: { name: nodeName },

@@ -10,7 +10,7 @@ import { leases } from '../../../kube-client/resources.ts';
 import { formatMicroTime } from '../../../core/locks/recorded-time.ts';
 import { pollUntil } from '../../../runtime/until.ts';
 import type { Clock } from '../../../runtime/clock.ts';
-import { formatDurationInSeconds } from '../../../core/message.ts';
+import { formatSeconds } from '../../../core/message.ts';
 import type { ViolationReason } from '../../../core/reasons.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
 import { applyFailoverPolicy, lockName, namespace, reportPodEnded, rogueClientName } from './cluster.ts';
@@ -30,15 +30,15 @@ type Lease = Readonly<Record<'holder' | 'acquireTime' | 'renewTime', string>>;
  * LIMIT: short enough to wait for, and long enough for a leader on a busy machine, whose writes take seconds. client-go's defaults are 15,
  * 10 and 2 s.
  */
-export const demoElectionDurations = {
+export const demoDurations = {
   leaseDurationMs: 10_000,
   renewDeadlineMs: 8_000,
   retryPeriodMs: 1_000,
 };
 /** LIMIT: the second is lockwarden's default tolerance. */
-const earliestTakeoverMs = demoElectionDurations.leaseDurationMs - 1_000;
+const earliestTakeoverMs = demoDurations.leaseDurationMs - 1_000;
 /** LIMIT: even a takeover and the renewal after it need little more than one lease. */
-const renewalTimeoutMs = 5 * demoElectionDurations.leaseDurationMs;
+const renewalTimeoutMs = 5 * demoDurations.leaseDurationMs;
 /** LIMIT: the lock is protected within seconds, or later on a busy machine. */
 const guardedTimeoutMs = 120_000;
 
@@ -112,10 +112,10 @@ export class DemoScenario {
   async #crash(leader: CandidateProcess, candidates: readonly CandidateProcess[]): Promise<CandidateProcess> {
     const last = await this.#kill(leader);
     await reportPodEnded(this.#options.admin, leader.identity);
-    const duration = formatDurationInSeconds(demoElectionDurations.leaseDurationMs);
+    const duration = formatSeconds(demoDurations.leaseDurationMs);
     this.#print(`3. ${leader.identity} is killed. The others wait until its lease of ${duration} expires.`);
     const { successor, gapMs } = await this.#takeover(last, candidates);
-    const when = `${formatDurationInSeconds(gapMs)} after the last renewal`;
+    const when = `${formatSeconds(gapMs)} after the last renewal`;
     if (gapMs < earliestTakeoverMs) throw failure(`\`${successor.identity}\` took over ${when}`);
     this.#print(`4. ${successor.identity} leads, ${when}. No candidate was rejected.`);
     return successor;
@@ -137,7 +137,7 @@ export class DemoScenario {
       `5. With the policy \`deadHolder: {action: Release}\`, ${leader.identity} is killed, and its pod ends.`,
     );
     this.#print(
-      `   lockwarden releases the lock, and ${successor.identity} leads ${formatDurationInSeconds(gapMs)} after the last renewal.`,
+      `   lockwarden releases the lock, and ${successor.identity} leads ${formatSeconds(gapMs)} after the last renewal.`,
     );
     return successor;
   }
@@ -228,7 +228,7 @@ async function readLease(client: KubeClient): Promise<Lease | null> {
 function creation(holder: string, nowMs: number): Write {
   const spec = {
     ...acquiredBy(holder, nowMs),
-    leaseDurationSeconds: demoElectionDurations.leaseDurationMs / 1_000,
+    leaseDurationSeconds: demoDurations.leaseDurationMs / 1_000,
   };
   return (client) => create(client, { ...leases, namespace }, { metadata: { name: lockName }, spec });
 }

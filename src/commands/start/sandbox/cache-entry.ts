@@ -29,7 +29,7 @@ export function cacheFolder(env: NodeJS.ProcessEnv): string {
 }
 
 /** Deletes the log of the previous attempt, and returns its path. */
-export async function resetBuildLogFile(env: NodeJS.ProcessEnv, name: string): Promise<string> {
+export async function resetBuildLog(env: NodeJS.ProcessEnv, name: string): Promise<string> {
   const folder = join(cacheFolder(env), 'logs');
   await fs.mkdir(folder, { recursive: true });
   const path = join(folder, `${name}.log`);
@@ -56,7 +56,7 @@ export async function ensureCacheEntry(
   return folder;
 }
 
-export async function findCompleteCacheEntry(
+export async function findCacheEntry(
   root: string,
   entry: Pick<BinaryCacheEntry, 'name' | 'files'>,
 ): Promise<string | null> {

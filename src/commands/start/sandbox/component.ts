@@ -11,7 +11,7 @@ export interface ControlPlaneComponent extends Pick<Subprocess, 'kill' | 'pause'
   stop(): Promise<void>;
 }
 
-interface ControlPlaneComponentOptions {
+interface ComponentOptions {
   readonly name: string;
   readonly command: string;
   readonly args: readonly string[];
@@ -28,14 +28,14 @@ const stopTimeoutMs = 5_000;
 const pollMs = 50;
 
 /** Does not start the process. */
-export function createControlPlaneComponent({
+export function createComponent({
   name,
   command,
   args,
   cwd,
   env,
   isReady,
-}: ControlPlaneComponentOptions): ControlPlaneComponent {
+}: ComponentOptions): ControlPlaneComponent {
   let server: Subprocess | undefined;
   return {
     start: async () => {

@@ -5,7 +5,7 @@
 import { copyFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { resetBuildLogFile } from './cache-entry.ts';
+import { resetBuildLog } from './cache-entry.ts';
 import { runCommand, type CommandOptions } from './run-command.ts';
 
 type Options = Pick<CommandOptions, 'env' | 'signal'>;
@@ -41,7 +41,7 @@ export async function installFromConda(
   const settings = { CONDA_PKGS_DIRS: join(scratch, 'packages'), CONDA_REGISTER_ENVS: 'false' };
   try {
     const args = ['create', ...flags, '--prefix', prefix, ...packages];
-    const logFile = await resetBuildLogFile(env, client);
+    const logFile = await resetBuildLog(env, client);
     const options = { env: { ...env, ...settings }, signal, logFile };
     const { exitCode, lastLines } = await runCommand(client, args, options);
     if (exitCode !== 0)

@@ -6,18 +6,13 @@ import { access, constants } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 
 import { LockwardenError, messageOf } from '../../../runtime/errors.ts';
-import {
-  cacheFolder,
-  ensureCacheEntry,
-  findCompleteCacheEntry,
-  type BinaryCacheEntry,
-} from './cache-entry.ts';
+import { cacheFolder, ensureCacheEntry, findCacheEntry, type BinaryCacheEntry } from './cache-entry.ts';
 import { findConda, installFromConda } from './conda-forge.ts';
 import { downloadEnvtest, type EnvtestDownloadOptions } from './envtest-release.ts';
-import { gibibyte, requireFreeDiskSpace } from './free-space.ts';
+import { gibibyte, requireFreeSpace } from './free-space.ts';
 import { findGo, goBuild, type GoBuildOptions } from './go-program.ts';
 import * as pins from './pins.ts';
-import { runShowingElapsedTime } from '../../../text/print/progress.ts';
+import { withElapsedTime } from '../../../text/print/progress.ts';
 import { runCommand } from './run-command.ts';
 
 /** Two paths, and the version of kube-apiserver, such as `1.36.3`. */
@@ -106,9 +101,7 @@ function entries(): Record<'newest' | 'conda', Omit<BinaryCacheEntry, 'make'>> {
 
 async function findCached(root: string, { needsNewest = false }: Options): Promise<string | null> {
   const { newest, conda } = entries();
-  return (
-    (await findCompleteCacheEntry(root, newest)) ?? (needsNewest ? null : findCompleteCacheEntry(root, conda))
-  );
+  return (await findCacheEntry(root, newest)) ?? (needsNewest ? null : findCacheEntry(root, conda));
 }
 
 /** Takes the quickest source that works, and resolves to the entry's folder. */
@@ -150,9 +143,9 @@ function withCauses(error: unknown): string {
 
 async function download(root: string, folder: string, options: Options): Promise<string> {
   // LIMIT: an archive of 50 MiB and its three binaries of 240 MiB, rounded up.
-  await requireFreeDiskSpace([{ folder: root, bytes: gibibyte / 2 }]);
+  await requireFreeSpace([{ folder: root, bytes: gibibyte / 2 }]);
   const line = `downloading kube-apiserver and etcd (envtest ${pins.envtestVersion})`;
-  await runShowingElapsedTime(line, options, () => downloadEnvtest(folder, options));
+  await withElapsedTime(line, options, () => downloadEnvtest(folder, options));
   requireVersion('kube-apiserver', (await workingBinaries(folder, options)).version, pins.envtestVersion);
   return 'download';
 }
@@ -160,10 +153,10 @@ async function download(root: string, folder: string, options: Options): Promise
 async function install(condaProgram: string, folder: string, options: Options): Promise<string> {
   const { kubernetes, etcd } = pins.condaPackageVersions;
   // LIMIT: archives of 90 MiB, 290 MiB unpacked, a copy of that, and the channel's index, rounded up.
-  await requireFreeDiskSpace([{ folder, bytes: gibibyte }]);
+  await requireFreeSpace([{ folder, bytes: gibibyte }]);
   const line = `installing kube-apiserver ${kubernetes} and etcd ${etcd} from conda-forge with ${condaProgram}`;
   const packages = [`kubernetes-server==${kubernetes}`, `etcd==${etcd}`];
-  await runShowingElapsedTime(line, options, () =>
+  await withElapsedTime(line, options, () =>
     installFromConda(condaProgram, { packages, programs: binaries, folder }, options),
   );
   requireVersion('kube-apiserver', (await workingBinaries(folder, options)).version, kubernetes);
@@ -175,17 +168,15 @@ async function build(root: string, folder: string, given: Options): Promise<stri
   const go = await findGo(pins.goModuleFolder('kube-apiserver'), options);
   // LIMIT: on linux/amd64 with Go 1.26, the build adds 2.3 GiB to Go's build cache and 0.8 GiB to its module cache. The binaries take 0.13
   // GiB, and the linker holds a copy. Each figure is rounded up by a quarter or more.
-  await requireFreeDiskSpace([
+  await requireFreeSpace([
     { folder: root, bytes: gibibyte / 4 },
     { folder: go.buildCache, bytes: 3 * gibibyte },
     { folder: go.moduleCache, bytes: gibibyte },
   ]);
   for (const program of programs) {
     const { name, version } = program;
-    await runShowingElapsedTime(
-      `building ${name} ${version} from Go modules (once, some minutes)`,
-      options,
-      () => goBuild({ ...program, moduleDir: pins.goModuleFolder(name) }, folder, options),
+    await withElapsedTime(`building ${name} ${version} from Go modules (once, some minutes)`, options, () =>
+      goBuild({ ...program, moduleDir: pins.goModuleFolder(name) }, folder, options),
     );
     requireVersion(name, await versionOf(folder, name, options), version);
   }

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { objectPath } from '../../../kube-client/paths.ts';
 import { namespaces } from '../../../kube-client/resources.ts';
 import { messageOf } from '../../../runtime/errors.ts';
-import { createControlPlaneComponent, type ControlPlaneComponent } from './component.ts';
+import { createComponent, type ControlPlaneComponent } from './component.ts';
 import type { ControlPlaneBinaries } from './control-plane-binaries.ts';
 import { createCredentials, type ControlPlaneCredentials } from './credentials.ts';
 import { freePorts, loopbackAddress } from './free-port.ts';
@@ -18,7 +18,7 @@ import { formatKubeconfig } from './kubeconfig.ts';
 import { removeFolderOnExit } from './parent-watch.ts';
 import { apiserverFlags, etcdFlags, lockAuditPolicy } from './server-flags.ts';
 
-export interface StartControlPlaneOptions {
+export interface ControlPlaneOptions {
   readonly binaries: ControlPlaneBinaries;
   /** Whether to keep an audit log of writes to Leases, ConfigMaps and Endpoints, with their bodies. */
   readonly audit?: boolean;
@@ -53,7 +53,7 @@ const attempts = 3;
 const probeTimeoutMs = 2_000;
 
 /** Resolves once the API server is ready. @throws LockwardenError `ToolFailed`, with the last lines of the process that failed. */
-export async function startControlPlane(options: StartControlPlaneOptions): Promise<ControlPlane> {
+export async function startControlPlane(options: ControlPlaneOptions): Promise<ControlPlane> {
   for (let attempt = 1; ; attempt += 1) {
     try {
       return await startOnce(options);
@@ -63,7 +63,7 @@ export async function startControlPlane(options: StartControlPlaneOptions): Prom
   }
 }
 
-async function startOnce(options: StartControlPlaneOptions): Promise<ControlPlane> {
+async function startOnce(options: ControlPlaneOptions): Promise<ControlPlane> {
   const folder = await mkdtemp(join(tmpdir(), 'lockwarden-'));
   const cancelRemoval = removeFolderOnExit(folder);
   let plane: Omit<ControlPlane, 'stop'> | undefined;
@@ -86,7 +86,7 @@ async function startOnce(options: StartControlPlaneOptions): Promise<ControlPlan
 
 async function configure(
   folder: string,
-  { binaries, audit = false, etcdEnv, apiserverFlags: extraFlags = [] }: StartControlPlaneOptions,
+  { binaries, audit = false, etcdEnv, apiserverFlags: extraFlags = [] }: ControlPlaneOptions,
 ): Promise<Omit<ControlPlane, 'stop'>> {
   const credentials = await createCredentials(folder);
   const { authority, admin } = credentials;
@@ -104,7 +104,7 @@ async function configure(
   if (auditLog !== null) args.push(`--audit-policy-file=${auditPolicy}`, `--audit-log-path=${auditLog}`);
   args.push(...extraFlags);
 
-  const etcd = createControlPlaneComponent({
+  const etcd = createComponent({
     name: 'etcd',
     command: binaries.etcd,
     args: etcdFlags(folder, etcdUrl, peerUrl),
@@ -116,7 +116,7 @@ async function configure(
     // etcd 3.4, the version on conda-forge, does not serve `/readyz`.
     isReady: () => answersOk(`${etcdUrl}/health`, credentials),
   });
-  const apiserver = createControlPlaneComponent({
+  const apiserver = createComponent({
     name: 'kube-apiserver',
     command: binaries.kubeApiserver,
     args,

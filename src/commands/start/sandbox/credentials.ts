@@ -12,7 +12,7 @@ import * as x509 from '@peculiar/x509';
 
 import {
   createAuthority,
-  generateKeyPairForDistinguishedName,
+  generateNamedKeyPair,
   loadAuthority,
   signCertificate,
 } from '../../../certificates/authority.ts';
@@ -20,7 +20,7 @@ import type { CertificateWithKey } from '../../../certificates/certificate.ts';
 import { systemClock } from '../../../runtime/clock.ts';
 import { loopbackAddress } from './free-port.ts';
 
-export interface CertificateAndKeyPem {
+export interface PemPair {
   readonly certificate: string;
   readonly key: string;
 }
@@ -28,7 +28,7 @@ export interface CertificateAndKeyPem {
 /** `authority` is the CA certificate, as PEM. */
 export interface ControlPlaneCredentials {
   readonly authority: string;
-  readonly admin: CertificateAndKeyPem;
+  readonly admin: PemPair;
 }
 
 const dayMs = 86_400_000;
@@ -70,8 +70,8 @@ async function issue(
   authority: CertificateWithKey,
   name: string,
   extensions: x509.Extension[],
-): Promise<CertificateAndKeyPem> {
-  const subject = await generateKeyPairForDistinguishedName(name);
+): Promise<PemPair> {
+  const subject = await generateNamedKeyPair(name);
   const issuer = await loadAuthority(authority.certificate.pem, authority.keyPem);
   const usage = new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true);
   const { pem } = await signCertificate(subject, issuer, authority.certificate, [usage, ...extensions]);

@@ -8,9 +8,7 @@ import { missingBinariesAdvice } from './pins.ts';
 export const gibibyte = 2 ** 30;
 
 /** Adds up the needs of folders on the same disk. The folders need not exist yet. @throws LockwardenError `StorageFailed` */
-export async function requireFreeDiskSpace(
-  needs: readonly { folder: string; bytes: number }[],
-): Promise<void> {
+export async function requireFreeSpace(needs: readonly { folder: string; bytes: number }[]): Promise<void> {
   const devices = new Map<number, { folder: string; bytes: number }>();
   for (const need of needs) {
     const folder = nearestExisting(need.folder);

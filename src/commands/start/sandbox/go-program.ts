@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 
 import { LockwardenError, messageOf } from '../../../runtime/errors.ts';
-import { resetBuildLogFile } from './cache-entry.ts';
+import { resetBuildLog } from './cache-entry.ts';
 import { missingGoAdvice, minimumGoVersion } from './pins.ts';
 import type { ProgressOptions } from '../../../text/print/progress.ts';
 import { runCommand, type CommandResult } from './run-command.ts';
@@ -57,7 +57,7 @@ export async function goBuild(
   folder: string,
   { env = process.env, signal, advice = missingGoAdvice }: GoBuildOptions,
 ): Promise<void> {
-  const logFile = await resetBuildLogFile(env, name);
+  const logFile = await resetBuildLog(env, name);
   const flags = ['-mod=readonly', '-trimpath', '-buildvcs=false', `-ldflags=${linkerFlags}`];
   const inModule = { env: { ...env, ...hostSettings }, cwd: moduleDir, signal, logFile };
   const result = await runCommand('go', ['build', ...flags, '-o', join(folder, name), packagePath], inModule);

@@ -1,11 +1,11 @@
-import type { CertificateAndKeyPem } from './credentials.ts';
+import type { PemPair } from './credentials.ts';
 
 /** The cluster, the user and the context all get the same `name`. */
 interface KubeconfigContent {
   readonly name: string;
   readonly server: string;
   readonly authority: string;
-  readonly user: CertificateAndKeyPem | { readonly token: string };
+  readonly user: PemPair | { readonly token: string };
 }
 
 /** As JSON, which every YAML parser accepts. */

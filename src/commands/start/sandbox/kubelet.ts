@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { textAt } from '../../../core/locks/json.ts';
 import { loopbackAddress } from './free-port.ts';
 
-interface LogServingKubelet {
+interface Kubelet {
   readonly port: number;
   close(): void;
 }
@@ -26,10 +26,7 @@ interface PodLogFile {
 const followEveryMs = 200;
 
 /** Clients need a certificate of the control plane's CA in `folder`. */
-export async function startLogServingKubelet(
-  folder: string,
-  podLog: () => PodLogFile,
-): Promise<LogServingKubelet> {
+export async function startKubelet(folder: string, podLog: () => PodLogFile): Promise<Kubelet> {
   const read = (name: string) => readFile(join(folder, name));
   const [ca, cert, key] = await Promise.all([read('ca.crt'), read('server.crt'), read('server.key')]);
   const server = createServer({ ca, cert, key, requestCert: true }, (request, response) => {

@@ -1,5 +1,5 @@
 /** The flags of the embedded etcd and kube-apiserver. `folder` holds the control plane's certificates and keys. */
-import { lockResourcesByApiGroup } from '../../../core/kind-names.ts';
+import { lockResourcesByGroup } from '../../../core/kind-names.ts';
 import { lockKinds } from '../../../core/lock.ts';
 import { loopbackAddress } from './free-port.ts';
 
@@ -61,6 +61,6 @@ omitStages: [RequestReceived]
 rules:
   - level: RequestResponse
     verbs: [create, update, patch, delete, deletecollection]
-    resources: ${JSON.stringify(lockResourcesByApiGroup(lockKinds))}
+    resources: ${JSON.stringify(lockResourcesByGroup(lockKinds))}
   - level: None
 `;

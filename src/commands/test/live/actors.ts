@@ -14,23 +14,23 @@ import {
 import { objectPath } from '../../../kube-client/paths.ts';
 import { pods, roleBindings, roles, serviceAccounts } from '../../../kube-client/resources.ts';
 import { lockKindApiInfo } from '../../../core/lock.ts';
-import type { Actor, UserOrServiceAccount, Test } from '../test-case.ts';
-import { CreatedObjectTracker } from './created.ts';
-import type { TestClusterConnection } from './session.ts';
+import type { Actor, Principal, Test } from '../test-case.ts';
+import { CreatedObjects } from './created.ts';
+import type { TestSession } from './session.ts';
 
 /** LIMIT: longer than any test runs. */
 const tokenSeconds = 3_600;
 const verbs = ['get', 'create', 'update', 'patch', 'delete'];
 
 export class LiveActors {
-  readonly #session: TestClusterConnection;
-  readonly #created: CreatedObjectTracker;
+  readonly #session: TestSession;
+  readonly #created: CreatedObjects;
   /** By the JSON of the user or ServiceAccount, which several actors may share. */
   readonly #clients = new Map<string, KubeClient>();
 
-  constructor(session: TestClusterConnection) {
+  constructor(session: TestSession) {
     this.#session = session;
-    this.#created = new CreatedObjectTracker(session.admin);
+    this.#created = new CreatedObjects(session.admin);
   }
 
   /** Also waits until the API server authenticates and authorizes each client. */
@@ -38,7 +38,7 @@ export class LiveActors {
     const { admin, signal } = this.#session;
     const { namespace, kind, name } = test.lock;
     const { group, resource } = lockKindApiInfo[kind];
-    const principals = usersAndAccountsOfTest(test);
+    const principals = principalsOf(test);
     for (const account of principals.filter((as) => as.kind === 'account')) {
       const path = objectPath({ ...serviceAccounts, namespace: account.namespace, name: account.name });
       await this.#created.createIfAbsent(path, () => createServiceAccount(admin, account));
@@ -72,7 +72,7 @@ export class LiveActors {
     return this.#created.removeAll();
   }
 
-  async #connect(as: UserOrServiceAccount): Promise<KubeClient> {
+  async #connect(as: Principal): Promise<KubeClient> {
     const { admin, config } = this.#session;
     if (as.kind === 'user')
       return createKubeClient(config, { impersonate: { user: as.name, groups: as.groups } });
@@ -87,18 +87,18 @@ export class LiveActors {
   }
 }
 
-export function usersAndAccountsOfTest({ start, steps }: Test): readonly UserOrServiceAccount[] {
+export function principalsOf({ start, steps }: Test): readonly Principal[] {
   const all = [start, ...steps].flatMap((each) => each?.actor.as ?? []);
   return [...new Map(all.map((as) => [JSON.stringify(as), as])).values()];
 }
 
-function subjectOf(as: UserOrServiceAccount): RbacSubject {
+function subjectOf(as: Principal): RbacSubject {
   return as.kind === 'user'
     ? { kind: 'User', apiGroup: 'rbac.authorization.k8s.io', name: as.name }
     : { kind: 'ServiceAccount', namespace: as.namespace, name: as.name };
 }
 
-function describe(as: UserOrServiceAccount): string {
+function describe(as: Principal): string {
   if (as.kind === 'user') return `the user \`${as.name}\``;
   return as.pod === null ? `the ServiceAccount \`${as.name}\`` : `the pod \`${as.pod}\``;
 }

@@ -21,11 +21,7 @@ interface TestFailureContext {
 }
 
 /** A phrase for the report. Null if the test also fails offline and lockwarden is working, so that the test or its policies are wrong. */
-export function clusterCauseOfTestFailure({
-  installation,
-  passesOffline,
-  isMarked,
-}: TestFailureContext): string | null {
+export function clusterCauseOf({ installation, passesOffline, isMarked }: TestFailureContext): string | null {
   if (installation.obstacle !== null) return installation.obstacle;
   if (!passesOffline) return null;
   if (!isMarked)

@@ -1,8 +1,8 @@
 /** Runs the steps of a policy test against a lock on a real API server, with real identities and in real time. */
 import type { KubeClient, KubeRequest } from '../../../kube-client/client.ts';
 import { KubeError } from '../../../kube-client/errors.ts';
-import { lockApiLocation, type LockObject } from '../../../kube-client/lock-resources.ts';
-import { collectionPath, objectPath, type ObjectApiLocation } from '../../../kube-client/paths.ts';
+import { lockLocation, type LockObject } from '../../../kube-client/lock-resources.ts';
+import { collectionPath, objectPath, type ObjectLocation } from '../../../kube-client/paths.ts';
 import { patch } from '../../../kube-client/requests.ts';
 import { pods } from '../../../kube-client/resources.ts';
 import type { LockRef } from '../../../core/lock.ts';
@@ -19,7 +19,7 @@ import type { WriteResponse } from '../outcome.ts';
 import type { TestCluster } from '../play.ts';
 import type { Actor } from '../test-case.ts';
 import type { LiveActors } from './actors.ts';
-import type { TestClusterConnection } from './session.ts';
+import type { TestSession } from './session.ts';
 
 const mergePatchType = 'application/merge-patch+json';
 
@@ -28,26 +28,21 @@ export class LiveCluster implements TestCluster {
   /** The longest delay from a write's scheduled time to its response. The API server processed it somewhere in between. */
   delayMs = 0;
   readonly #lock: LockRef;
-  readonly #session: TestClusterConnection;
+  readonly #session: TestSession;
   readonly #actors: Pick<LiveActors, 'clientOf'>;
   readonly #container: string;
-  readonly #place: ObjectApiLocation<LockObject>;
+  readonly #place: ObjectLocation<LockObject>;
   #dueMs = Infinity;
   /** The actor that last took the lock. Null if none has, or if that actor has released it. */
   #holder: { readonly actor: Actor; readonly record: ClientElectionRecord } | null = null;
 
   /** @param container is reported as terminated when a step simulates a crash */
-  constructor(
-    lock: LockRef,
-    session: TestClusterConnection,
-    actors: Pick<LiveActors, 'clientOf'>,
-    container = 'main',
-  ) {
+  constructor(lock: LockRef, session: TestSession, actors: Pick<LiveActors, 'clientOf'>, container = 'main') {
     this.#lock = lock;
     this.#session = session;
     this.#actors = actors;
     this.#container = container;
-    this.#place = lockApiLocation(lock);
+    this.#place = lockLocation(lock);
   }
 
   nowMs(): number {

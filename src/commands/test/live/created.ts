@@ -1,8 +1,8 @@
 /** Tracks the objects that tests create on a cluster, to delete them afterwards. */
 import type { KubeClient } from '../../../kube-client/client.ts';
-import { isKubeErrorOfKind, KubeError } from '../../../kube-client/errors.ts';
+import { isKubeError, KubeError } from '../../../kube-client/errors.ts';
 
-export class CreatedObjectTracker {
+export class CreatedObjects {
   readonly #admin: KubeClient;
   readonly #paths: string[] = [];
 
@@ -34,7 +34,7 @@ export class CreatedObjectTracker {
       await this.create(path, send);
       return true;
     } catch (error) {
-      if (isKubeErrorOfKind(error, 'already-exists')) return false;
+      if (isKubeError(error, 'already-exists')) return false;
       throw error;
     }
   }
@@ -47,7 +47,7 @@ export class CreatedObjectTracker {
       try {
         await this.#admin.request({ method: 'DELETE', path, body });
       } catch (error) {
-        if (!isKubeErrorOfKind(error, 'not-found')) leftovers.push(path);
+        if (!isKubeError(error, 'not-found')) leftovers.push(path);
       }
     }
     return leftovers;

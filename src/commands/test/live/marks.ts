@@ -2,21 +2,17 @@
  * Marks the stages of running tests with labels on lockwarden's own namespace. The mark of a lock keeps its thefts out of all reports, and
  * that of a namespace keeps the cluster's policies out of it. Replicas that know only the first kind ignore the second.
  */
-import { isKubeErrorOfKind } from '../../../kube-client/errors.ts';
+import { isKubeError } from '../../../kube-client/errors.ts';
 import type { Namespace } from '../../../kube-client/objects.ts';
-import { objectPath, type ObjectApiLocation } from '../../../kube-client/paths.ts';
+import { objectPath, type ObjectLocation } from '../../../kube-client/paths.ts';
 import { patch } from '../../../kube-client/requests.ts';
 import { labelsOf } from '../../../kube-client/resource.ts';
 import { namespaces } from '../../../kube-client/resources.ts';
 import { nameStoodFor, testMarkPrefix } from '../../../policy/test-namespaces.ts';
 import type { Labels } from '../../../policy/selector.ts';
-import {
-  lockUnderTestLabelKey,
-  lockUnderTestExpiriesByLabel,
-  lockUnderTestLabelValue,
-} from '../../../webhook/policies/test-marks.ts';
-import { CreatedObjectTracker } from './created.ts';
-import type { TestClusterConnection } from './session.ts';
+import { testMarkKey, readTestMarks, testMarkValue } from '../../../webhook/policies/test-marks.ts';
+import { CreatedObjects } from './created.ts';
+import type { TestSession } from './session.ts';
 import type { Stage } from './stage.ts';
 
 /**
@@ -26,28 +22,28 @@ import type { Stage } from './stage.ts';
 const marginMs = 600_000;
 
 export class TestMarks {
-  readonly #session: TestClusterConnection;
-  readonly #namespace: ObjectApiLocation<Namespace>;
+  readonly #session: TestSession;
+  readonly #namespace: ObjectLocation<Namespace>;
   #labels: readonly string[] = [];
 
-  constructor(session: TestClusterConnection, ownNamespace: string) {
+  constructor(session: TestSession, ownNamespace: string) {
     this.#session = session;
     this.#namespace = { ...namespaces, name: ownNamespace };
   }
 
   /** Marks the stages, and removes what killed runs have left. Resolves to false if the user may not patch lockwarden's namespace. */
   async add(stages: readonly Stage[], durationMs: number): Promise<boolean> {
-    const value = lockUnderTestLabelValue(this.#session.nowMs() + durationMs + marginMs);
+    const value = testMarkValue(this.#session.nowMs() + durationMs + marginMs);
     try {
       const expired = await this.#sweep();
       this.#labels = stages.flatMap((stage) => [
-        lockUnderTestLabelKey(stage.test.lock),
+        testMarkKey(stage.test.lock),
         ...[...stage.namespaces.keys()].map((name) => testMarkPrefix + name),
       ]);
       await this.#patch({ ...labelled(expired, null), ...labelled(this.#labels, value) });
       return true;
     } catch (error) {
-      if (!isKubeErrorOfKind(error, 'forbidden')) throw error;
+      if (!isKubeError(error, 'forbidden')) throw error;
       this.#labels = [];
       return false;
     }
@@ -66,9 +62,9 @@ export class TestMarks {
   async #sweep(): Promise<readonly string[]> {
     const session = this.#session;
     const own = await this.#labelsOf(this.#namespace);
-    const marks = [...lockUnderTestExpiriesByLabel(own)];
+    const marks = [...readTestMarks(own)];
     const expired = marks.filter(([, untilMs]) => untilMs <= session.nowMs()).map(([key]) => key);
-    const left = new CreatedObjectTracker(session.admin);
+    const left = new CreatedObjects(session.admin);
     for (const name of expired.map((key) => key.slice(testMarkPrefix.length))) {
       const place = { ...namespaces, name };
       if (nameStoodFor(name, await this.#labelsOf(place), own) !== null) left.track(objectPath(place));
@@ -77,7 +73,7 @@ export class TestMarks {
     return expired;
   }
 
-  async #labelsOf(place: ObjectApiLocation<Namespace>): Promise<Labels> {
+  async #labelsOf(place: ObjectLocation<Namespace>): Promise<Labels> {
     return labelsOf((await this.#session.get(place)) ?? {});
   }
 

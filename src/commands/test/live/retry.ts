@@ -1,7 +1,7 @@
 /** Retries tests that failed on a slow cluster, because such a failure says nothing about the policies. */
 import { KubeError } from '../../../kube-client/errors.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
-import { toleratedRequestDelayMs } from '../offline/run.ts';
+import { toleratedDelayMs } from '../offline/run.ts';
 import type { TestResult } from '../result.ts';
 
 /** `scale` is the smallest factor by which the test's times may be multiplied. */
@@ -49,5 +49,5 @@ export async function runWithRetries(
 }
 
 function failedLate({ passed, delayMs }: LiveTestResult): boolean {
-  return !passed && delayMs > toleratedRequestDelayMs;
+  return !passed && delayMs > toleratedDelayMs;
 }

@@ -5,25 +5,25 @@
 import { randomBytes } from 'node:crypto';
 import { KubeError } from '../../../kube-client/errors.ts';
 import {
-  ownWebhookConfigurationName,
+  webhookConfigurationName,
   webhookConfigurationPlace,
 } from '../../../webhook/registration/webhook-configuration.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
 import { apiVersion } from '../../../policy/api.ts';
 import type { ProgressPrinter } from '../../../text/print/progress.ts';
-import { smallestPassingTimeScale, runSuiteOffline } from '../offline/run.ts';
+import { smallestScaleOf, runSuiteOffline } from '../offline/run.ts';
 import { TestStepRunner, type ExecutedTestSteps } from '../play.ts';
-import { whyLockLacksExpectedPolicies, testResultOf, type SuiteResult, type TestResult } from '../result.ts';
+import { whyCoverageDiffers, testResultOf, type SuiteResult, type TestResult } from '../result.ts';
 import type { Suite } from '../suite.ts';
 import type { Test } from '../test-case.ts';
 import { LiveActors } from './actors.ts';
-import { clusterCauseOfTestFailure, type InstallationUnderTest } from './cause.ts';
+import { clusterCauseOf, type InstallationUnderTest } from './cause.ts';
 import { LiveCluster } from './cluster.ts';
-import { CreatedObjectTracker } from './created.ts';
+import { CreatedObjects } from './created.ts';
 import { TestMarks } from './marks.ts';
 import { whyStageDiffers } from './rehearsal.ts';
 import { runWithRetries, type TestAttempt, type LiveTestResult } from './retry.ts';
-import { testSetupError, type TestClusterConnection } from './session.ts';
+import { testSetupError, type TestSession } from './session.ts';
 import { createStage, waitUntilPolicyReady } from './setup.ts';
 import { stageOf, type Stage } from './stage.ts';
 
@@ -45,17 +45,13 @@ const roleName = 'locktest';
 export class LiveSuiteRunner {
   /** Remarks for the user about the whole run, such as that the cluster is audit-only. */
   readonly notes = new Set<string>();
-  readonly #session: TestClusterConnection;
+  readonly #session: TestSession;
   readonly #output: Output;
   readonly #readInstallation: () => Promise<InstallationUnderTest>;
   /** What the cleanup could not delete. */
   readonly #leftovers: string[] = [];
 
-  constructor(
-    session: TestClusterConnection,
-    output: Output,
-    readInstallation: () => Promise<InstallationUnderTest>,
-  ) {
+  constructor(session: TestSession, output: Output, readInstallation: () => Promise<InstallationUnderTest>) {
     this.#readInstallation = readInstallation;
     this.#session = session;
     this.#output = output;
@@ -102,7 +98,7 @@ export class LiveSuiteRunner {
   async #checkInstallation(suites: readonly Suite[]): Promise<void> {
     if ((await this.#session.get(webhookConfigurationPlace)) === null)
       throw testSetupError(
-        `lockwarden does not protect the cluster at ${this.#session.admin.server}: there is no ValidatingWebhookConfiguration \`${ownWebhookConfigurationName}\`; install lockwarden, or start it with \`lockwarden serve\``,
+        `lockwarden does not protect the cluster at ${this.#session.admin.server}: there is no ValidatingWebhookConfiguration \`${webhookConfigurationName}\`; install lockwarden, or start it with \`lockwarden serve\``,
       );
     const hasPolicies = suites.some(({ policies }) => policies.length > 0);
     if (hasPolicies && !(await this.#session.serves(apiVersion)))
@@ -117,7 +113,7 @@ export class LiveSuiteRunner {
     for (const { test, scale } of attempts) {
       const stage = stageOf(test, suite, () => randomBytes(5).toString('hex'));
       const why = await whyStageDiffers(test, suite, stage);
-      if (why === null) jobs.push({ test, stage, scale: await smallestPassingTimeScale(test, suite, scale) });
+      if (why === null) jobs.push({ test, stage, scale: await smallestScaleOf(test, suite, scale) });
       else unfit.push({ ...testResultOf({ test, steps: [], why, scale: 1, tookMs: 0 }, suite), delayMs: 0 });
     }
     return jobs.length === 0 ? unfit : [...unfit, ...(await this.#runStaged(suite, jobs))];
@@ -127,7 +123,7 @@ export class LiveSuiteRunner {
     const { namespace, obstacle, isStarting, isAuditOnly } = await this.#readInstallation();
     if (obstacle !== null && !isStarting) throw testSetupError(obstacle);
     const stages = jobs.map(({ stage }) => stage);
-    const created = new CreatedObjectTracker(this.#session.admin);
+    const created = new CreatedObjects(this.#session.admin);
     const marks = new TestMarks(this.#session, namespace);
     try {
       const isMarked = await marks.add(stages, durationOf(jobs));
@@ -155,14 +151,14 @@ export class LiveSuiteRunner {
     const explained = async (result: LiveTestResult): Promise<LiveTestResult> => {
       const offline = await runSuiteOffline({ ...suite, tests: [result.test] }, this.#session.clock);
       const passesOffline = offline.tests.every(({ passed }) => passed);
-      const cause = clusterCauseOfTestFailure({ installation, passesOffline, isMarked });
+      const cause = clusterCauseOf({ installation, passesOffline, isMarked });
       return cause === null ? result : { ...result, cause };
     };
     return Promise.all(results.map(async (result) => (isOpen(result) ? explained(result) : result)));
   }
 
   /** Creates the stages, and waits until they are in force. */
-  async #setUp(stages: readonly Stage[], created: CreatedObjectTracker): Promise<void> {
+  async #setUp(stages: readonly Stage[], created: CreatedObjects): Promise<void> {
     const session = this.#session;
     for (const stage of stages) await createStage(stage, session, created);
     const policies = stages.flatMap((stage) => stage.policies);
@@ -221,7 +217,7 @@ export class LiveSuiteRunner {
     }
     const result = testResultOf({ ...played, test, scale, tookMs: clock.monotonicMs() - startedMs }, suite);
     // A test whose lock lacks the expected policies fails however fast the cluster is. A delay of 0 prevents a retry.
-    return { ...result, delayMs: whyLockLacksExpectedPolicies(test, suite) === null ? cluster.delayMs : 0 };
+    return { ...result, delayMs: whyCoverageDiffers(test, suite) === null ? cluster.delayMs : 0 };
   }
 }
 

@@ -3,11 +3,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../../kube-client/errors.ts';
-import type { ObjectApiLocation } from '../../../kube-client/paths.ts';
+import type { ObjectLocation } from '../../../kube-client/paths.ts';
 import { get, getApiResources } from '../../../kube-client/requests.ts';
 import { sampleServerTime } from '../../../kube-client/server-time.ts';
 import type { Clock } from '../../../runtime/clock.ts';
-import { withDateHeaderSample, serverTimeAt, unknownApiServerClock } from '../../../core/server-clock.ts';
+import { withDateHeaderSample, serverTimeAt, unknownServerClock } from '../../../core/server-clock.ts';
 import { serverMs } from '../../../core/time.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
 
@@ -15,16 +15,16 @@ import { LockwardenError } from '../../../runtime/errors.ts';
 const samples = 8;
 const sampleIntervalMs = 130;
 
-export class TestClusterConnection {
+export class TestSession {
   readonly config: KubeConfig;
   /** With the credentials of the user who runs the tests. The caller must close it. */
   readonly admin: KubeClient;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   /** Aborts the run. The objects that the tests have created are still deleted. */
   readonly signal: AbortSignal;
-  #serverClock = unknownApiServerClock;
+  #serverClock = unknownServerClock;
 
-  constructor(config: KubeConfig, clock: TestClusterConnection['clock'], signal: AbortSignal) {
+  constructor(config: KubeConfig, clock: TestSession['clock'], signal: AbortSignal) {
     this.config = config;
     this.admin = createKubeClient(config);
     this.clock = clock;
@@ -56,7 +56,7 @@ export class TestClusterConnection {
   }
 
   /** Null if the object does not exist. */
-  get<T>(place: ObjectApiLocation<T>, signal = this.signal): Promise<T | null> {
+  get<T>(place: ObjectLocation<T>, signal = this.signal): Promise<T | null> {
     return get(this.admin, place, { signal });
   }
 

@@ -5,8 +5,8 @@ import { namespaces } from '../../../kube-client/resources.ts';
 import { pollUntil } from '../../../runtime/until.ts';
 import { apiVersion, policyResources, type LockPolicyObject } from '../../../policy/api.ts';
 import { describePolicy, type PolicyRef } from '../../../policy/policy-ref.ts';
-import type { CreatedObjectTracker } from './created.ts';
-import { testSetupError, type TestClusterConnection } from './session.ts';
+import type { CreatedObjects } from './created.ts';
+import { testSetupError, type TestSession } from './session.ts';
 import type { Stage } from './stage.ts';
 
 /** LIMIT: a policy takes effect within two seconds, and its status follows. */
@@ -15,8 +15,8 @@ const readyMs = 20_000;
 /** The lock's namespace owns the policies, so that deleting it after a killed run also deletes the ClusterLockPolicies. */
 export async function createStage(
   stage: Stage,
-  { admin }: TestClusterConnection,
-  created: CreatedObjectTracker,
+  { admin }: TestSession,
+  created: CreatedObjects,
 ): Promise<void> {
   const ownerReferences = [];
   for (const [name, labels] of stage.namespaces) {
@@ -37,10 +37,7 @@ export async function createStage(
 }
 
 /** For its current generation. Throws if lockwarden reports it as not ready. */
-export async function waitUntilPolicyReady(
-  ref: PolicyRef,
-  { admin, signal }: TestClusterConnection,
-): Promise<void> {
+export async function waitUntilPolicyReady(ref: PolicyRef, { admin, signal }: TestSession): Promise<void> {
   const policy = describePolicy(ref);
   const isReady = async (): Promise<true | null> => {
     const { metadata, status } = await getOrThrow(

@@ -9,8 +9,8 @@ import type { Policy } from '../../../policy/policy.ts';
 import { namespaceNameLabel, type Labels } from '../../../policy/selector.ts';
 import { standsForLabel, testPolicyPrefix } from '../../../policy/test-namespaces.ts';
 import type { Suite, SuitePolicy } from '../suite.ts';
-import type { Actor, Test, UserOrServiceAccount } from '../test-case.ts';
-import { usersAndAccountsOfTest } from './actors.ts';
+import type { Actor, Test, Principal } from '../test-case.ts';
+import { principalsOf } from './actors.ts';
 import { Renaming } from './renaming.ts';
 
 export interface Stage {
@@ -27,7 +27,7 @@ const nameMax = 253;
 
 /** @param newId makes a unique end for a namespace's name. All have the same length. */
 export function stageOf(test: Test, suite: Suite, newId: () => string): Stage {
-  const accounts = usersAndAccountsOfTest(test).filter((as) => as.kind === 'account');
+  const accounts = principalsOf(test).filter((as) => as.kind === 'account');
   const named = new Set([test.lock, ...accounts].map(({ namespace }) => namespace));
   const names = new Renaming(new Map([...named].map((name) => [name, testNamespacePrefix + newId()])));
   const labelsOf = (name: string): Labels => {
@@ -44,7 +44,7 @@ export function stageOf(test: Test, suite: Suite, newId: () => string): Stage {
 }
 
 function movedTest(test: Test, names: Renaming): Test {
-  const moveUser = (as: UserOrServiceAccount): UserOrServiceAccount =>
+  const moveUser = (as: Principal): Principal =>
     as.kind === 'account'
       ? { ...as, namespace: names.namespace(as.namespace) }
       : { ...as, name: names.subject(as.name), groups: as.groups.map((each) => names.subject(each)) };

@@ -15,7 +15,7 @@ import { withMetadataChanges } from '../../../inspect/admission/json.ts';
 import { managedFieldsAfterWrite } from './managed-fields.ts';
 import { mergePatch } from '../../../core/locks/merge-patch.ts';
 import { ApiRejection, decodeLikeApiServer } from './typed.ts';
-import type { SimulatedAdmissionRequest } from '../../../inspect/admission/webhooks.ts';
+import type { SimulatedRequest } from '../../../inspect/admission/webhooks.ts';
 
 /** The body of a PATCH is a JSON merge patch. */
 export type SimulatedLockRequest =
@@ -31,7 +31,7 @@ export type WebhookResponses = readonly AdmissionReviewResponse['response'][];
 interface Environment {
   readonly nowMs: () => number;
   /** Calls the webhooks that match the request. */
-  readonly admit: (review: SimulatedAdmissionRequest) => Promise<WebhookResponses>;
+  readonly admit: (review: SimulatedRequest) => Promise<WebhookResponses>;
   /** For a deletion, `object` is the lock's last state. */
   readonly onEvent: (type: 'ADDED' | 'MODIFIED' | 'DELETED', object: JsonObject) => void;
 }

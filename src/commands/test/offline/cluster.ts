@@ -4,30 +4,26 @@
  */
 import { formatMetaV1Time } from '../../../core/locks/recorded-time.ts';
 import { isAdmissionPolicy } from '../../../webhook/registration/admission-paths.ts';
-import { createAdmissionRequestHandler } from '../../../webhook/judge/handler.ts';
-import { resolvedHolderProcessLookup, Judge } from '../../../webhook/judge/judge.ts';
+import { createAdmissionHandler } from '../../../webhook/judge/handler.ts';
+import { resolvedLookup, Judge } from '../../../webhook/judge/judge.ts';
 import { LockMemories } from '../../../webhook/judge/lock-memories.ts';
 import { parseReview } from '../../../webhook/judge/review.ts';
 import type { LockRef } from '../../../core/lock.ts';
 import { holderProcessStateOf, type PodProcessStatus } from '../../../core/process.ts';
 import { isSameRenewal } from '../../../core/stored.ts';
 import { monotonicMs, serverMs, type MonotonicMs } from '../../../core/time.ts';
-import {
-  intervalsAfterRenewal,
-  watchedRenewalOf,
-  type RecentRenewalIntervals,
-} from '../../../features/failover/rhythm.ts';
-import { fencePolicyAndBindings } from '../../../features/fences/objects.ts';
+import { nextRhythm, watchedRenewalOf, type RenewalRhythm } from '../../../features/failover/rhythm.ts';
+import { fenceObjects } from '../../../features/fences/objects.ts';
 import type { JsonObject } from '../../../core/locks/json.ts';
 import { mayBeLock, readLock } from '../../../core/locks/registry.ts';
-import { defaultDeadHolderSettings } from '../../../policy/policy.ts';
-import { admissionPolicyRejection } from '../../../inspect/admission/admission-policy.ts';
+import { defaultDeadHolder } from '../../../policy/policy.ts';
+import { celRejectionOf } from '../../../inspect/admission/admission-policy.ts';
 import { ApiServerModel, type SimulatedLockRequest, type WebhookResponses } from '../model/api-server.ts';
-import { matchingWebhooks, type SimulatedAdmissionRequest } from '../../../inspect/admission/webhooks.ts';
+import { matchingWebhooks, type SimulatedRequest } from '../../../inspect/admission/webhooks.ts';
 import type { WriteResponse } from '../outcome.ts';
 import type { TestCluster } from '../play.ts';
 import type { Suite } from '../suite.ts';
-import type { Actor, UserOrServiceAccount } from '../test-case.ts';
+import type { Actor, Principal } from '../test-case.ts';
 import { podStatusAfterCrash, earlyReleaseAfterCrash, type ScheduledEarlyRelease } from './early-release.ts';
 
 /** A test that is not flaky has the same result with every variation. */
@@ -45,7 +41,7 @@ export interface TimingVariation {
 
 interface Replica {
   readonly memories: LockMemories;
-  readonly review: ReturnType<typeof createAdmissionRequestHandler>;
+  readonly review: ReturnType<typeof createAdmissionHandler>;
 }
 
 /** LIMIT: an arbitrary whole second, fixed so that times in messages are reproducible. */
@@ -70,7 +66,7 @@ export class OfflineCluster implements TestCluster {
   #release: ScheduledEarlyRelease | null = null;
   /** The pods that crashed while they held the lock, by uid. */
   readonly #crashed = new Map<string, PodProcessStatus>();
-  #rhythm: RecentRenewalIntervals | null = null;
+  #rhythm: RenewalRhythm | null = null;
 
   constructor(lock: LockRef, suite: Suite, variation: TimingVariation) {
     this.#lock = lock;
@@ -83,8 +79,7 @@ export class OfflineCluster implements TestCluster {
     this.#replicas[0].memories.onShown((_, before, after) => {
       if (before !== null && after !== null && isSameRenewal(before, after)) return;
       const earlier = before?.holder === after?.holder ? this.#rhythm : null;
-      this.#rhythm =
-        after && intervalsAfterRenewal(earlier, { ...watchedRenewalOf(after), shownAt: this.#nowMs });
+      this.#rhythm = after && nextRhythm(earlier, { ...watchedRenewalOf(after), shownAt: this.#nowMs });
     });
     this.#apiServer = new ApiServerModel(lock, {
       nowMs: () => this.#nowMs,
@@ -115,7 +110,7 @@ export class OfflineCluster implements TestCluster {
   crash({ as, clockMs }: Actor): void {
     const { memories } = this.#replicas[0];
     const state = memories.shown(this.#lock, this.#monotonicMs())?.state ?? null;
-    const deadHolder = this.#suite.store.effectiveFor(this.#lock)?.deadHolder ?? defaultDeadHolderSettings;
+    const deadHolder = this.#suite.store.effectiveFor(this.#lock)?.deadHolder ?? defaultDeadHolder;
     const pod = memories.holderPod(this.#lock);
     const { kind } = this.#lock;
     const rhythm = this.#rhythm;
@@ -148,7 +143,7 @@ export class OfflineCluster implements TestCluster {
     const writtenAt = (ms: number): JsonObject => ({
       metadata: { managedFields: [{ manager: actor.fieldManager, time: formatMetaV1Time(ms) }] },
     });
-    const rejection = admissionPolicyRejection(fencePolicyAndBindings(fence).find(isAdmissionPolicy) ?? {}, {
+    const rejection = celRejectionOf(fenceObjects(fence).find(isAdmissionPolicy) ?? {}, {
       request: { userInfo: userInfoOf(actor.as) },
       object: writtenAt(this.#nowMs),
       oldObject: writtenAt(0),
@@ -185,16 +180,14 @@ export class OfflineCluster implements TestCluster {
       // Offline, a pod is never deleted: it runs unless a step has crashed it.
       processOf: ({ pod, tenancy }) => {
         const report = this.#crashed.get(pod.uid);
-        return resolvedHolderProcessLookup(
-          report === undefined ? 'running' : holderProcessStateOf(report, tenancy),
-        );
+        return resolvedLookup(report === undefined ? 'running' : holderProcessStateOf(report, tenancy));
       },
       isReleaser: ({ requester }) => requester.username === releaser.username,
     });
-    return { memories, review: createAdmissionRequestHandler(judge) };
+    return { memories, review: createAdmissionHandler(judge) };
   }
 
-  async #admit(review: SimulatedAdmissionRequest): Promise<WebhookResponses> {
+  async #admit(review: SimulatedRequest): Promise<WebhookResponses> {
     const { store, webhooks } = this.#suite;
     const matching = matchingWebhooks(webhooks, review, store.labelsOf(this.#lock.namespace));
     if (matching.length === 0) return [];
@@ -227,12 +220,12 @@ export class OfflineCluster implements TestCluster {
   }
 }
 
-function podUidOf(as: UserOrServiceAccount): string {
+function podUidOf(as: Principal): string {
   return as.kind === 'account' && as.pod !== null ? `${as.namespace}/${as.pod}` : '';
 }
 
 /** SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/service-accounts-admin/#bound-service-account-tokens */
-function userInfoOf(as: UserOrServiceAccount): JsonObject {
+function userInfoOf(as: Principal): JsonObject {
   const username = as.kind === 'user' ? as.name : `system:serviceaccount:${as.namespace}:${as.name}`;
   const groups = new Set(as.kind === 'user' ? as.groups : []);
   // The API server adds these groups when a client impersonates a ServiceAccount without naming groups.

@@ -1,15 +1,11 @@
 /** Computes, for offline policy tests, when and with which patch lockwarden would release a crashed leader's lock early. */
 import type { PodRef } from '../../../core/facts.ts';
 import type { LockKind, LockState } from '../../../core/lock.ts';
-import {
-  proveHolderProcessEnded,
-  holderAcquireAndRenewTimesOf,
-  type PodProcessStatus,
-} from '../../../core/process.ts';
+import { proveProcessEnded, tenancyOf, type PodProcessStatus } from '../../../core/process.ts';
 import { lockRecordOf } from '../../../core/stamps.ts';
-import { emptyDeadHolderEvidence, planRelease } from '../../../features/failover/plan.ts';
+import { noHolderEvidence, planRelease } from '../../../features/failover/plan.ts';
 import { leaseReleasePatch } from '../../../features/failover/release.ts';
-import type { RecentRenewalIntervals } from '../../../features/failover/rhythm.ts';
+import type { RenewalRhythm } from '../../../features/failover/rhythm.ts';
 import type { JsonObject } from '../../../core/locks/json.ts';
 import type { DeadHolderSettings } from '../../../policy/policy.ts';
 
@@ -23,7 +19,7 @@ interface Crash {
   readonly pod: PodRef;
   readonly deadHolder: DeadHolderSettings;
   /** By the API server's clock. */
-  readonly rhythm: RecentRenewalIntervals;
+  readonly rhythm: RenewalRhythm;
   /** The time of the crash by the API server's clock, and how far the clock of the holder's node is ahead of that. */
   readonly nowMs: number;
   readonly clockMs: number;
@@ -35,7 +31,7 @@ const kubeletMs = 1_000;
 /** Null if lockwarden would let the lease expire instead. Assumes that the kubelet restarts the container. */
 export function earlyReleaseAfterCrash(state: LockState, crash: Crash): ScheduledEarlyRelease | null {
   const { kind, pod, deadHolder, rhythm, nowMs, clockMs } = crash;
-  const tenancy = holderAcquireAndRenewTimesOf(state);
+  const tenancy = tenancyOf(state);
   if (
     kind !== 'Lease' ||
     !deadHolder.action.startsWith('Release') ||
@@ -44,9 +40,9 @@ export function earlyReleaseAfterCrash(state: LockState, crash: Crash): Schedule
   )
     return null;
   const report = podStatusAfterCrash(pod, deadHolder.container ?? 'main', nowMs + clockMs);
-  if (proveHolderProcessEnded(report, tenancy).proof === null) return null;
+  if (proveProcessEnded(report, tenancy).proof === null) return null;
   const leaseMs = lockRecordOf(state)?.leaseDurationMs ?? 0;
-  const situation = { ...emptyDeadHolderEvidence, report, deadHolder, pod, tenancy, leaseMs, rhythm };
+  const situation = { ...noHolderEvidence, report, deadHolder, pod, tenancy, leaseMs, rhythm };
   for (let atMs = nowMs + kubeletMs; ;) {
     const step = planRelease(situation, atMs);
     if (step.kind === 'expired') return null;

@@ -16,7 +16,7 @@ const latencyMs = 250;
  * LIMIT: a test may run faster than real time only if it still passes when requests are delayed by this much. A real cluster with longer
  * delays counts as too slow.
  */
-export const toleratedRequestDelayMs = 500;
+export const toleratedDelayMs = 500;
 const scaleStep = 1.25;
 
 /** Each step happens exactly when the test file says. */
@@ -33,10 +33,10 @@ const evenDelayed: TimingVariation = { phaseMs: 990, delaysMs: [latencyMs, 0] };
 /** The steps of a test that runs faster than real time do not fall on whole seconds, so it is tried with all these phases and delays. */
 const scaledPhasesMs = [0, 200, 400, 600, 800, 990];
 const scaledDelaysMs = [
-  [toleratedRequestDelayMs, 0],
-  [0, toleratedRequestDelayMs],
-  [toleratedRequestDelayMs, toleratedRequestDelayMs, 0, 0],
-  [0, 0, toleratedRequestDelayMs, toleratedRequestDelayMs],
+  [toleratedDelayMs, 0],
+  [0, toleratedDelayMs],
+  [toleratedDelayMs, toleratedDelayMs, 0, 0],
+  [0, 0, toleratedDelayMs, toleratedDelayMs],
 ];
 
 export async function runSuiteOffline(suite: Suite, clock: Pick<Clock, 'monotonicMs'>): Promise<SuiteResult> {
@@ -72,7 +72,7 @@ async function playExtremes(test: Test, suite: Suite): Promise<ExecutedTestSteps
  * The smallest factor, from `minimum` up to 1, at which the test still passes offline despite delays. The timing of lockwarden and the API
  * server does not scale, so a test cannot be sped up at will.
  */
-export async function smallestPassingTimeScale(test: Test, suite: Suite, minimum: number): Promise<number> {
+export async function smallestScaleOf(test: Test, suite: Suite, minimum: number): Promise<number> {
   for (let scale = minimum; scale < 1; scale *= scaleStep)
     if (await isStable(test, suite, scale)) return scale;
   return 1;

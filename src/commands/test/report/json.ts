@@ -1,16 +1,16 @@
 /** Formats the results of policy tests as JSON. Times are in milliseconds, and line numbers refer to the suite's file. */
 import { apiVersion } from '../../../policy/api.ts';
-import { formatAsJsonOrYaml } from '../../../text/print/data.ts';
+import { formatData } from '../../../text/print/data.ts';
 import { describeVerdict } from '../outcome.ts';
 import type { StepResult } from '../play.ts';
-import { countPassedAndFailedTests, type SuiteResult, type TestResult } from '../result.ts';
+import { countTests, type SuiteResult, type TestResult } from '../result.ts';
 import type { TestStep } from '../test-case.ts';
 
 export function jsonReportOf(results: readonly SuiteResult[], tookMs: number): string {
   const suites = results.map(({ name, path, tests }) => ({ name, path, tests: tests.map(testReport) }));
-  const { passed, failed } = countPassedAndFailedTests(results);
+  const { passed, failed } = countTests(results);
   const report = { apiVersion, kind: 'LockTestReport', passed, failed, tookMs: Math.round(tookMs), suites };
-  return formatAsJsonOrYaml(report, 'json');
+  return formatData(report, 'json');
 }
 
 function testReport(result: TestResult): object {

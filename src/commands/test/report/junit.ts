@@ -3,7 +3,7 @@
  * SOURCE: the format is described at https://github.com/testmoapp/junitxml
  */
 import { describeVerdict } from '../outcome.ts';
-import { countPassedAndFailedTests, type SuiteResult, type TestResult } from '../result.ts';
+import { countTests, type SuiteResult, type TestResult } from '../result.ts';
 import { formatStepTime } from './tree.ts';
 
 export function junitReportOf(suites: readonly SuiteResult[], tookMs: number): string {
@@ -48,7 +48,7 @@ function* failureOf({ why, cause, steps, test }: TestResult, file: string): Gene
 }
 
 function totals(suites: readonly SuiteResult[], tookMs: number): string {
-  const { passed, failed } = countPassedAndFailedTests(suites);
+  const { passed, failed } = countTests(suites);
   return attributes({ tests: passed + failed, failures: failed, time: secondsOf(tookMs) });
 }
 

@@ -1,9 +1,9 @@
 /** Formats the results of policy tests for the terminal, as a tree of suites, tests and steps. */
 import type { TextStyler } from '../../../text/print/terminal.ts';
-import { printable, escapeCiWorkflowCommands } from '../../../text/print/text.ts';
+import { printable, escapeCiCommands } from '../../../text/print/text.ts';
 import { describeVerdict } from '../outcome.ts';
 import type { StepResult } from '../play.ts';
-import { countPassedAndFailedTests, type SuiteResult, type TestResult } from '../result.ts';
+import { countTests, type SuiteResult, type TestResult } from '../result.ts';
 
 const indent = ' '.repeat(11);
 /** LIMIT: leaves lockwarden's messages of at most 1,024 characters whole. */
@@ -11,7 +11,7 @@ const textMax = 1_100;
 
 export function treeReportOf(suites: readonly SuiteResult[], tookMs: number, paint: TextStyler): string {
   const lines = suites.flatMap((suite) => [...suiteLines(suite, paint), '']);
-  const { passed, failed } = countPassedAndFailedTests(suites);
+  const { passed, failed } = countTests(suites);
   const counts =
     failed === 0
       ? paint('green', `${passed} passed`)
@@ -20,10 +20,10 @@ export function treeReportOf(suites: readonly SuiteResult[], tookMs: number, pai
   // The last line repeats the result, because a long report scrolls the first off the screen.
   const tests = suites.flatMap((suite) => suite.tests);
   const causes = [...new Set(tests.flatMap(({ cause }) => cause ?? []))].map((cause) =>
-    escapeCiWorkflowCommands(`The cluster decided the result: ${printable(cause, textMax)}.`),
+    escapeCiCommands(`The cluster decided the result: ${printable(cause, textMax)}.`),
   );
   const head = [`${counts} in ${took}`, ...causes];
-  return [...head, '', ...lines.map(escapeCiWorkflowCommands), `${nextStep(tests)}\n`].join('\n');
+  return [...head, '', ...lines.map(escapeCiCommands), `${nextStep(tests)}\n`].join('\n');
 }
 
 function nextStep(tests: readonly TestResult[]): string {
@@ -37,7 +37,7 @@ function nextStep(tests: readonly TestResult[]): string {
 }
 
 function* suiteLines({ name, path, tests }: SuiteResult, paint: TextStyler): Generator<string> {
-  yield `${paint('bold', escapeCiWorkflowCommands(printable(name, textMax)))} ${paint('dim', printable(path, textMax))}`;
+  yield `${paint('bold', escapeCiCommands(printable(name, textMax)))} ${paint('dim', printable(path, textMax))}`;
   for (const test of tests) {
     const isLast = test === tests.at(-1);
     yield `${isLast ? '└─' : '├─'} ${titleOf(test, paint)}`;

@@ -1,8 +1,8 @@
 /** The reads with which a replica finds out why renewals have stopped: the lock itself, the holder's pod, and the Lease of its node. */
-import { isObjectNotFoundError, isOutcomeUnknownError, KubeError } from '../../../kube-client/errors.ts';
+import { isObjectNotFound, isOutcomeUnknown, KubeError } from '../../../kube-client/errors.ts';
 import { listWithoutPaging } from '../../../kube-client/list.ts';
 import type { LockRef, LockState } from '../../../core/lock.ts';
-import { podWithWorkloadAndState } from '../candidates.ts';
+import { listedPodOf } from '../candidates.ts';
 import { candidatesFact, isHeir } from '../heirs.ts';
 import type { DiagnosisFact, LockLoss } from '../evidence.ts';
 import { factsFromNodeLease, lifecycleFactsOfPod, namespacedPodName } from '../pod-facts.ts';
@@ -10,7 +10,7 @@ import { readLock } from '../../../core/locks/registry.ts';
 import { nodeLeaseNamespace } from '../../../policy/built-in.ts';
 import { lockResources } from '../../../kube-client/lock-resources.ts';
 import type { Pod } from '../../../kube-client/objects.ts';
-import type { ObjectApiLocation } from '../../../kube-client/paths.ts';
+import type { ObjectLocation } from '../../../kube-client/paths.ts';
 import { watchPod, watchRunningPods, type PodWatch } from '../../../kube-client/pod-reports.ts';
 import { getOrThrow } from '../../../kube-client/requests.ts';
 import { leases, pods } from '../../../kube-client/resources.ts';
@@ -28,14 +28,14 @@ const replayMs = 1_000;
  */
 const youngMs = 300_000;
 
-type PodPlace = ObjectApiLocation<Pod> & { readonly namespace: string };
+type PodPlace = ObjectLocation<Pod> & { readonly namespace: string };
 
 function placeOf(pod: string): PodPlace {
   const [namespace = '', name = ''] = pod.split('/');
   return { ...pods, namespace, name };
 }
 
-export class LockLossEvidenceReader {
+export class LossLookups {
   readonly #options: Options;
 
   constructor(options: Options) {
@@ -49,7 +49,7 @@ export class LockLossEvidenceReader {
       return true;
     } catch (error) {
       if (!(error instanceof KubeError)) throw error;
-      return isOutcomeUnknownError(error) ? false : null;
+      return isOutcomeUnknown(error) ? false : null;
     }
   }
 
@@ -91,7 +91,7 @@ export class LockLossEvidenceReader {
   async candidatesOf(loss: LockLoss, signal: AbortSignal): Promise<DiagnosisFact> {
     if (loss.pod === null) return candidatesFact(loss, 0, null);
     const own = await this.#get(placeOf(loss.pod), signal);
-    if (own !== null && podWithWorkloadAndState(own).state === 'runs') return candidatesFact(loss, 1, own);
+    if (own !== null && listedPodOf(own).state === 'runs') return candidatesFact(loss, 1, own);
     const [first, ...others] = await this.podsBeside(loss.pod, (pod) => isHeir(pod, loss), signal);
     if (first === undefined) return candidatesFact(loss, 0, null);
     const only = others.length === 0 ? await this.#get(placeOf(namespacedPodName(first)), signal) : null;
@@ -103,7 +103,7 @@ export class LockLossEvidenceReader {
     const watch = await watchRunningPods(this.#options.client, placeOf(pod).namespace, { timeoutMs, signal });
     const found = new Map<string, Pod>();
     for await (const { object, isDeleted } of this.#changesFor(timeoutMs, watch)) {
-      const { pod: name, state } = podWithWorkloadAndState(object);
+      const { pod: name, state } = listedPodOf(object);
       if (isDeleted || state === 'gone') found.delete(name);
       else if (fits(name) && found.set(name, object).size === 2) break;
     }
@@ -143,11 +143,11 @@ export class LockLossEvidenceReader {
   }
 
   /** Null if the object does not exist. */
-  async #get<T>(place: ObjectApiLocation<T>, signal: AbortSignal): Promise<T | null> {
+  async #get<T>(place: ObjectLocation<T>, signal: AbortSignal): Promise<T | null> {
     try {
       return await getOrThrow(this.#options.client, place, { timeoutMs, signal });
     } catch (error) {
-      if (isObjectNotFoundError(error)) return null;
+      if (isObjectNotFound(error)) return null;
       throw error;
     }
   }

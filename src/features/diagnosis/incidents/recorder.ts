@@ -12,52 +12,37 @@ import { Loop } from '../../../runtime/loop.ts';
 import type { Decision } from '../../../core/decision.ts';
 import { parseLockRef, describeLock, type LockWrite } from '../../../core/lock.ts';
 import { lockRecordOf } from '../../../core/stamps.ts';
-import { holderAndRenewTimeOf, isSameRenewal, type ObservedStoredLock } from '../../../core/stored.ts';
+import { renewalPairOf, isSameRenewal, type ObservedStoredLock } from '../../../core/stored.ts';
 import { replacesLock } from '../demand.ts';
-import { workloadKeyFromPodName, factThatWorkloadHoldsLockFromState } from '../abandoned.ts';
-import {
-  causesOfLockLoss,
-  allowedLeaderlessTimeMs,
-  isCauseFinal,
-  rootCauseOf,
-  takeoverDueMs,
-} from '../classify.ts';
+import { guessWorkloadKey, holdsFactFromState } from '../abandoned.ts';
+import { causesOfLockLoss, leaderlessMaxMs, isCauseFinal, rootCauseOf, takeoverDueMs } from '../classify.ts';
 import type { ApiServerAvailability } from '../contact.ts';
 import type { DiagnosisFact, LockLoss } from '../evidence.ts';
 import {
-  classifyReleaseOrDeleteByNonHolder,
-  lockNameInLogRecord,
-  failedRequestsFromRejection,
+  foreignReleaserOf,
+  loggedLockName,
+  failuresFromRejection,
   type LoggedViolatingWrite,
 } from '../checked-writes.ts';
-import { guessPodFromHolderIdentity } from '../pod-facts.ts';
+import { guessHolderPod } from '../pod-facts.ts';
 import { afterLeaseMs, circumstancesOf, type Circumstances } from '../circumstances.ts';
 import { indexFacts } from '../fact-index.ts';
-import { lockLossIfStillLeaderless } from '../term-losses.ts';
+import { lossIfLeaderless } from '../term-losses.ts';
 import { lateRenewalThresholdMs } from '../../history/term.ts';
 import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
-import { WorkTimeSlicer } from '../../../runtime/pacer.ts';
-import type { WebhookBypassMonitor } from '../../bypasses/bypass-check.ts';
+import { TimeSlicer } from '../../../runtime/pacer.ts';
+import type { BypassMonitor } from '../../bypasses/bypass-check.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../../../webhook/replica/context.ts';
 import type { RenewalTracker } from './renewal-tracker.ts';
-import type {
-  TrackedLockChange,
-  LockLossInvestigation,
-  TrackedLock,
-  LockLossEvidence,
-} from './tracked-lock.ts';
-import { LockLossEvidenceReader } from './lookups.ts';
+import type { TrackedLockChange, LockLossInvestigation, TrackedLock, LockTrouble } from './tracked-lock.ts';
+import { LossLookups } from './lookups.ts';
 import type { LockLossReporter } from './reporter.ts';
-import {
-  lateLeaderPodLookupsMax,
-  ControlPlaneLatencySampler,
-  type OnTimeAndLateLeaderCounts,
-} from './surroundings.ts';
+import { peerLookupsMax, LatencySampler, type PeerCounts } from './surroundings.ts';
 
 interface Options extends PickDependencies<CommonDependencyKeys | 'nowMs' | 'ownNamespace'> {
   readonly renewals: RenewalTracker;
   readonly reporter: Pick<LockLossReporter, 'lost' | 'recovered' | 'dropped'>;
-  readonly bypasses: Pick<WebhookBypassMonitor, 'recentOf' | 'wasReleasedByStranger'>;
+  readonly bypasses: Pick<BypassMonitor, 'recentOf' | 'wasReleasedByStranger'>;
   /** Hears of a term that seemed lost, but ended because its pod was replaced or had finished. */
   readonly onOrderlyEnd?: (tracked: TrackedLock, loss: LockLoss) => void;
 }
@@ -88,8 +73,8 @@ const [leftoversMax, leftoverRate] = [100, { burst: 1, perSecond: 0.1 }];
 
 export class LockLossInvestigator extends Loop {
   readonly #options: Options;
-  readonly #lookups: LockLossEvidenceReader;
-  readonly #surroundings: ControlPlaneLatencySampler;
+  readonly #lookups: LossLookups;
+  readonly #surroundings: LatencySampler;
   /** The losses under investigation, and the locks that still have no leader. The longest waiting comes first. */
   readonly #cases = new Set<LockLossInvestigation>();
   /** Abandoned locks, which become outages if their program comes back and does not take them. The next to be rechecked comes first. */
@@ -110,8 +95,8 @@ export class LockLossInvestigator extends Loop {
     });
     this.#options = options;
     this.#contact = options.renewals.contact;
-    this.#lookups = new LockLossEvidenceReader(options);
-    this.#surroundings = new ControlPlaneLatencySampler({
+    this.#lookups = new LossLookups(options);
+    this.#surroundings = new LatencySampler({
       ...options,
       lookups: this.#lookups,
       contact: this.#contact,
@@ -143,8 +128,8 @@ export class LockLossInvestigator extends Loop {
 
   /** Remembers a logged violation, which may explain a later loss. */
   refused(record: LoggedViolatingWrite): void {
-    const tracked = this.#options.renewals.get(parseLockRef(lockNameInLogRecord(record)));
-    const facts = failedRequestsFromRejection(record);
+    const tracked = this.#options.renewals.get(parseLockRef(loggedLockName(record)));
+    const facts = failuresFromRejection(record);
     if (tracked?.term == null || facts.length === 0) return;
     const trouble = troubleOf(tracked);
     trouble.rejections = [...trouble.rejections.slice(0, 2), ...facts];
@@ -152,7 +137,7 @@ export class LockLossInvestigator extends Loop {
 
   /** Remembers an allowed release or deletion by somebody else than the holder, which may explain a later loss. */
   decided({ lock, before, dryRun }: LockWrite, { violations: [first] }: Decision): void {
-    const by = first === undefined ? null : classifyReleaseOrDeleteByNonHolder({ ...first, dryRun });
+    const by = first === undefined ? null : foreignReleaserOf({ ...first, dryRun });
     if (by === null || before === null) return;
     const tracked = this.#options.renewals.get(lock);
     if (tracked?.term != null)
@@ -247,8 +232,8 @@ export class LockLossInvestigator extends Loop {
     else if (isQuiet && isServed === false) this.#contact.failed(nowMs());
   }
 
-  #peers(nowMs: number): OnTimeAndLateLeaderCounts {
-    const peers = { onTime: 0, late: 0, latePods: [] as OnTimeAndLateLeaderCounts['latePods'][number][] };
+  #peers(nowMs: number): PeerCounts {
+    const peers = { onTime: 0, late: 0, latePods: [] as PeerCounts['latePods'][number][] };
     for (const { lock: ref, term } of this.#options.renewals.all()) {
       if (term === null) continue;
       const silentMs = nowMs - term.renewedMs;
@@ -256,11 +241,11 @@ export class LockLossInvestigator extends Loop {
       const isLate = silentMs > lateRenewalThresholdMs(term);
       peers[isLate ? 'late' : 'onTime'] += 1;
       // One more than will be looked up, because the list includes the pod whose loss is being explained.
-      if (!isLate || peers.latePods.length > lateLeaderPodLookupsMax) continue;
+      if (!isLate || peers.latePods.length > peerLookupsMax) continue;
       const lock = describeLock(ref);
       peers.latePods.push({
         lock,
-        pod: term.pod ?? guessPodFromHolderIdentity(lock, term.record?.holder ?? ''),
+        pod: term.pod ?? guessHolderPod(lock, term.record?.holder ?? ''),
       });
     }
     return peers;
@@ -270,12 +255,9 @@ export class LockLossInvestigator extends Loop {
   async #findVacancies(signal: AbortSignal): Promise<Lateness> {
     const nowMs = this.#options.nowMs();
     const found = new Set<Lateness>();
-    await new WorkTimeSlicer(this.#options, signal).forEach(
-      this.#options.renewals.silent(nowMs),
-      (tracked) => {
-        found.add(this.#findVacancy(tracked, nowMs));
-      },
-    );
+    await new TimeSlicer(this.#options, signal).forEach(this.#options.renewals.silent(nowMs), (tracked) => {
+      found.add(this.#findVacancy(tracked, nowMs));
+    });
     return found.has('inLease') ? 'inLease' : found.has('afterLease') ? 'afterLease' : 'none';
   }
 
@@ -290,11 +272,11 @@ export class LockLossInvestigator extends Loop {
     const seenMs =
       renewed.stampedAt === null ? Infinity : this.#options.clock.monotonicMs() - renewed.since.max;
     const mayBeVacant = trouble?.vacancy == null && (term.release !== null || seenMs >= term.leaseMs);
-    const loss = mayBeVacant ? lockLossIfStillLeaderless(describeLock(lock), term, nowMs) : null;
+    const loss = mayBeVacant ? lossIfLeaderless(describeLock(lock), term, nowMs) : null;
     const vacancy = loss && this.#open(tracked, renewed, loss, []);
     if (vacancy !== null) troubleOf(tracked).vacancy = vacancy;
     if (vacancy?.loss.ending === 'released')
-      vacancy.dueMs = (vacancy.loss.releasedMs ?? 0) + allowedLeaderlessTimeMs(term.leaseMs);
+      vacancy.dueMs = (vacancy.loss.releasedMs ?? 0) + leaderlessMaxMs(term.leaseMs);
     const silentMs = nowMs - term.renewedMs;
     if (term.release !== null || silentMs <= lateRenewalThresholdMs(term)) return 'none';
     return silentMs <= Math.min(term.leaseMs, lateRenewalThresholdMs(term) + sampledMaxMs)
@@ -365,8 +347,8 @@ export class LockLossInvestigator extends Loop {
     if (term === null || latest === null) return false;
     const askedMs = this.#options.nowMs();
     const state = await this.#orNull(this.#lookups.stored(lock, signal));
-    if (lockRecordOf(state) === null || !isSameRenewal(holderAndRenewTimeOf(state), latest)) return false;
-    const loss = lockLossIfStillLeaderless(open.loss.lock, term, askedMs);
+    if (lockRecordOf(state) === null || !isSameRenewal(renewalPairOf(state), latest)) return false;
+    const loss = lossIfLeaderless(open.loss.lock, term, askedMs);
     if (loss === null || open.tracked.trouble?.vacancy !== open) return false;
     open.loss = this.#withReleaser(withPod(loss));
     open.isConfirmed = true;
@@ -393,9 +375,9 @@ export class LockLossInvestigator extends Loop {
       const isLive = this.#options.nowMs() - term.renewedMs <= term.leaseMs;
       const isNewer = (latest.state.createdAt ?? 0) > (renewed.state.createdAt ?? 0);
       if (!isLive || (!isNewer && lock.name !== tracked.lock.name)) continue;
-      const pod = term.pod ?? guessPodFromHolderIdentity(describeLock(lock), term.record?.holder ?? '');
-      const found = factThatWorkloadHoldsLockFromState(lock, latest.state, pod).filter(
-        (each) => each.workload === workloadKeyFromPodName(loss.pod) && replacesLock(each, loss),
+      const pod = term.pod ?? guessHolderPod(describeLock(lock), term.record?.holder ?? '');
+      const found = holdsFactFromState(lock, latest.state, pod).filter(
+        (each) => each.workload === guessWorkloadKey(loss.pod) && replacesLock(each, loss),
       );
       if (found.length > 0) return found;
     }
@@ -417,12 +399,12 @@ export class LockLossInvestigator extends Loop {
   }
 }
 
-function troubleOf(tracked: TrackedLock): LockLossEvidence {
+function troubleOf(tracked: TrackedLock): LockTrouble {
   return (tracked.trouble ??= { rejections: [], foreignEnd: null, vacancy: null });
 }
 
 function withPod(loss: LockLoss): LockLoss {
-  return { ...loss, pod: loss.pod ?? guessPodFromHolderIdentity(loss.lock, loss.holder ?? '') };
+  return { ...loss, pod: loss.pod ?? guessHolderPod(loss.lock, loss.holder ?? '') };
 }
 
 /** Of facts that differ only in when they were observed, the last is kept. */

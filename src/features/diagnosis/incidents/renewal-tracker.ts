@@ -6,28 +6,19 @@
  */
 import { isIdentityOfOnePod } from '../../../core/identity.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
-import { serverTimeOfLastRenewal, lockRecordOf } from '../../../core/stamps.ts';
+import { lastRenewalStamp, lockRecordOf } from '../../../core/stamps.ts';
 import { type ObservedStoredLock } from '../../../core/stored.ts';
-import { serverTimestampResolutionMs } from '../../../core/time.ts';
+import { stampResolutionMs } from '../../../core/time.ts';
 import { ApiServerAvailability } from '../contact.ts';
 import { mayBeElectionLock } from '../elections.ts';
-import { lockLossFromTermChange } from '../term-losses.ts';
-import { lockWriteEventFromWatch } from '../../history/watched-write.ts';
+import { lossFromChange } from '../term-losses.ts';
+import { watchedWriteOf } from '../../history/watched-write.ts';
 import type { LockWriteEvent } from '../../history/event.ts';
-import {
-  applyWriteToLeadershipHistory,
-  emptyLeadershipHistory,
-  type LockLeadershipHistory,
-} from '../../history/history.ts';
+import { nextHistory, emptyHistory, type TermHistory } from '../../history/history.ts';
 import type { LeadershipTerm } from '../../history/term.ts';
 import type { LockMemories } from '../../../webhook/judge/lock-memories.ts';
 import { isPlainRenewal } from '../../../core/locks/renewal.ts';
-import {
-  TrackedLock,
-  trackedLockOf,
-  type NonHolderReleaseOrDeletion,
-  type TrackedLockChange,
-} from './tracked-lock.ts';
+import { TrackedLock, trackedLockOf, type ForeignEnd, type TrackedLockChange } from './tracked-lock.ts';
 
 export interface RenewalTrackerOptions {
   readonly memories: Pick<LockMemories, 'entries' | 'entryOf' | 'holderPod'>;
@@ -81,7 +72,7 @@ export class RenewalTracker {
     return this.#silent.filter((tracked) => {
       const { term } = tracked;
       if (term?.release?.by !== 'deleter') return nowMs >= silentAtMs(term);
-      if (nowMs - term.renewedMs > term.leaseMs) tracked.history = emptyLeadershipHistory;
+      if (nowMs - term.renewedMs > term.leaseMs) tracked.history = emptyHistory;
       return false;
     });
   }
@@ -118,23 +109,23 @@ export class RenewalTracker {
   ): TrackedLockChange['leads'] {
     const { lock, term: known } = tracked;
     const { ownNamespace, isTested, nowMs } = this.#options;
-    const event = lockWriteEventFromWatch(before, after, nowMs);
+    const event = watchedWriteOf(before, after, nowMs);
     if (event === null) return null;
     if (after.stampedAt !== null) this.contact.served(event.atMs, known?.renewedMs ?? before?.stampedAt ?? 0);
     if (known === null && (!mayBeElectionLock(lock, ownNamespace) || isTested?.(lock) === true)) return null;
-    tracked.history = applyWriteToLeadershipHistory(
+    tracked.history = nextHistory(
       tracked.history,
       withTrouble(this.#withPod(event, tracked), tracked, before),
     );
     const { term, changes } = tracked.history;
     // A release or an edit does not show that anybody leads. The term then still has the record of its last renewal.
     if (term?.record !== event.record) return null;
-    if (term.writes === 1) tracked.reviewed = emptyLeadershipHistory;
+    if (term.writes === 1) tracked.reviewed = emptyHistory;
     const renewed = tracked.renewed ?? after;
     tracked.renewed = null;
     // A watch event does not name the writer, so it reveals at most one change.
     return {
-      loss: changes[0] === undefined ? null : lockLossFromTermChange(describeLock(lock), changes[0]),
+      loss: changes[0] === undefined ? null : lossFromChange(describeLock(lock), changes[0]),
       renewed,
     };
   }
@@ -156,13 +147,12 @@ export class RenewalTracker {
  * A deletion may be a release, a theft or a cleanup, and only its admission request tells which. The history is kept only if somebody else
  * than the holder deleted the lock, and the loss is reported only once a new holder appears.
  */
-function afterDeletion(tracked: TrackedLock, before: ObservedStoredLock | null): LockLeadershipHistory {
+function afterDeletion(tracked: TrackedLock, before: ObservedStoredLock | null): TermHistory {
   const { by, atMs = 0 } = foreignEndAfter(before, tracked) ?? {};
-  if (by !== 'deleter' || tracked.term === null || tracked.trouble?.vacancy !== null)
-    return emptyLeadershipHistory;
+  if (by !== 'deleter' || tracked.term === null || tracked.trouble?.vacancy !== null) return emptyHistory;
   const watched = { by, isClockOff: false, wasLive: null };
   const unknown = { record: null, client: null, pod: null };
-  return applyWriteToLeadershipHistory(tracked.history, {
+  return nextHistory(tracked.history, {
     did: 'deleted',
     atMs,
     isNext: true,
@@ -180,17 +170,12 @@ function silentAtMs(term: LeadershipTerm | null): number {
 /** Whether managedFields prove a plain renewal within the first half of the lease. A relist proves nothing, because it may skip writes. */
 function isOnTime(before: ObservedStoredLock, after: ObservedStoredLock): boolean {
   const gapMs =
-    (after.stampedAt ?? Infinity) -
-    (serverTimeOfLastRenewal(before.state) ?? -Infinity) +
-    serverTimestampResolutionMs;
+    (after.stampedAt ?? Infinity) - (lastRenewalStamp(before.state) ?? -Infinity) + stampResolutionMs;
   const leaseMs = lockRecordOf(before.state)?.leaseDurationMs ?? 0;
   return gapMs <= leaseMs / 2 && isPlainRenewal(before.state, after.state);
 }
 
-function foreignEndAfter(
-  before: ObservedStoredLock | null,
-  { trouble }: TrackedLock,
-): NonHolderReleaseOrDeletion | null {
+function foreignEndAfter(before: ObservedStoredLock | null, { trouble }: TrackedLock): ForeignEnd | null {
   const foreignEnd = trouble?.foreignEnd ?? null;
   return foreignEnd?.version === before?.state.version ? foreignEnd : null;
 }

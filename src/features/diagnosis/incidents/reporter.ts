@@ -4,21 +4,21 @@ import type { Counter } from 'prom-client';
 import type { LockRef } from '../../../core/lock.ts';
 import { lockLossCauses, type LockLoss } from '../evidence.ts';
 import {
-  kubernetesEventForLockLoss,
+  incidentEvent,
   leaderLostLogFields,
   leaderLostLogMessage,
   leaderRegainedLogFields,
   leaderRegainedLogMessage,
-  type LockLossWithFacts,
+  type LossWithFacts,
 } from '../incident-record.ts';
 import { incidentsOf } from '../incident.ts';
 import { circumstancesOf } from '../circumstances.ts';
 import { indexFacts } from '../fact-index.ts';
-import { GuessedPodNameVerifier } from '../known-pods.ts';
+import { KnownPods } from '../known-pods.ts';
 import { setInLruMap } from '../../../runtime/lru.ts';
 import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
 import type { KubernetesEventSink, PickDependencies } from '../../../webhook/replica/context.ts';
-import { initCounterSeriesAtZero } from '../../../webhook/metrics/registry.ts';
+import { initAtZero } from '../../../webhook/metrics/registry.ts';
 
 /** LIMIT: a lock that loses its leader more often than once a minute is unhealthy, and a few log lines show why. */
 const perLock: RateLimit = { burst: 10, perSecond: 1 / 60 };
@@ -31,7 +31,7 @@ const events: RateLimit = { burst: 100, perSecond: 0.5 };
 interface Options extends PickDependencies<'clock' | 'logger' | 'metrics'> {
   readonly events: KubernetesEventSink;
   /** Gets every loss and recovery, even those that the log's rate limit drops. */
-  readonly summary: { observed(incident: LockLossWithFacts): void };
+  readonly summary: { observed(incident: LossWithFacts): void };
 }
 
 export class LockLossReporter {
@@ -54,11 +54,11 @@ export class LockLossReporter {
       'lockwarden_incidents_dropped_total',
       'Incidents that got no log line or Event, because there were too many.',
     );
-    initCounterSeriesAtZero(this.#count, { cause: lockLossCauses });
+    initAtZero(this.#count, { cause: lockLossCauses });
   }
 
   /** `version` is the resourceVersion of the last renewal, from which all replicas derive the same Event name. */
-  lost(found: LockLossWithFacts, lock: LockRef & { readonly uid: string }, version: string): void {
+  lost(found: LossWithFacts, lock: LockRef & { readonly uid: string }, version: string): void {
     const { clock, logger, metrics } = this.#options;
     const observed = withoutGuess(found);
     const incidents = incidentsOf(circumstancesOf(observed.loss, indexFacts(observed.facts)));
@@ -69,7 +69,7 @@ export class LockLossReporter {
       logger.info(leaderLostLogFields(incident, observed), leaderLostLogMessage);
       const id = createHash('sha256').update(`${lock.uid} ${version} ${index}`).digest('hex').slice(0, 16);
       if (this.#events.take(clock.monotonicMs()))
-        this.#options.events.record(kubernetesEventForLockLoss(incident, observed, lock, id));
+        this.#options.events.record(incidentEvent(incident, observed, lock, id));
       else metrics.eventsDropped.inc({ cause: 'noRoom' });
     }
   }
@@ -96,7 +96,7 @@ export class LockLossReporter {
 }
 
 /** Drops a pod name that was only guessed, if no such pod was found. The identity may name a node instead. */
-function withoutGuess({ loss, facts }: LockLossWithFacts): LockLossWithFacts {
-  const pods = new GuessedPodNameVerifier({ losses: [], facts: [...facts], acquisitions: [] });
+function withoutGuess({ loss, facts }: LossWithFacts): LossWithFacts {
+  const pods = new KnownPods({ losses: [], facts: [...facts], acquisitions: [] });
   return { loss: pods.corrected(loss), facts };
 }

@@ -4,32 +4,32 @@
  */
 import type { ApiServerAvailability } from '../contact.ts';
 import type { DiagnosisFactOfKind, LockLoss } from '../evidence.ts';
-import { controlPlaneHealthDuringPeriod, type ControlPlaneLatencySample } from '../meanwhile.ts';
+import { meanwhileFact, type LatencySample } from '../meanwhile.ts';
 import { usualLeaseMs } from '../timing.ts';
 import type { PickDependencies } from '../../../webhook/replica/context.ts';
-import type { LockLossEvidenceReader } from './lookups.ts';
+import type { LossLookups } from './lookups.ts';
 
-export type OnTimeAndLateLeaderCounts = Pick<ControlPlaneLatencySample, 'onTime' | 'late' | 'latePods'>;
+export type PeerCounts = Pick<LatencySample, 'onTime' | 'late' | 'latePods'>;
 
 /** LIMIT: at one a second, these cover the longest usual lease, and the wait until a loss is investigated. */
 const samplesMax = 300;
 /** LIMIT: looking up a late leader's node costs a request. If so many share the holder's node, that is no coincidence. */
-export const lateLeaderPodLookupsMax = 3;
+export const peerLookupsMax = 3;
 
 interface Options extends PickDependencies<'clock' | 'nowMs'> {
-  readonly lookups: Pick<LockLossEvidenceReader, 'nodeOf'>;
+  readonly lookups: Pick<LossLookups, 'nodeOf'>;
   readonly contact: ApiServerAvailability;
 }
 
-export class ControlPlaneLatencySampler {
+export class LatencySampler {
   readonly #options: Options;
-  readonly #samples: ControlPlaneLatencySample[] = [];
+  readonly #samples: LatencySample[] = [];
 
   constructor(options: Options) {
     this.#options = options;
   }
 
-  async sample<Result>(peers: OnTimeAndLateLeaderCounts, read: Promise<Result>): Promise<Result> {
+  async sample<Result>(peers: PeerCounts, read: Promise<Result>): Promise<Result> {
     const [atMs, startedAt] = [this.#options.nowMs(), this.#options.clock.monotonicMs()];
     const result = await read;
     const answerMs = this.#options.clock.monotonicMs() - startedAt;
@@ -52,10 +52,10 @@ export class ControlPlaneLatencySampler {
     const period = { fromMs: atMs, toMs: Math.min(atMs + (leaseMs ?? usualLeaseMs), next?.atMs ?? Infinity) };
     // While this replica was cut off, its samples say nothing about the control plane.
     const samples = this.#samples.filter((each) => !this.#options.contact.wasCutOffAt(each.atMs));
-    const found = controlPlaneHealthDuringPeriod(samples, lock, period);
+    const found = meanwhileFact(samples, lock, period);
     if (found === null || holderNode === '' || !asksPeers || found.peers.late === 0) return found;
     const late = this.#samples.find((each) => each.atMs === found.toMs)?.latePods ?? [];
-    const pods = late.filter((each) => each.lock !== lock).slice(0, lateLeaderPodLookupsMax);
+    const pods = late.filter((each) => each.lock !== lock).slice(0, peerLookupsMax);
     const nodes = await Promise.all(
       pods.map(async ({ pod }) => (pod === null ? '' : this.#options.lookups.nodeOf(pod, signal))),
     );

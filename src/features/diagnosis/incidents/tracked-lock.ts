@@ -3,20 +3,20 @@ import type { LockRef } from '../../../core/lock.ts';
 import type { ResourceVersion } from '../../../core/resource-version.ts';
 import type { ObservedStoredLock } from '../../../core/stored.ts';
 import type { DiagnosisFact, LockLoss } from '../evidence.ts';
-import { emptyLeadershipHistory, type LockLeadershipHistory } from '../../history/history.ts';
+import { emptyHistory, type TermHistory } from '../../history/history.ts';
 import type { LeadershipTerm } from '../../history/term.ts';
 import type { LockEntry } from '../../../webhook/judge/lock-table.ts';
-import type { IntervalBetweenRenewals } from '../near-miss.ts';
+import type { RenewalGap } from '../near-miss.ts';
 import type { SharedIdentityDetector } from '../shared-identity.ts';
 
 export class TrackedLock {
   /** From the watch. Empty if the lock is no election. */
-  history: LockLeadershipHistory = emptyLeadershipHistory;
+  history: TermHistory = emptyHistory;
   /** The renewals of the current term that this replica has allowed. They are kept apart, because only admission requests name the pod. */
-  reviewed: LockLeadershipHistory = emptyLeadershipHistory;
+  reviewed: TermHistory = emptyHistory;
   /** The lock at its last renewal, if a later write such as a release has changed it; otherwise null. */
   renewed: ObservedStoredLock | null = null;
-  trouble: LockLossEvidence | null = null;
+  trouble: LockTrouble | null = null;
   suspect: LongRenewalGap | null = null;
   /** Null until the watch shows an update of a held lock. */
   sharing: SharedIdentityDetector | null = null;
@@ -58,16 +58,16 @@ export interface TrackedLockChange {
   readonly leads: { readonly loss: LockLoss | null; readonly renewed: ObservedStoredLock } | null;
 }
 
-export interface LockLossEvidence {
+export interface LockTrouble {
   /** The earliest and the latest by this replica, since the lock was last renewed or acquired. */
   rejections: readonly DiagnosisFact[];
   /** The last release or deletion by somebody else than the holder that this replica has allowed. */
-  foreignEnd: NonHolderReleaseOrDeletion | null;
+  foreignEnd: ForeignEnd | null;
   /** Null while the lock has a leader. */
   vacancy: LockLossInvestigation | null;
 }
 
-export interface NonHolderReleaseOrDeletion {
+export interface ForeignEnd {
   readonly by: 'stranger' | 'deleter';
   readonly atMs: number;
   /**
@@ -100,7 +100,7 @@ export interface LockLossInvestigation {
  * shorter.
  */
 export interface LongRenewalGap {
-  readonly gap: IntervalBetweenRenewals;
+  readonly gap: RenewalGap;
   /** Of the late renewal. All replicas derive the same Event name from it. */
   readonly version: ResourceVersion;
   readonly laterGapsMs: readonly number[];

@@ -3,25 +3,20 @@ import { stripVTControlCharacters } from 'node:util';
 import { csvCellsOf } from '../../../text/input/csv.ts';
 import type { TimePeriod } from '../../summary/coverage.ts';
 import type { DiagnosisEvidence } from '../evidence.ts';
+import { matchingEntries, isMessageField, logLevelPattern, type LogEntry } from './entries.ts';
+import { toOneZone, timestampOfLogLine, type LogLineTimestamp } from './line-time.ts';
+import { addProcessEvidence, type DatedRemark } from './process-log.ts';
 import {
-  matchingLogEntriesInLine,
-  isLogMessageFieldName,
-  logLevelPattern,
-  type LogEntry,
-} from './entries.ts';
-import { convertTimestampsToOneZone, timestampOfLogLine, type LogLineTimestamp } from './line-time.ts';
-import { addEvidenceFromProcessLog, type TimestampedElectionLogLine } from './process-log.ts';
-import {
-  errorMessageInLogLine,
-  electionOrFaultLinePattern,
-  parseElectionLogLine,
-  controlPlaneFaultInLogLine,
-  withErrorFromFollowingLine,
-  type ElectionLogLine,
+  errorMessageIn,
+  relevantLinePattern,
+  parseRemark,
+  controlPlaneFaultIn,
+  withLaterError,
+  type Remark,
 } from './remarks.ts';
 import type { ControlPlaneFaultKind } from './wordings.ts';
 
-export interface LogFileOrPodOrigin {
+export interface LogOrigin {
   /** Null for a pod's log from the cluster, whose program may have no election at all. */
   readonly file: string | null;
   /** `NAMESPACE/NAME`; null if it is not known. */
@@ -45,7 +40,7 @@ export interface CandidateLogStatistics {
 
 interface Kept extends Omit<LogEntry, 'text'> {
   readonly line: number;
-  remark: ElectionLogLine | null;
+  remark: Remark | null;
   readonly sign: { readonly about: ControlPlaneFaultKind; readonly message: string } | null;
 }
 
@@ -61,7 +56,7 @@ const lineMax = 4_096;
 
 export class CandidateLogReader {
   readonly #evidence: DiagnosisEvidence;
-  readonly #origin: LogFileOrPodOrigin;
+  readonly #origin: LogOrigin;
   readonly #kept: Kept[] = [];
   readonly #recent: string[] = [];
   #firstTime: LogLineTimestamp | null = null;
@@ -71,7 +66,7 @@ export class CandidateLogReader {
   /** A failed request whose error may still follow. */
   #awaited: { readonly kept: Kept; readonly untilLine: number } | null = null;
 
-  constructor(evidence: DiagnosisEvidence, origin: LogFileOrPodOrigin) {
+  constructor(evidence: DiagnosisEvidence, origin: LogOrigin) {
     this.#evidence = evidence;
     this.#origin = origin;
   }
@@ -79,12 +74,8 @@ export class CandidateLogReader {
   read(coloured: string): void {
     const line = coloured.includes('\u001b') ? stripVTControlCharacters(coloured) : coloured;
     if (this.#lines === 0) this.#columns = columnsOf(line);
-    if (!this.#completes(line) && !this.#addsDetail(line) && electionOrFaultLinePattern.test(line))
-      for (const entry of matchingLogEntriesInLine(
-        this.#asRecord(line),
-        electionOrFaultLinePattern,
-        this.#origin.nowMs,
-      ))
+    if (!this.#completes(line) && !this.#addsDetail(line) && relevantLinePattern.test(line))
+      for (const entry of matchingEntries(this.#asRecord(line), relevantLinePattern, this.#origin.nowMs))
         this.#keep(entry);
     this.skip(line);
   }
@@ -109,10 +100,10 @@ export class CandidateLogReader {
     const toMs = isLive ? nowMs : (period?.toMs ?? times.at(-1) ?? 0);
     for (const [source, lines] of Map.groupBy(sorted, (each) => each.source)) {
       const process = { id: pod ?? `${file ?? ''} ${source}`, pod: pod ?? lines[0]?.pod ?? null };
-      const remarks = lines.flatMap(({ remark, atMs }): TimestampedElectionLogLine[] =>
+      const remarks = lines.flatMap(({ remark, atMs }): DatedRemark[] =>
         remark ? [{ ...remark, atMs }] : [],
       );
-      addEvidenceFromProcessLog(this.#evidence, remarks, { ...process, container, fromMs, toMs, isGiven });
+      addProcessEvidence(this.#evidence, remarks, { ...process, container, fromMs, toMs, isGiven });
       for (const { sign, atMs } of lines)
         if (sign !== null) this.#evidence.facts.push({ kind: 'sign', atMs, pod, ...sign });
     }
@@ -124,8 +115,8 @@ export class CandidateLogReader {
   }
 
   #keep({ text, time, source, pod }: LogEntry): void {
-    const remark = parseElectionLogLine(text);
-    const about = remark === null || remark.isVague ? controlPlaneFaultInLogLine(text) : null;
+    const remark = parseRemark(text);
+    const about = remark === null || remark.isVague ? controlPlaneFaultIn(text) : null;
     if (remark === null && about === null) return;
     if (this.#kept.length >= keptMax) {
       this.#dropped += 1;
@@ -133,9 +124,9 @@ export class CandidateLogReader {
     }
     const sign = about && {
       about,
-      message: errorMessageInLogLine(
+      message: errorMessageIn(
         text,
-        `: ${text.slice(text.search(electionOrFaultLinePattern)).replaceAll('\t', ' ')}`,
+        `: ${text.slice(text.search(relevantLinePattern)).replaceAll('\t', ' ')}`,
       ),
     };
     const kept = { line: this.#lines, remark, sign, source, pod, time: time ?? this.#recentTime() };
@@ -153,11 +144,11 @@ export class CandidateLogReader {
     if (
       stackTrace.test(line) ||
       logLevelPattern.test(line) ||
-      electionOrFaultLinePattern.test(line) ||
+      relevantLinePattern.test(line) ||
       timestampOfLogLine(line, this.#origin.nowMs) !== null
     )
       return false;
-    const whole = parseElectionLogLine(`${this.#recent.at(-1) ?? ''}${line}`.slice(0, lineMax));
+    const whole = parseRemark(`${this.#recent.at(-1) ?? ''}${line}`.slice(0, lineMax));
     if (whole?.error == null || whole.error === kept.remark.error) return false;
     kept.remark = whole;
     this.#awaited = null;
@@ -169,7 +160,7 @@ export class CandidateLogReader {
     if (kept?.remark == null) return false;
     const start = line.slice(0, lineMax);
     const isOver = this.#lines > untilLine || logLevelPattern.test(start);
-    if (!isOver) kept.remark = withErrorFromFollowingLine(kept.remark, start);
+    if (!isOver) kept.remark = withLaterError(kept.remark, start);
     const hasAdded = kept.remark.error !== 'other';
     if (isOver || hasAdded) this.#awaited = null;
     return hasAdded;
@@ -197,7 +188,7 @@ export class CandidateLogReader {
       return { times: this.#kept.map((_, index) => (index + 1) * undatedStepMs), period: null };
     const first = this.#firstTime ?? last;
     const own = this.#kept.map(({ time }) => (last = time ?? last ?? first));
-    const all = convertTimestampsToOneZone([first, ...own, this.#recentTime() ?? own.at(-1) ?? first]);
+    const all = toOneZone([first, ...own, this.#recentTime() ?? own.at(-1) ?? first]);
     const period = {
       fromMs: all.reduce((a, b) => Math.min(a, b)),
       toMs: all.reduce((a, b) => Math.max(a, b)),
@@ -215,6 +206,6 @@ function columnsOf(header: string): { names: readonly string[]; separator: strin
     names: csvCellsOf(header.slice(0, lineMax), separator),
     separator,
   }));
-  const isMessage = (name: string): boolean => isLogMessageFieldName(name.split('.').at(-1) ?? '');
+  const isMessage = (name: string): boolean => isMessageField(name.split('.').at(-1) ?? '');
   return tables.find(({ names }) => names.length > 1 && names.some(isMessage)) ?? null;
 }

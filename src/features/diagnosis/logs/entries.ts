@@ -3,7 +3,7 @@
  * loggers and log consoles. Pure.
  */
 import { workloadOf } from '../../../core/pod-names.ts';
-import { findJsonRecordsInText } from '../../../text/input/log-records.ts';
+import { findJsonRecords } from '../../../text/input/log-records.ts';
 import { parseJson, type JsonObject } from '../../../core/locks/json.ts';
 import { parseTimestampValue, findTimestampInText, type LogLineTimestamp } from './line-time.ts';
 
@@ -22,10 +22,10 @@ const textMax = 4_096;
 const prefixMax = 400;
 
 /** A line of JSON may contain several entries. */
-export function matchingLogEntriesInLine(line: string, wanted: RegExp, nowMs: number): readonly LogEntry[] {
+export function matchingEntries(line: string, wanted: RegExp, nowMs: number): readonly LogEntry[] {
   const list = line.startsWith('[{') ? parseJson(line) : undefined;
   if (Array.isArray(list))
-    return list.flatMap((each) => matchingLogEntriesInLine(JSON.stringify(each), wanted, nowMs));
+    return list.flatMap((each) => matchingEntries(JSON.stringify(each), wanted, nowMs));
   const at = line.search(wanted);
   if (at === -1) return [];
   const jsonAt = line.search(/\{\s*\\*"/);
@@ -33,7 +33,7 @@ export function matchingLogEntriesInLine(line: string, wanted: RegExp, nowMs: nu
     typeof value === 'string' && !/^[^{]{0,80}\{"/.test(value) && wanted.test(value.slice(0, textMax));
   const records =
     jsonAt !== -1 && jsonAt < at
-      ? findJsonRecordsInText(line, (record) => Object.values(record).some(isMessage))
+      ? findJsonRecords(line, (record) => Object.values(record).some(isMessage))
       : 'none';
   const prefix = line.slice(0, Math.min(prefixMax, typeof records === 'string' ? at : jsonAt));
   const origin = originOf(prefix, typeof records === 'string' ? '' : line);
@@ -56,14 +56,14 @@ const timeKey =
 /** These keys are ignored, because names of functions and files may look like an election message. */
 const codeKey = /^(?:stacktrace|caller|source|errorVerbose)$/;
 
-export function isLogMessageFieldName(key: string): boolean {
+export function isMessageField(key: string): boolean {
   return messageKey.test(key);
 }
 
 function textOf(record: JsonObject): string {
   const fields = Object.entries(record).filter(([key]) => !timeKey.test(key) && !codeKey.test(key));
   const { messages = [], others = [] } = Object.groupBy(fields, ([key]) =>
-    isLogMessageFieldName(key) ? 'messages' : 'others',
+    isMessageField(key) ? 'messages' : 'others',
   );
   const parts = [
     ...messages.map(([, value]) => (typeof value === 'string' ? value.trimEnd() : JSON.stringify(value))),

@@ -1,5 +1,5 @@
 /** Finds the timestamp in a log line. A missing time zone, year or date is completed from the other lines. Pure. */
-import { parseTimestampInAnyFormat } from '../../../text/input/spellings.ts';
+import { parseLooseTimestamp } from '../../../text/input/spellings.ts';
 
 export interface LogLineTimestamp {
   /** Unix milliseconds. A time without a zone is read as UTC, which containers use by default. */
@@ -57,9 +57,7 @@ const [startMax, lineMax] = [40, 1_000];
 /** For a value that is only a timestamp, such as a field of a JSON line. */
 export function parseTimestampValue(value: unknown): LogLineTimestamp | null {
   // zap's console format writes Unix seconds with an exponent, such as 1.7e+09.
-  const time = parseTimestampInAnyFormat(
-    typeof value === 'string' && value.includes('e+') ? Number(value) : value,
-  );
+  const time = parseLooseTimestamp(typeof value === 'string' && value.includes('e+') ? Number(value) : value);
   return time && { ms: Date.parse(time.text), lacks: time.isAssumed ? 'zone' : 'nothing' };
 }
 
@@ -75,7 +73,7 @@ function msOfDay(text: string): number {
 const [zoneStepMs, zoneMaxMs, neighbourMs] = [1_800_000, 14 * 3_600_000, 30_000];
 
 /** A program may write klog lines in local time, and its own lines in UTC. */
-export function convertTimestampsToOneZone(times: readonly LogLineTimestamp[]): readonly number[] {
+export function toOneZone(times: readonly LogLineTimestamp[]): readonly number[] {
   const anchorMs = times.find(({ lacks }) => lacks === 'nothing' || lacks === 'zone')?.ms;
   const dated = times.map((time) => (anchorMs === undefined ? time.ms : nearest(time, anchorMs)));
   const offsets = times.flatMap(({ lacks }, index) => {

@@ -7,18 +7,18 @@ import { z } from 'zod';
 import { canaryLeaseName } from '../../../core/canary.ts';
 import { lockKindPatterns } from '../../../core/kind-names.ts';
 import {
-  ruleProtectsOnlyLastHolder,
+  isLiftedByRelease,
   lockoutEndMessage,
   lockoutMessage,
-  lockoutReportExpiryMs,
+  lockoutExpiryMs,
   lockoutSchema,
-  renewalOverdueAfterMs,
-  defaultRenewalOverdueAfterMs,
+  overdueAfterMs,
+  defaultOverdueMs,
 } from '../../lockouts/lockout.ts';
-import { findJsonRecordsInText } from '../../../text/input/log-records.ts';
-import type { ObservedCandidateLockout } from '../evidence.ts';
-import { toObservedCandidateLockout } from '../lockouts.ts';
-import type { LogFileOrPodOrigin } from './candidate-log.ts';
+import { findJsonRecords } from '../../../text/input/log-records.ts';
+import type { ObservedLockout } from '../evidence.ts';
+import { toObservedLockout } from '../lockouts.ts';
+import type { LogOrigin } from './candidate-log.ts';
 import { timestampOfLogLine } from './line-time.ts';
 
 interface Rejection {
@@ -55,12 +55,12 @@ const sameEndMs = 3_000;
  */
 const recreation = { attempts: 3, ms: 4_000 };
 
-export class CandidateLockoutLogReader {
-  readonly #origin: LogFileOrPodOrigin;
-  readonly #stated: ObservedCandidateLockout[] = [];
+export class LockoutLogReader {
+  readonly #origin: LogOrigin;
+  readonly #stated: ObservedLockout[] = [];
   readonly #rejections: Rejection[] = [];
 
-  constructor(origin: LogFileOrPodOrigin) {
+  constructor(origin: LogOrigin) {
     this.#origin = origin;
   }
 
@@ -76,25 +76,25 @@ export class CandidateLockoutLogReader {
   }
 
   /** `endMs` is the end of the log. A lockout without a rejection shortly before it is over. */
-  end(endMs: number): readonly ObservedCandidateLockout[] {
+  end(endMs: number): readonly ObservedLockout[] {
     const sorted = this.#rejections.sort((a, b) => a.atMs - b.atMs);
     const inferred = [...Map.groupBy(sorted, ({ lock }) => lock).values()].flatMap((ofLock) =>
       lockoutsIn(ofLock, this.#origin.pod),
     );
-    // A replica logs a lasting lockout every third of `lockoutReportExpiryMs`.
+    // A replica logs a lasting lockout every third of `lockoutExpiryMs`.
     return [...this.#stated, ...inferred].map((each) =>
-      each.endedAtMs === null && endMs - each.refusedAtMs > lockoutReportExpiryMs
+      each.endedAtMs === null && endMs - each.refusedAtMs > lockoutExpiryMs
         ? { ...each, endedAtMs: each.refusedAtMs }
         : each,
     );
   }
 }
 
-function statementsIn(line: string): readonly ObservedCandidateLockout[] {
-  const found = findJsonRecordsInText(line, ({ msg }) => msg === lockoutMessage || msg === lockoutEndMessage);
+function statementsIn(line: string): readonly ObservedLockout[] {
+  const found = findJsonRecords(line, ({ msg }) => msg === lockoutMessage || msg === lockoutEndMessage);
   return (typeof found === 'string' ? [] : found).flatMap(({ value }) => {
     const { data } = statementSchema.safeParse(value);
-    return data === undefined ? [] : toObservedCandidateLockout(data, data.endedAtMs ?? null);
+    return data === undefined ? [] : toObservedLockout(data, data.endedAtMs ?? null);
   });
 }
 
@@ -102,7 +102,7 @@ function rejectionsIn(line: string, nowMs: number): readonly Rejection[] {
   const [, lock, text = '', reason = ''] = rejectionPattern.exec(line) ?? [];
   const atMs = lock === undefined ? undefined : timestampOfLogLine(line, nowMs)?.ms;
   // A rejection by any other rule shows by itself that the lock was available, so process-log.ts reports that candidate as blocked.
-  if (lock === undefined || atMs === undefined || !ruleProtectsOnlyLastHolder(reason)) return [];
+  if (lock === undefined || atMs === undefined || !isLiftedByRelease(reason)) return [];
   // Nobody leads with the canary: replicas only try to steal it in dry runs.
   if (lock.endsWith(`/${canaryLeaseName}`)) return [];
   const [, seconds] = /\b(?:free|expires) in (?:at most )?(\d{1,9}) s\b/.exec(text) ?? [];
@@ -111,19 +111,16 @@ function rejectionsIn(line: string, nowMs: number): readonly Rejection[] {
 }
 
 /** A run of rejections is a lockout if the holder has missed a renewal in it. */
-function lockoutsIn(
-  rejections: readonly Rejection[],
-  pod: string | null,
-): readonly ObservedCandidateLockout[] {
+function lockoutsIn(rejections: readonly Rejection[], pod: string | null): readonly ObservedLockout[] {
   const runs = runsOf(rejections);
   return runs.flatMap(({ first, last, attempts }, index) => {
     const [before, after] = [runs[index - 1]?.first, runs[index + 1]?.first];
     const silentMs = last.atMs - first.atMs;
     const gapMs = Math.abs((first.freeAtMs ?? 0) - (before?.freeAtMs ?? Infinity));
     const patienceMs = Math.max(
-      defaultRenewalOverdueAfterMs,
+      defaultOverdueMs,
       ((first.freeAtMs ?? 0) - first.atMs) / 2,
-      gapMs < Infinity ? renewalOverdueAfterMs(gapMs) : 0,
+      gapMs < Infinity ? overdueAfterMs(gapMs) : 0,
     );
     const isLockout =
       last.reason === 'PrematureRecreation'
@@ -162,6 +159,6 @@ function runsOf(rejections: readonly Rejection[]): readonly Run[] {
 
 function continues({ first, last }: Run, { reason, atMs, freeAtMs }: Rejection): boolean {
   if (reason !== first.reason) return false;
-  if (freeAtMs === null || first.freeAtMs === null) return atMs - last.atMs <= lockoutReportExpiryMs;
+  if (freeAtMs === null || first.freeAtMs === null) return atMs - last.atMs <= lockoutExpiryMs;
   return Math.abs(freeAtMs - first.freeAtMs) <= sameEndMs;
 }

@@ -3,27 +3,27 @@ import { hostInIdentity } from '../../../core/pod-names.ts';
 import { looksLikePodName } from '../known-pods.ts';
 import { printable } from '../../../text/print/text.ts';
 import type { TimePeriod } from '../../summary/coverage.ts';
-import { isNodeOrApiServerLease } from '../elections.ts';
+import { isSystemLease } from '../elections.ts';
 import {
   truncatedIdentity,
-  lockLossWithDefaults,
-  evidenceTextMaxLength,
+  newLoss,
+  evidenceLengthMax,
   type DiagnosisEvidence,
   type DiagnosisFactOfKind,
   type LockLoss,
 } from '../evidence.ts';
 import { isPermanentError } from '../failure.ts';
 import { formatPartialLockName, unknownLockName, type PartialLockName } from '../lock-names.ts';
-import { isPlaceholderLogTimestamp, usualDeadlineMs, usualLeaseMs } from '../timing.ts';
-import type { ElectionLogLine } from './remarks.ts';
-import { logPatternsOfElectionLibraries } from './wordings.ts';
+import { isUndated, usualDeadlineMs, usualLeaseMs } from '../timing.ts';
+import type { Remark } from './remarks.ts';
+import { libraryWordings } from './wordings.ts';
 
-export interface TimestampedElectionLogLine extends ElectionLogLine {
+export interface DatedRemark extends Remark {
   readonly atMs: number;
 }
 
 /** `fromMs` and `toMs` are the start and end of the whole log. */
-interface ProcessThatWroteLog extends TimePeriod {
+interface LoggingProcess extends TimePeriod {
   readonly id: string;
   /** Without a namespace, the lock's is assumed. */
   readonly pod: string | null;
@@ -33,13 +33,13 @@ interface ProcessThatWroteLog extends TimePeriod {
 }
 
 type Failure = DiagnosisFactOfKind<'failed'>;
-type KnownProcess = ProcessThatWroteLog & { readonly client: string | undefined };
+type KnownProcess = LoggingProcess & { readonly client: string | undefined };
 
 /** `remarks` must be in time order. */
-export function addEvidenceFromProcessLog(
+export function addProcessEvidence(
   evidence: DiagnosisEvidence,
-  remarks: readonly TimestampedElectionLogLine[],
-  process: ProcessThatWroteLog,
+  remarks: readonly DatedRemark[],
+  process: LoggingProcess,
 ): void {
   const identity = remarks.find((each) => each.identity !== null)?.identity ?? '';
   const runs = new Map<string, Candidacy>();
@@ -74,7 +74,7 @@ export function addEvidenceFromProcessLog(
           client: clientOf(byLock.get(key) ?? []),
           pod: namespace === null ? pod : `${namespace}/${pod ?? ''}`,
         },
-        isNodeOrApiServerLease(lock),
+        isSystemLease(lock),
       );
     runs.set(key, run);
     run.take(remark, stoppingMs);
@@ -86,16 +86,16 @@ export function addEvidenceFromProcessLog(
  * The election library that most likely wrote the log. The most specific match wins, because other libraries copy client-go's messages, and
  * a program adds its own.
  */
-function clientOf(remarks: readonly TimestampedElectionLogLine[]): string | undefined {
+function clientOf(remarks: readonly DatedRemark[]): string | undefined {
   const exact = remarks.filter(({ isVague }) => !isVague);
   // Any program may happen to word errors, a shutdown or another leader as a known library does, so such lines are the last resort.
   const own = exact.filter(({ step }) => !['failed', 'following', 'stopping'].includes(step));
   const names = new Set((own.length > 0 ? own : exact).map(({ client }) => client));
-  return logPatternsOfElectionLibraries.findLast(({ name }) => names.has(name))?.name;
+  return libraryWordings.findLast(({ name }) => names.has(name))?.name;
 }
 
 /** The lock of each line. Partial names complete each other, and a line without one gets that of the nearest line. */
-function locksOf(remarks: readonly TimestampedElectionLogLine[]): readonly PartialLockName[] {
+function locksOf(remarks: readonly DatedRemark[]): readonly PartialLockName[] {
   const byName = new Map<string, PartialLockName>();
   const namespaces = new Map(
     remarks.flatMap(({ lock }) =>
@@ -114,9 +114,7 @@ function locksOf(remarks: readonly TimestampedElectionLogLine[]): readonly Parti
     if (kind !== known?.kind)
       byName.set(keyOf(lock), { ...lock, kind, namespace: keyOf(lock).split('/')[0] ?? '' });
   }
-  const named = remarks.filter(
-    ({ lock }) => lock.name !== unknownLockName.name && !isNodeOrApiServerLease(lock),
-  );
+  const named = remarks.filter(({ lock }) => lock.name !== unknownLockName.name && !isSystemLease(lock));
   const nameless =
     [...byName.values()].findLast(({ name }) => name === unknownLockName.name) ?? unknownLockName;
   let next = 0;
@@ -172,13 +170,13 @@ class Candidacy {
   readonly #isHeartbeat: boolean;
   /** When it last acquired the lock; null while it does not lead. */
   #heldMs: number | null = null;
-  #gaveUp: TimestampedElectionLogLine | null = null;
+  #gaveUp: DatedRemark | null = null;
   /** The requests that have failed since the last success. */
-  #streak: TimestampedElectionLogLine[] = [];
+  #streak: DatedRemark[] = [];
   /** Whether any request seems to have succeeded so far. */
   #wasWell = false;
   /** The first line with the other holder's current renewTime. It tells for how long that holder has not renewed. */
-  #waiting: TimestampedElectionLogLine | null = null;
+  #waiting: DatedRemark | null = null;
   /** Whether it has tried to acquire the lock since it last led. */
   #isStanding = false;
   /** Whether it has missed its renew deadline, and is trying to recover its lease. */
@@ -202,7 +200,7 @@ class Candidacy {
     this.#isHeartbeat = isHeartbeat;
   }
 
-  take(remark: TimestampedElectionLogLine, stoppingMs: number): void {
+  take(remark: DatedRemark, stoppingMs: number): void {
     const { step, atMs, error } = remark;
     const last = this.#streak.at(-1);
     if (last !== undefined && atMs - last.atMs > retryMaxMs) this.#endStreak('silence');
@@ -223,7 +221,7 @@ class Candidacy {
     this.#followStandby(remark);
   }
 
-  #followStandby({ step, atMs, other, isVague }: TimestampedElectionLogLine): void {
+  #followStandby({ step, atMs, other, isVague }: DatedRemark): void {
     const isWaiting = step === 'standing' || step === 'following' || step === 'queuing';
     if (this.#heldMs !== null || step === 'gaveUp' || step === 'lastWords') this.#standby = null;
     // A vague line such as "new leader elected" does not by itself show waiting: a leader that has given up logs it too, and so do programs
@@ -236,11 +234,11 @@ class Candidacy {
    * Notes whether the same process stood again after a loss. A log from the cluster covers one run of a container, but a file may span
    * restarts, and so needs stronger evidence.
    */
-  #followLoss({ step, atMs }: TimestampedElectionLogLine): void {
+  #followLoss({ step, atMs }: DatedRemark): void {
     if (step === 'gaveUp' || step === 'lastWords') this.#hasLastWords = step === 'lastWords';
     const loss = this.#evidence.losses[this.#lossIndex];
     if (loss === undefined || this.#gaveUp === null || (step !== 'standing' && step !== 'acquired')) return;
-    const isAtOnce = !isPlaceholderLogTimestamp(atMs) && atMs - this.#gaveUp.atMs <= sameProcessMs;
+    const isAtOnce = !isUndated(atMs) && atMs - this.#gaveUp.atMs <= sameProcessMs;
     if (this.#process.isGiven ? isAtOnce && !this.#hasLastWords : isAtOnce || !this.#hasLastWords)
       this.#evidence.losses[this.#lossIndex] = { ...loss, hasStoodAgain: true };
   }
@@ -251,7 +249,7 @@ class Candidacy {
     [this.#heldMs, this.#isStanding, this.#isRecovering] = [null, true, false];
   }
 
-  #replaced({ other: holder, atMs }: TimestampedElectionLogLine): void {
+  #replaced({ other: holder, atMs }: DatedRemark): void {
     const next = holder === null ? null : { holder: truncatedIdentity(holder), atMs };
     const loss = this.#evidence.losses[this.#lossIndex];
     if (this.#isRecovering && loss !== undefined) this.#evidence.losses[this.#lossIndex] = { ...loss, next };
@@ -266,7 +264,7 @@ class Candidacy {
       this.#process.isGiven &&
       this.#process.toMs - this.#queuing.toMs <= retryMaxMs
     ) {
-      const owner = this.#owner === null ? '' : printable(this.#owner, evidenceTextMaxLength);
+      const owner = this.#owner === null ? '' : printable(this.#owner, evidenceLengthMax);
       this.#lost({ ending: 'waiting', atMs: this.#queuing.fromMs, isElection: true, owner });
     }
     const lastMs = this.#streak.at(-1)?.atMs ?? 0;
@@ -287,7 +285,7 @@ class Candidacy {
     this.#evidence.facts.push({ kind: 'stands', atMs, lock: this.#lock, pod, process, waitsFor });
   }
 
-  #failed(remark: TimestampedElectionLogLine): void {
+  #failed(remark: DatedRemark): void {
     const last = this.#streak.at(-1);
     // klog writes an error once for each severity up to its own.
     if (last?.atMs === remark.atMs && last.message === remark.message && last.step === remark.step) return;
@@ -296,12 +294,12 @@ class Candidacy {
     else if (remark.atMs - gaveUpMs <= lateErrorMs) this.#record([remark], true);
     // An undated error after giving up is still a failed renewal: such lines may be in any order, and a process that has not stood again
     // makes no new request.
-    else if (isPlaceholderLogTimestamp(remark.atMs) && this.#gaveUp !== null && !this.#isStanding)
+    else if (isUndated(remark.atMs) && this.#gaveUp !== null && !this.#isStanding)
       this.#record([{ ...remark, atMs: gaveUpMs }], true);
     else this.#streak.push(remark);
   }
 
-  #succeeded(remark: TimestampedElectionLogLine): void {
+  #succeeded(remark: DatedRemark): void {
     const { step, atMs, isVague, renewedMs } = remark;
     // A line about another leader does not end the term: a leader logs that it gives up only after such a line.
     if (step === 'following' && (this.#heldMs !== null || isVague)) return;
@@ -326,7 +324,7 @@ class Candidacy {
     if (step === 'acquired') this.#evidence.acquisitions.push({ ...taken, isElection: true, isLogged: true });
   }
 
-  #stopped(remark: TimestampedElectionLogLine, wasTold: boolean): void {
+  #stopped(remark: DatedRemark, wasTold: boolean): void {
     const { atMs, step } = remark;
     const before = this.#gaveUp;
     const isRepeat =
@@ -371,7 +369,7 @@ class Candidacy {
     this.#wasWell ||= !streak.some(({ error }) => isPermanentError(error));
   }
 
-  #isBlocked(streak: readonly TimestampedElectionLogLine[], by: 'success' | 'silence' | 'end'): boolean {
+  #isBlocked(streak: readonly DatedRemark[], by: 'success' | 'silence' | 'end'): boolean {
     const lasting = streak.filter(({ error }) => isPermanentError(error)).length;
     // Transient errors that match only vague patterns may be about a Lease that is no election.
     if (lasting === 0 && streak.every(({ isVague }) => isVague)) return false;
@@ -382,7 +380,7 @@ class Candidacy {
     return isAllThereIs || lasting >= 2 || streak.length >= 3;
   }
 
-  #record(failures: readonly TimestampedElectionLogLine[], isHolder: boolean): void {
+  #record(failures: readonly DatedRemark[], isHolder: boolean): void {
     const { id: process, pod } = this.#process;
     for (const { atMs, step, error, message } of failures) {
       // A GET that the rate limiter never sent does not show whether the API server answers reads.
@@ -413,19 +411,19 @@ class Candidacy {
       ...(client !== undefined && { client }),
       ...(container !== undefined && { container }),
     };
-    return this.#evidence.losses.push(lockLossWithDefaults({ lock: this.#lock, ...origin, ...known })) - 1;
+    return this.#evidence.losses.push(newLoss({ lock: this.#lock, ...origin, ...known })) - 1;
   }
 }
 
-function periodOf(streak: readonly TimestampedElectionLogLine[]): TimePeriod | null {
+function periodOf(streak: readonly DatedRemark[]): TimePeriod | null {
   const [first, last] = [streak[0], streak.at(-1)];
   return first === undefined || last === undefined ? null : { fromMs: first.atMs, toMs: last.atMs };
 }
 
-function lengthMs(streak: readonly TimestampedElectionLogLine[]): number {
+function lengthMs(streak: readonly DatedRemark[]): number {
   return (streak.at(-1)?.atMs ?? 0) - (streak[0]?.atMs ?? 0);
 }
 
-function longestGapMs(streak: readonly TimestampedElectionLogLine[]): number {
+function longestGapMs(streak: readonly DatedRemark[]): number {
   return streak.reduce((max, { atMs }, index) => Math.max(max, atMs - (streak[index - 1]?.atMs ?? atMs)), 0);
 }

@@ -2,20 +2,20 @@
 import { lockKindPatterns } from '../../../core/kind-names.ts';
 import { kindOfResource, lockKindApiInfo, lockKinds, annotationLockKinds } from '../../../core/lock.ts';
 import { printable } from '../../../text/print/text.ts';
-import { evidenceTextMaxLength } from '../evidence.ts';
-import { classifyLockRequestError, type LockRequestErrorKind } from '../failure.ts';
+import { evidenceLengthMax } from '../evidence.ts';
+import { classifyRequestError, type LockRequestErrorKind } from '../failure.ts';
 import { unknownLockName, type PartialLockName } from '../lock-names.ts';
 import { findTimestampInText } from './line-time.ts';
 import {
-  logPatternsOfElectionLibraries,
-  controlPlaneFaultLogPatterns,
-  electionLogLineKinds,
-  type ElectionLogLineKind,
+  libraryWordings,
+  faultWordings,
+  remarkKinds,
+  type RemarkKind,
   type ControlPlaneFaultKind,
 } from './wordings.ts';
 
-export interface ElectionLogLine {
-  readonly step: ElectionLogLineKind;
+export interface Remark {
+  readonly step: RemarkKind;
   /** The election library whose message it matches, as wordings.ts names it. */
   readonly client: string;
   readonly isVague: boolean;
@@ -35,8 +35,8 @@ const anyOf = (patterns: readonly RegExp[]): RegExp =>
   new RegExp(patterns.map(({ source }) => source).join('|'), 'i');
 
 const wordings = [false, true].flatMap((isVague) =>
-  electionLogLineKinds.flatMap((step) =>
-    logPatternsOfElectionLibraries.flatMap(({ name, says, isVague: isItVague = false }) => {
+  remarkKinds.flatMap((step) =>
+    libraryWordings.flatMap(({ name, says, isVague: isItVague = false }) => {
       const pattern = says[step];
       return isItVague === isVague && pattern
         ? [{ step, isVague, client: name, pattern: anyOf([pattern]) }]
@@ -44,15 +44,15 @@ const wordings = [false, true].flatMap((isVague) =>
     }),
   ),
 );
-const subjects = controlPlaneFaultLogPatterns.map(([subject, pattern]) => ({
+const subjects = faultWordings.map(([subject, pattern]) => ({
   subject,
   pattern: anyOf([pattern]),
 }));
 
 /** Lines that do not match can be skipped without parsing. */
-export const electionOrFaultLinePattern = anyOf([...wordings, ...subjects].map(({ pattern }) => pattern));
+export const relevantLinePattern = anyOf([...wordings, ...subjects].map(({ pattern }) => pattern));
 
-const failingSteps: readonly ElectionLogLineKind[] = [
+const failingSteps: readonly RemarkKind[] = [
   'deleted',
   'replaced',
   'waited',
@@ -62,7 +62,7 @@ const failingSteps: readonly ElectionLogLineKind[] = [
   'failed',
 ];
 
-export function parseElectionLogLine(text: string): ElectionLogLine | null {
+export function parseRemark(text: string): Remark | null {
   const wording = wordings.find(({ pattern }) => pattern.test(text));
   if (wording === undefined) return null;
   const { isVague, client, pattern } = wording;
@@ -80,7 +80,7 @@ export function parseElectionLogLine(text: string): ElectionLogLine | null {
     isVague,
     lock: lockIn(text),
     error,
-    message: error === null ? '' : errorMessageInLogLine(text, isVague ? text : said),
+    message: error === null ? '' : errorMessageIn(text, isVague ? text : said),
     identity: /leaderelection:(\S{1,253}) successfully/.exec(text)?.[1] ?? null,
     other: otherHolderIn(said, step),
     renewedMs: step === 'following' ? renewedMsIn(said) : null,
@@ -91,19 +91,19 @@ const holderField = /\b(?:holder|LockOwner)\\?"?(?:=|: ?)\\?"?([^\s"\\]{1,300})/
 const holderInWords =
   /(?:held by (?!and )|new leader is:? |new leader elected: |\bidentity\\?"?(?:=|: ?)\\?"?)([^\s"\\,]{1,300})/i;
 
-function otherHolderIn(said: string, step: ElectionLogLineKind): string | null {
+function otherHolderIn(said: string, step: RemarkKind): string | null {
   return (holderField.exec(said) ?? (step === 'following' ? holderInWords.exec(said) : null))?.[1] ?? null;
 }
 
-export function controlPlaneFaultInLogLine(text: string): ControlPlaneFaultKind | null {
+export function controlPlaneFaultIn(text: string): ControlPlaneFaultKind | null {
   return subjects.find(({ pattern }) => pattern.test(text))?.subject ?? null;
 }
 
-function errorOf(step: ElectionLogLineKind, text: string, isVague: boolean): LockRequestErrorKind | null {
+function errorOf(step: RemarkKind, text: string, isVague: boolean): LockRequestErrorKind | null {
   // In old versions of client-go, this is the only sign that a request hung.
   if (step === 'gaveUp') return text.includes('tryAcquireOrRenew context deadline') ? 'noAnswer' : null;
   if (!failingSteps.includes(step)) return null;
-  const kind = classifyLockRequestError(text);
+  const kind = classifyRequestError(text);
   return isVague && (kind === 'other' || kind === 'conflict') ? null : kind;
 }
 
@@ -113,23 +113,23 @@ function renewedMsIn(said: string): number | null {
 }
 
 /** Java and Python log the error of a failed request in a following line. The remark is unchanged if `line` has no known error. */
-export function withErrorFromFollowingLine(remark: ElectionLogLine, line: string): ElectionLogLine {
+export function withLaterError(remark: Remark, line: string): Remark {
   const at = line.search(/(?:Exception|Error): |Caused by: |HTTP response body: |Message: /);
-  const error = at === -1 ? 'other' : classifyLockRequestError(line.slice(at));
+  const error = at === -1 ? 'other' : classifyRequestError(line.slice(at));
   if (error === 'other' || error === null) return remark;
   const lock = remark.lock.name === unknownLockName.name ? lockIn(line) : remark.lock;
-  return { ...remark, error, lock, message: errorMessageInLogLine(line, line.slice(at)) };
+  return { ...remark, error, lock, message: errorMessageIn(line, line.slice(at)) };
 }
 
 /** The value of `err="…"` or `"error": "…"`, or else the text after the library's own message. */
-export function errorMessageInLogLine(text: string, said: string): string {
+export function errorMessageIn(text: string, said: string): string {
   const quoted = /(?:\b(?:err|error)"?=|"(?:err|error|message)": ?)"(?!<nil>)((?:[^"\\]|\\.)*)/.exec(
     text,
   )?.[1];
   // A logger that wraps klog, as in Argo Rollouts, adds `error="<nil>"` to a message that already has the real error.
   const [message = ''] = said.split(/\t|"? err(?:or)?="<nil>"/);
   const afterWords = message.includes(': ') ? message.slice(message.indexOf(': ') + 2) : message;
-  return printable((quoted ?? afterWords).replaceAll(/\\(["\\])/g, '$1').trim(), evidenceTextMaxLength);
+  return printable((quoted ?? afterWords).replaceAll(/\\(["\\])/g, '$1').trim(), evidenceLengthMax);
 }
 
 const namespace = '(?<namespace>[a-z0-9-]{1,63})';

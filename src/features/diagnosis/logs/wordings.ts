@@ -1,6 +1,6 @@
 /**
  * The messages that election libraries log, and those that show faults of the control plane. To support another library, add one element to
- * `logPatternsOfElectionLibraries`.
+ * `libraryWordings`.
  */
 import type { DiagnosisFactOfKind } from '../evidence.ts';
 
@@ -18,7 +18,7 @@ import type { DiagnosisFactOfKind } from '../evidence.ts';
  * - `standing`: it begins to try for the lock.
  * - `holding`, `following`: a request succeeded, and it leads or does not lead.
  */
-export const electionLogLineKinds = [
+export const remarkKinds = [
   'stopping',
   'recovering',
   'deleted',
@@ -38,17 +38,17 @@ export const electionLogLineKinds = [
   'following',
 ] as const;
 
-export type ElectionLogLineKind = (typeof electionLogLineKinds)[number];
+export type RemarkKind = (typeof remarkKinds)[number];
 
-interface ElectionLibraryLogPatterns {
+interface LibraryWording {
   readonly name: string;
   /** Case is ignored. A pattern must not contain a quotation mark, because JSON and CSV escape those. */
-  readonly says: Readonly<Partial<Record<ElectionLogLineKind, RegExp>>>;
+  readonly says: Readonly<Partial<Record<RemarkKind, RegExp>>>;
   /** Programs without a Kubernetes lock match these too, so they count only together with other evidence of an election. */
   readonly isVague?: true;
 }
 
-export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns[] = [
+export const libraryWordings: readonly LibraryWording[] = [
   {
     // SOURCE: https://github.com/kubernetes/client-go/blob/v0.38.0/tools/leaderelection/leaderelection.go, and v0.31.0 for the old wording
     name: 'client-go',
@@ -204,7 +204,7 @@ export type ControlPlaneFaultKind = DiagnosisFactOfKind<'sign'>['about'];
  * Lines about no lock that show a fault of etcd, a webhook or the API server. In k3s and RKE2, they are in the same journal as the
  * election's.
  */
-export const controlPlaneFaultLogPatterns: readonly (readonly [ControlPlaneFaultKind, RegExp])[] = [
+export const faultWordings: readonly (readonly [ControlPlaneFaultKind, RegExp])[] = [
   [
     'etcd',
     /etcdserver: (?:request timed out|leader changed|no leader|too many requests|mvcc: database space|server stopped)/,

@@ -1,11 +1,11 @@
 /** Checks an advised lease against the lock's policies. If one rejected it, nobody could lead after the rollout. Pure. */
 import { parseLockRef } from '../../../core/lock.ts';
-import { formatDurationInSeconds } from '../../../core/message.ts';
+import { formatSeconds } from '../../../core/message.ts';
 import { floorAndOwnSettings } from '../../../core/settings.ts';
 import type { EffectivePolicy } from '../../../policy/effective.ts';
 import type { Policy } from '../../../policy/policy.ts';
 import { describePolicy } from '../../../policy/policy-ref.ts';
-import { joinAsEnglishList } from '../../../text/print/words.ts';
+import { joinWords } from '../../../text/print/words.ts';
 import { buildRemedyStep, type RemedyStep } from './step.ts';
 import type { RemedyInputs } from './subject.ts';
 
@@ -15,10 +15,7 @@ const unreadLimit = 'If a lock policy limits `leaseDuration`, raise that limit f
  * Null if the policies allow the lease, or the lock was not read from a cluster. A maximum that is only audited counts too, because it may
  * be enforced later.
  */
-export function stepToRaisePolicyLeaseLimit(
-  { live, around }: RemedyInputs,
-  leaseMs: number,
-): RemedyStep | null {
+export function leaseLimitStep({ live, around }: RemedyInputs, leaseMs: number): RemedyStep | null {
   if (live?.setup === null)
     return buildRemedyStep([
       unreadLimit,
@@ -35,10 +32,9 @@ export function stepToRaisePolicyLeaseLimit(
     .map(({ ref }) => describePolicy(ref));
   if (limits.length + conditional.length === 0) return null;
   return buildRemedyStep([
-    limits.length > 0 &&
-      `Raise \`leaseDuration.max\` to ${formatDurationInSeconds(leaseMs)} in ${joinAsEnglishList(limits)}.`,
+    limits.length > 0 && `Raise \`leaseDuration.max\` to ${formatSeconds(leaseMs)} in ${joinWords(limits)}.`,
     conditional.length > 0 &&
-      `Check that the expressions of ${joinAsEnglishList(conditional)} allow a lease of ${formatDurationInSeconds(leaseMs)}.`,
+      `Check that the expressions of ${joinWords(conditional)} allow a lease of ${formatSeconds(leaseMs)}.`,
     'If you cannot, leave the durations as they are: a policy that rejects the longer lease leaves the program without a leader.',
   ]);
 }
@@ -55,11 +51,11 @@ function limitsBelow(leaseMs: number, { settings }: EffectivePolicy, policies: r
     policies.some(({ ref, spec }) => ref.kind === 'LockPolicy' && spec.leaseDuration !== undefined);
   return policies.flatMap(({ ref, layer }) => {
     const maxMs = isTeamFree && ref.kind !== 'LockPolicy' ? null : layer.leaseDuration?.max;
-    return isLower(maxMs) ? `${describePolicy(ref)} (now ${formatDurationInSeconds(maxMs)})` : [];
+    return isLower(maxMs) ? `${describePolicy(ref)} (now ${formatSeconds(maxMs)})` : [];
   });
 }
 
 /** Null if the lock was read from a cluster. */
-export function uncheckedLeaseLimitWarning({ live }: RemedyInputs): string | null {
+export function leaseLimitWarning({ live }: RemedyInputs): string | null {
   return live === null ? unreadLimit : null;
 }

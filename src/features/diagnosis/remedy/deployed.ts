@@ -12,12 +12,12 @@ export interface WorkloadObject {
 }
 
 /** `workload` is null if the pod has none, or the user may not read it. */
-export interface CandidatePodWithWorkload {
+export interface PodWithWorkload {
   readonly pod: Pod;
   readonly workload: WorkloadObject | null;
 }
 
-export interface CandidateWorkloadAndContainer extends CandidatePodWithWorkload {
+export interface DeployedCandidate extends PodWithWorkload {
   /**
    * Null if it is unknown which of several runs the election. It comes from the workload's template if possible, because the pod may be
    * older, or changed by admission.
@@ -29,10 +29,10 @@ export interface CandidateWorkloadAndContainer extends CandidatePodWithWorkload 
 }
 
 /** `electing` names the container that runs the election, if that is known. */
-export function findElectingContainerInWorkload(
-  candidate: CandidatePodWithWorkload,
+export function deployedCandidateOf(
+  candidate: PodWithWorkload,
   electing: string | undefined,
-): CandidateWorkloadAndContainer {
+): DeployedCandidate {
   const { pod, workload } = candidate;
   const ofPod = containersOf(pod);
   const ofTemplate = workload?.object.spec?.template?.spec?.containers ?? [];
@@ -48,16 +48,16 @@ export function findElectingContainerInWorkload(
   };
 }
 
-export function hasPodOwnerOfKind({ pod }: CandidatePodWithWorkload, kind: string): boolean {
+export function hasOwnerOfKind({ pod }: PodWithWorkload, kind: string): boolean {
   return pod.metadata?.ownerReferences?.some((owner) => owner.kind === kind) ?? false;
 }
 
-export function isStaticPod(candidate: CandidatePodWithWorkload): boolean {
-  return hasPodOwnerOfKind(candidate, 'Node');
+export function isStaticPod(candidate: PodWithWorkload): boolean {
+  return hasOwnerOfKind(candidate, 'Node');
 }
 
 /** For a static pod, or a workload that a tool such as Helm manages. Null if kubectl may patch it. */
-export function adviceWhereToEditWorkload(deployed: CandidateWorkloadAndContainer): string | null {
+export function whereToEdit(deployed: DeployedCandidate): string | null {
   const { owner } = deployed;
   if (isStaticPod(deployed))
     return 'It is a static pod, so change its manifest on one node at a time, and the configuration of the tool that writes it, such as kubeadm.';
@@ -68,8 +68,8 @@ export function adviceWhereToEditWorkload(deployed: CandidateWorkloadAndContaine
 }
 
 /** `kubectl -n NAMESPACE VERB KIND/NAME`. Null if the workload or its container is unknown, or a tool such as Helm manages it. */
-export function kubectlCommandForWorkload(
-  { pod, workload, path, owner }: CandidateWorkloadAndContainer,
+export function workloadCommand(
+  { pod, workload, path, owner }: DeployedCandidate,
   verb: string,
 ): string | null {
   if (workload === null || path === null || owner !== null) return null;
@@ -78,19 +78,19 @@ export function kubectlCommandForWorkload(
 }
 
 /** `path` is relative to the container. */
-export interface ContainerJsonPatchOperation {
+export interface ContainerPatch {
   readonly op: 'add' | 'replace';
   readonly path: string;
   readonly value: unknown;
 }
 
-export function kubectlPatchContainerCommand(
-  deployed: CandidateWorkloadAndContainer,
-  changes: readonly ContainerJsonPatchOperation[],
+export function patchContainerCommand(
+  deployed: DeployedCandidate,
+  changes: readonly ContainerPatch[],
 ): string | null {
   const lines = changes.map(
     (each) => `  ${JSON.stringify({ ...each, path: `${deployed.path ?? ''}/${each.path}` })}`,
   );
-  const start = kubectlCommandForWorkload(deployed, 'patch');
+  const start = workloadCommand(deployed, 'patch');
   return start && `${start} --type=json -p ${quoteForShell(`[\n${lines.join(',\n')}]`)}`;
 }

@@ -1,18 +1,18 @@
 /** Computes the durations with which a leader would have kept its lock through a fault, such as an API server outage. Pure. */
-import { formatDurationInSeconds } from '../../../core/message.ts';
+import { formatSeconds } from '../../../core/message.ts';
 import type { Circumstances } from '../circumstances.ts';
 import { isTransientFailure } from '../failure.ts';
 import { formatDiagnosisDuration } from '../sentences.ts';
-import { isPlaceholderLogTimestamp } from '../timing.ts';
+import { isUndated } from '../timing.ts';
 
-export interface LeaderElectionDurations {
+export interface ElectionDurations {
   readonly leaseMs: number;
   readonly renewDeadlineMs: number;
   readonly retryPeriodMs: number;
 }
 
 /** How long a leader could not renew. Unless it `isMeasured`, `ms` is only a lower bound. */
-export interface FaultDurationEstimate {
+export interface FaultDuration {
   readonly ms: number;
   readonly isMeasured: boolean;
 }
@@ -23,14 +23,14 @@ export interface FaultDurationEstimate {
  */
 const assumedFaultMs = 60_000;
 /** LIMIT: with a lease that outlasts a longer fault, the failover from a frozen leader or a lost node would take over five minutes. */
-export const longestFaultToOutlastMs = 120_000;
+export const outlastedFaultMaxMs = 120_000;
 /** LIMIT: a program with this deadline is never advised a longer one, because it outlasts the assumed fault. */
 export const sufficientRenewDeadlineMs = 1.5 * assumedFaultMs;
 
 export function estimateFaultDuration(
   around: Circumstances,
-  past: Partial<LeaderElectionDurations>,
-): FaultDurationEstimate {
+  past: Partial<ElectionDurations>,
+): FaultDuration {
   const { outage, loss, aftermath } = around;
   if (outage !== null) return { ms: outage.toMs - outage.fromMs, isMeasured: true };
   // A leader gives up only after failing for its renew deadline, so the fault lasted at least that long.
@@ -41,12 +41,12 @@ export function estimateFaultDuration(
     loss.failing?.toMs,
     loss.gaveUpMs,
     aftermath.findLast(isTransientFailure)?.atMs,
-  ].filter((ms): ms is number => ms != null && !isPlaceholderLogTimestamp(ms));
+  ].filter((ms): ms is number => ms != null && !isUndated(ms));
   return { ms: Math.max(deadlineMs, Math.max(...times) - Math.min(...times)), isMeasured: false };
 }
 
-function outlastedMs({ ms, isMeasured }: FaultDurationEstimate): number {
-  if (ms > longestFaultToOutlastMs) return assumedFaultMs;
+function outlastedMs({ ms, isMeasured }: FaultDuration): number {
+  if (ms > outlastedFaultMaxMs) return assumedFaultMs;
   return isMeasured ? ms : Math.max(ms, assumedFaultMs);
 }
 
@@ -55,11 +55,11 @@ function outlastedMs({ ms, isMeasured }: FaultDurationEstimate): number {
  * times the deadline, because a leader that gives up may wait another half deadline for its release. A longer present lease or a shorter
  * retry period is kept.
  */
-export function electionDurationsToOutlastFault(
-  fault: FaultDurationEstimate,
-  present: Partial<LeaderElectionDurations>,
+export function durationsToOutlast(
+  fault: FaultDuration,
+  present: Partial<ElectionDurations>,
   retryPeriodMs: number,
-): LeaderElectionDurations {
+): ElectionDurations {
   const roundUp = (ms: number): number => Math.ceil(ms / 5_000) * 5_000;
   const neededMs = roundUp(1.5 * outlastedMs(fault));
   return {
@@ -73,17 +73,14 @@ export function electionDurationsToOutlastFault(
 export const slowFailoverWarning =
   'These durations also slow a failover down, which harms some programs, so run `lockwarden diagnose LOCK` before you set them.';
 
-export function describeAdvisedElectionDurations(
-  fault: FaultDurationEstimate,
-  durations: LeaderElectionDurations,
-): string {
+export function describeAdvisedDurations(fault: FaultDuration, durations: ElectionDurations): string {
   const { leaseMs, renewDeadlineMs, retryPeriodMs } = durations;
-  const these = `renew deadline of ${formatDurationInSeconds(renewDeadlineMs)}, with a lease of ${formatDurationInSeconds(leaseMs)} and a retry period of ${formatDurationInSeconds(retryPeriodMs)},`;
+  const these = `renew deadline of ${formatSeconds(renewDeadlineMs)}, with a lease of ${formatSeconds(leaseMs)} and a retry period of ${formatSeconds(retryPeriodMs)},`;
   const lasted = fault.isMeasured
     ? `The API server was away for ${formatDiagnosisDuration(fault.ms)}`
     : `The fault lasted at least ${formatDiagnosisDuration(fault.ms)}`;
-  const usual = `${formatDurationInSeconds(assumedFaultMs)}, the disruption that OpenShift’s conventions expect`;
-  if (fault.ms > longestFaultToOutlastMs)
+  const usual = `${formatSeconds(assumedFaultMs)}, the disruption that OpenShift’s conventions expect`;
+  if (fault.ms > outlastedFaultMaxMs)
     return `${lasted}, and no useful lease outlasts that. A ${these} outlasts ${usual}.`;
   if (!fault.isMeasured)
     return fault.ms > assumedFaultMs

@@ -3,22 +3,22 @@
  * early (docs/failover.md). Pure.
  */
 import { parseLockRef } from '../../../core/lock.ts';
-import { formatDurationInSeconds } from '../../../core/message.ts';
+import { formatSeconds } from '../../../core/message.ts';
 import { kubeSystemWebhookWarning } from '../../../policy/add-ons.ts';
 import { apiVersion } from '../../../policy/api.ts';
 import { quoteForShell } from '../../../text/print/shell.ts';
-import { uncheckedLeaseLimitWarning } from './bounds.ts';
-import type { LeaderElectionDurations } from './durations.ts';
-import { proposeEarlyReleasePolicy, type EarlyLockReleasePrediction } from './release-prediction.ts';
-import { joinApplicableSentences, buildRemedyStep, type RemedyStep } from './step.ts';
+import { leaseLimitWarning } from './bounds.ts';
+import type { ElectionDurations } from './durations.ts';
+import { proposeReleasePolicy, type ReleasePrediction } from './release-prediction.ts';
+import { joinSentences, buildRemedyStep, type RemedyStep } from './step.ts';
 import type { RemedyInputs } from './subject.ts';
 
-type Pace = Pick<LeaderElectionDurations, 'leaseMs' | 'retryPeriodMs'>;
+type Pace = Pick<ElectionDurations, 'leaseMs' | 'retryPeriodMs'>;
 
 export const failoverClusterRoleName = 'lockwarden-failover';
 const component = 'lockwarden’s component `failover` (Helm: failover=true)';
 /** Container runtimes also report this exit code for a process that they have lost track of, which may still run. */
-export const exitCodeNotProvingProcessEnd = 255;
+export const unprovenExitCode = 255;
 
 /**
  * With an early release.
@@ -33,23 +33,17 @@ function isWorthwhile({ leaseMs, retryPeriodMs }: Pace): boolean {
   return failoverMs(retryPeriodMs) <= (2 / 3) * leaseMs;
 }
 
-export function slowerFailoverWarningStep(
-  subject: RemedyInputs,
-  prospect: EarlyLockReleasePrediction,
-  pace: Pace,
-): RemedyStep {
+export function slowFailoverStep(subject: RemedyInputs, prospect: ReleasePrediction, pace: Pace): RemedyStep {
   const { present, deployed, program, live } = subject;
   const now =
-    (present.leaseMs ?? Infinity) < pace.leaseMs
-      ? ` (now ${formatDurationInSeconds(present.leaseMs ?? 0)})`
-      : '';
-  const price = `The longer lease has a price. After a crash, or a rollout without a release, the next leader waits up to ${formatDurationInSeconds(pace.leaseMs)}${now}`;
+    (present.leaseMs ?? Infinity) < pace.leaseMs ? ` (now ${formatSeconds(present.leaseMs ?? 0)})` : '';
+  const price = `The longer lease has a price. After a crash, or a rollout without a release, the next leader waits up to ${formatSeconds(pace.leaseMs)}${now}`;
   const unseen =
     deployed === null &&
     program === null &&
     'If the lock moves an address or a volume, leave the durations as they are.';
   if (prospect.kind === 'never')
-    return buildRemedyStep([`${price}; ${prospect.why}.`, unseen, uncheckedLeaseLimitWarning(subject)]);
+    return buildRemedyStep([`${price}; ${prospect.why}.`, unseen, leaseLimitWarning(subject)]);
   const isInForce = prospect.isApplied && live?.setup?.lacksPermission === false && isWorthwhile(pace);
   return buildRemedyStep([
     `${price}.`,
@@ -57,13 +51,13 @@ export function slowerFailoverWarningStep(
       `A policy with \`deadHolder\` covers this lock already. ${effectOf(subject, prospect, pace)}`,
     'A frozen leader or a lost node costs that time even with `Release` in a policy.',
     unseen,
-    uncheckedLeaseLimitWarning(subject),
+    leaseLimitWarning(subject),
   ]);
 }
 
 function effectOf(
   { around, live, deployed }: RemedyInputs,
-  prospect: EarlyLockReleasePrediction,
+  prospect: ReleasePrediction,
   { leaseMs, retryPeriodMs }: Pace,
 ): string {
   if (prospect.kind !== 'released')
@@ -71,30 +65,30 @@ function effectOf(
   // If replicas did not see the holder take the lock, they search for its pod only in the lock's namespace.
   const isUnseen =
     live?.holder?.isSeen === false && live.holder.pod.namespace !== parseLockRef(around.loss.lock).namespace;
-  const soon = `With the policy and a retry period of ${formatDurationInSeconds(retryPeriodMs)}, a standby takes over within about ${formatDurationInSeconds(failoverMs(retryPeriodMs))}`;
-  return joinApplicableSentences([
+  const soon = `With the policy and a retry period of ${formatSeconds(retryPeriodMs)}, a standby takes over within about ${formatSeconds(failoverMs(retryPeriodMs))}`;
+  return joinSentences([
     prospect.end === 'container'
       ? `${soon} after a crash of the leader or the end of its pod.`
-      : `${soon} after the end of the leader’s pod, as in a rollout or a drain. A crash does not free the lock, because the identity has no UUID of its process. A restarted container goes on if its identity is the same; while it is in back-off, a standby waits up to ${formatDurationInSeconds(leaseMs)}.`,
-    `After three early releases in ten minutes, the next leader waits up to ${formatDurationInSeconds(leaseMs)} again.`,
+      : `${soon} after the end of the leader’s pod, as in a rollout or a drain. A crash does not free the lock, because the identity has no UUID of its process. A restarted container goes on if its identity is the same; while it is in back-off, a standby waits up to ${formatSeconds(leaseMs)}.`,
+    `After three early releases in ten minutes, the next leader waits up to ${formatSeconds(leaseMs)} again.`,
     deployed?.workload?.object.spec?.replicas === 1 &&
       'This workload has no standby, so add the time until its only replica runs again.',
     isUnseen &&
       'This holds from the next leader on, as after a rollout, because lockwarden has not seen the present one take the lock.',
-    around.end?.exitCode === exitCodeNotProvingProcessEnd &&
-      `An exit with the code ${exitCodeNotProvingProcessEnd}, as in this incident, frees no lock.`,
+    around.end?.exitCode === unprovenExitCode &&
+      `An exit with the code ${unprovenExitCode}, as in this incident, frees no lock.`,
   ]);
 }
 
 /** Null if such a policy would not help, or is in force already. */
-export function stepToApplyEarlyReleasePolicy(
+export function earlyReleaseStep(
   subject: RemedyInputs,
-  prospect: EarlyLockReleasePrediction,
+  prospect: ReleasePrediction,
   pace: Pace,
 ): RemedyStep | null {
   if (prospect.kind === 'never' || !isWorthwhile(pace)) return null;
   const { deployed, ownNamespace, live } = subject;
-  const { policy, namespace, name, hasBlanks } = proposeEarlyReleasePolicy(subject);
+  const { policy, namespace, name, hasBlanks } = proposeReleasePolicy(subject);
   const account = quoteForShell(`${ownNamespace}:lockwarden`);
   const grant =
     live?.setup?.hasRoleBinding === true

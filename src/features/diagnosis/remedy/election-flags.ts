@@ -1,9 +1,9 @@
 /** Reads from a pod's flags and variables whether its election is turned on. Pure. */
 import type { Container, Pod } from '../../../kube-client/objects.ts';
 import { containersOf } from '../../../kube-client/pod-reports.ts';
-import { commandLineFlagsOfContainer, envVarsOfContainer } from './settings.ts';
+import { containerFlags, containerVariables } from './settings.ts';
 
-interface LeaderElectOnOffFlag {
+interface ElectionFlag {
   readonly isOn: boolean;
   /** As the pod's spec has it, such as `--leader-elect=false`. */
   readonly text: string;
@@ -15,14 +15,14 @@ interface LeaderElectOnOffFlag {
 const switchName = /^(?:enable|(disable|no))?leaderelect(?:ion)?(?:enabled?|(disabled?))?$/;
 
 /** A setting that turns the election on in any container wins over one that turns it off. */
-export function findLeaderElectFlagInPod(pod: Pod): LeaderElectOnOffFlag | null {
+export function findElectionFlag(pod: Pod): ElectionFlag | null {
   const flags = containersOf(pod).flatMap((container) => decidingFlagOf(container) ?? []);
   return flags.find(({ isOn }) => isOn) ?? flags[0] ?? null;
 }
 
 /** A flag overrides a variable, and a later flag an earlier one. */
-function decidingFlagOf(container: Container): LeaderElectOnOffFlag | null {
-  const last = [...envVarsOfContainer(container), ...commandLineFlagsOfContainer(container)].findLast(
+function decidingFlagOf(container: Container): ElectionFlag | null {
+  const last = [...containerVariables(container), ...containerFlags(container)].findLast(
     ({ name }) => meaningOf(name) !== null,
   );
   // `--leader-elect false` is ambiguous: Go ignores the argument after a boolean flag, but other languages take it as the value.

@@ -1,18 +1,14 @@
 /** Advice from the spec of a candidate's pod: its CPU limit and its probes. Pure. */
-import { formatDurationInSeconds } from '../../../core/message.ts';
-import {
-  kubectlPatchContainerCommand,
-  adviceWhereToEditWorkload,
-  type CandidateWorkloadAndContainer,
-} from './deployed.ts';
-import type { LeaderElectionDurations } from './durations.ts';
-import type { KnownProgramElectionSettings } from './programs.ts';
+import { formatSeconds } from '../../../core/message.ts';
+import { patchContainerCommand, whereToEdit, type DeployedCandidate } from './deployed.ts';
+import type { ElectionDurations } from './durations.ts';
+import type { ProgramProfile } from './programs.ts';
 import { buildRemedyStep, type RemedyStep } from './step.ts';
 
 /** LIMIT: below this CPU limit, a burst of work can delay a renewal for seconds. kubebuilder's template gives half a core. */
 const smallCores = 0.5;
 
-export function lowCpuLimitHint({ container }: CandidateWorkloadAndContainer): RemedyStep | null {
+export function lowCpuLimitHint({ container }: DeployedCandidate): RemedyStep | null {
   const limit = container?.resources?.limits?.['cpu'] ?? '';
   const cores = limit.endsWith('m') ? Number(limit.slice(0, -1)) / 1_000 : Number(limit);
   if (!(cores > 0 && cores < smallCores)) return null;
@@ -35,11 +31,7 @@ interface Probe {
 }
 
 /** SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/workload-resources/pod-v1/#Probe (the defaults) */
-function probeOf(
-  { container }: CandidateWorkloadAndContainer,
-  kind: 'startup' | 'liveness',
-  leaseMs: number,
-): Probe {
+function probeOf({ container }: DeployedCandidate, kind: 'startup' | 'liveness', leaseMs: number): Probe {
   const probe = container?.[`${kind}Probe`];
   const delayMs = 1_000 * (probe?.initialDelaySeconds ?? 0);
   const periodMs = 1_000 * (probe?.periodSeconds ?? 10);
@@ -51,8 +43,8 @@ function probeOf(
  * A probe may kill a new process while it waits a whole lease. Most probes pass during that wait, so a patch is offered only if this one
  * `hasKilled` a container.
  */
-export function probeKillsWaitingCandidateHint(
-  deployed: CandidateWorkloadAndContainer,
+export function waitingProbeHint(
+  deployed: DeployedCandidate,
   leaseMs: number,
   hasKilled: boolean,
 ): RemedyStep | null {
@@ -63,26 +55,26 @@ export function probeKillsWaitingCandidateHint(
   if (kind === undefined) return null;
   const { delayMs, failingMs, threshold: value } = probeOf(deployed, kind, leaseMs);
   if (delayMs + failingMs > leaseMs) return null;
-  const text = `The ${kind} probe gives up after ${formatDurationInSeconds(delayMs + failingMs)}, and a new process may wait ${formatDurationInSeconds(leaseMs)} for the lock. If the probe passes only in the leader, it kills each candidate before it can win: then raise its failureThreshold to ${value}.`;
+  const text = `The ${kind} probe gives up after ${formatSeconds(delayMs + failingMs)}, and a new process may wait ${formatSeconds(leaseMs)} for the lock. If the probe passes only in the leader, it kills each candidate before it can win: then raise its failureThreshold to ${value}.`;
   if (!hasKilled) return buildRemedyStep([text]);
-  const command = kubectlPatchContainerCommand(deployed, [
+  const command = patchContainerCommand(deployed, [
     { op: 'add', path: `${kind}Probe/failureThreshold`, value },
   ]);
-  return buildRemedyStep([text, adviceWhereToEditWorkload(deployed)], command);
+  return buildRemedyStep([text, whereToEdit(deployed)], command);
 }
 
 /** Longer durations are useless if the kubelet kills the leader first. */
-export function livenessProbeFailsInOutageHint(
-  deployed: CandidateWorkloadAndContainer,
-  program: KnownProgramElectionSettings | null,
-  durations: LeaderElectionDurations,
+export function outageProbeHint(
+  deployed: DeployedCandidate,
+  program: ProgramProfile | null,
+  durations: ElectionDurations,
 ): RemedyStep | null {
   const probe = deployed.container?.livenessProbe;
   // A TCP probe passes during an outage, because the port stays open.
   if (probe == null || probe.tcpSocket !== undefined) return null;
   const { failingMs, threshold } = probeOf(deployed, 'liveness', durations.leaseMs);
   if (failingMs >= durations.renewDeadlineMs) return null;
-  const kills = `the kubelet kills the leader after about ${formatDurationInSeconds(failingMs)} of an outage, whatever its durations`;
+  const kills = `the kubelet kills the leader after about ${formatSeconds(failingMs)} of an outage, whatever its durations`;
   return buildRemedyStep([
     program?.probeAsksApiServer === true
       ? `The liveness probe asks the API server, so ${kills}. Raise its failureThreshold to ${threshold} too, or else leave the durations as they are.`

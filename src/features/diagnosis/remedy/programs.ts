@@ -4,28 +4,28 @@
  */
 import { parseLockRef } from '../../../core/lock.ts';
 import { isIstioLock } from '../../../policy/built-in.ts';
-import type { LeaderElectionDurations } from './durations.ts';
+import type { ElectionDurations } from './durations.ts';
 
 /** `duration` is Go's syntax, such as `90s`. */
 export type DurationUnit = 'duration' | 'seconds' | 'milliseconds';
 
-export interface KnownProgramElectionSettings {
+export interface ProgramProfile {
   readonly name: string;
   /** These three recognise the program: by its lock's name, its image, or messages that only it logs (see logs/wordings.ts). */
   readonly locks?: RegExp;
   readonly images?: RegExp;
   readonly client?: string;
   /** Empty if the durations are hard-coded. Names with two dashes are flags. Others are variables, unless `place` is set. */
-  readonly settings: Readonly<Partial<Record<keyof LeaderElectionDurations, string>>>;
+  readonly settings: Readonly<Partial<Record<keyof ElectionDurations, string>>>;
   /** Where the settings are, if they are neither flags nor variables. `variable` gives one of the container's, or '' if it is unknown. */
   readonly place?: (variable: (name: string) => string) => string;
   /** The names of the Helm chart's values. */
-  readonly chart?: KnownProgramElectionSettings['settings'];
+  readonly chart?: ProgramProfile['settings'];
   readonly unit?: DurationUnit;
   /** The nearest values that the program can have, if it derives some durations from others. */
-  readonly fit?: (wanted: LeaderElectionDurations) => LeaderElectionDurations;
+  readonly fit?: (wanted: ElectionDurations) => ElectionDurations;
   /** Adds the durations that the program derives from the known ones. */
-  readonly derive?: (known: Partial<LeaderElectionDurations>) => Partial<LeaderElectionDurations>;
+  readonly derive?: (known: Partial<ElectionDurations>) => Partial<ElectionDurations>;
   /** Whether it simply stands again after a loss, without a restart or other harm. If unset, the evidence decides. */
   readonly shrugsOffLoss?: boolean;
   /** What a lease over `overMs` does to the program, unless its image matches `repairedImages`. */
@@ -40,26 +40,26 @@ const named = (
   leaseMs: string,
   renewDeadlineMs: string,
   retryPeriodMs: string,
-): KnownProgramElectionSettings['settings'] => ({
+): ProgramProfile['settings'] => ({
   leaseMs,
   renewDeadlineMs,
   retryPeriodMs,
 });
-const flags = (prefix: string): KnownProgramElectionSettings['settings'] =>
+const flags = (prefix: string): ProgramProfile['settings'] =>
   named(`--${prefix}-lease-duration`, `--${prefix}-renew-deadline`, `--${prefix}-retry-period`);
-const variables = (prefix: string, suffix = ''): KnownProgramElectionSettings['settings'] =>
+const variables = (prefix: string, suffix = ''): ProgramProfile['settings'] =>
   named(
     `${prefix}_LEASE_DURATION${suffix}`,
     `${prefix}_RENEW_DEADLINE${suffix}`,
     `${prefix}_RETRY_PERIOD${suffix}`,
   );
 
-function ofKyverno(retryPeriodMs: number): LeaderElectionDurations {
+function ofKyverno(retryPeriodMs: number): ElectionDurations {
   return { leaseMs: 6 * retryPeriodMs, renewDeadlineMs: 5 * retryPeriodMs, retryPeriodMs };
 }
 
 /** SOURCE: https://github.com/kyverno/kyverno/blob/main/pkg/leaderelection/leaderelection.go, and cmd/internal/flag.go */
-const kyverno: KnownProgramElectionSettings = {
+const kyverno: ProgramProfile = {
   name: 'Kyverno',
   locks: /^kyverno-(?:background|cleanup|reports)-controller$/,
   settings: { retryPeriodMs: '--leaderElectionRetryPeriod' },
@@ -70,7 +70,7 @@ const kyverno: KnownProgramElectionSettings = {
 };
 
 /** SOURCE: https://github.com/istio/istio/blob/master/pilot/pkg/leaderelection/leaderelection.go */
-const istiod: KnownProgramElectionSettings = {
+const istiod: ProgramProfile = {
   name: 'istiod',
   settings: {},
   shrugsOffLoss: true,
@@ -85,7 +85,7 @@ const holdsAddress = {
   noRelease: 'its identity is the name of a node',
 };
 
-export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSettings[] = [
+export const programProfiles: readonly ProgramProfile[] = [
   {
     // SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/config/options/leaderelectionconfig.go
     // SOURCE: https://github.com/k3s-io/k3s/blob/master/pkg/cli/cmds/server.go
@@ -284,11 +284,11 @@ export function identifyKnownProgram(
   described: string,
   client: string | undefined,
   image: string,
-): KnownProgramElectionSettings | null {
+): ProgramProfile | null {
   const lock = parseLockRef(described);
   if (isIstioLock(lock)) return istiod;
   return (
-    knownProgramsWithLeaderElection.find(
+    programProfiles.find(
       (each) =>
         each.locks?.test(lock.name) === true ||
         each.images?.test(image) === true ||
@@ -301,7 +301,7 @@ const inGo = 'LeaseDuration, RenewDeadline and RetryPeriod';
 const inJava = 'leaseDuration, renewDeadline and retryPeriod';
 
 /** By the library's name in logs/wordings.ts. The options come from the source files next to those that it links to. */
-export const durationOptionNamesByLibrary: Readonly<Record<string, string>> = {
+export const durationOptions: Readonly<Record<string, string>> = {
   'client-go': `${inGo} in client-go and controller-runtime`,
   'controller-runtime, and the components of Kubernetes': `${inGo} in client-go and controller-runtime`,
   'the Python client': 'lease_duration, renew_deadline and retry_period in the Python client',
@@ -311,9 +311,9 @@ export const durationOptionNamesByLibrary: Readonly<Record<string, string>> = {
   Camel: 'leaseDurationMillis, renewDeadlineMillis and retryPeriodMillis in Camel',
 };
 
-export function durationOptionNamesOfLibrary(client: string | undefined): string {
-  return durationOptionNamesByLibrary[client ?? ''] ?? `${inGo} in client-go, and similar in other libraries`;
+export function durationOptionsOf(client: string | undefined): string {
+  return durationOptions[client ?? ''] ?? `${inGo} in client-go, and similar in other libraries`;
 }
 
 /** Its leader is the pod that the lock names, for as long as that pod is ready. */
-export const electionLibraryWithoutDurations = 'Spring Cloud Kubernetes';
+export const libraryWithoutDurations = 'Spring Cloud Kubernetes';

@@ -1,12 +1,8 @@
 /** Predicts whether a policy would make lockwarden release a dead holder's lock early, as `lockwarden explain` does. Pure. */
 import { parseLockRef, type LockRef } from '../../../core/lock.ts';
-import { identityContainsPodName } from '../../../core/pod-names.ts';
+import { containsPodName } from '../../../core/pod-names.ts';
 import { lockRecordOf } from '../../../core/stamps.ts';
-import {
-  forecastFailoverIfHolderDies,
-  terminationNeededForRelease,
-  type TerminationNeededForRelease,
-} from '../../failover/outlook.ts';
+import { forecastFailover, neededTermination, type NeededTermination } from '../../failover/outlook.ts';
 import { isControlPlaneLock } from '../../../policy/add-ons.ts';
 import { isExcludedNamespace } from '../../../policy/built-in.ts';
 import type { DeadHolderSettings, UnvalidatedPolicy } from '../../../policy/policy.ts';
@@ -16,12 +12,12 @@ import { isStaticPod } from './deployed.ts';
 import type { CurrentLockInCluster, RemedyInputs } from './subject.ts';
 
 /** `isApplied` means that such a policy is in force. */
-export type EarlyLockReleasePrediction =
+export type ReleasePrediction =
   | { readonly kind: 'never'; readonly why: string }
   | { readonly kind: 'unknown'; readonly why: string; readonly isApplied: boolean }
-  | { readonly kind: 'released'; readonly end: TerminationNeededForRelease; readonly isApplied: boolean };
+  | { readonly kind: 'released'; readonly end: NeededTermination; readonly isApplied: boolean };
 
-export function predictEarlyLockRelease(subject: RemedyInputs): EarlyLockReleasePrediction {
+export function predictRelease(subject: RemedyInputs): ReleasePrediction {
   const { around, live } = subject;
   const lock = parseLockRef(around.loss.lock);
   const why = lastingObstacle(lock, subject);
@@ -44,11 +40,11 @@ function checked(
   lock: LockRef,
   { state, olderKind, holder, setup }: CurrentLockInCluster,
   subject: RemedyInputs,
-): EarlyLockReleasePrediction {
+): ReleasePrediction {
   const inForce = setup?.policies.resolve(lock)?.deadHolder;
   const isApplied = inForce !== undefined && releases(inForce);
-  const unknown = (why: string): EarlyLockReleasePrediction => ({ kind: 'unknown', why, isApplied });
-  const never = (why: string): EarlyLockReleasePrediction => ({
+  const unknown = (why: string): ReleasePrediction => ({ kind: 'unknown', why, isApplied });
+  const never = (why: string): ReleasePrediction => ({
     kind: 'never',
     why: `the lock is not released early: ${why}`,
   });
@@ -59,16 +55,16 @@ function checked(
   const container = isApplied ? inForce.container : (subject.deployed?.container?.name ?? null);
   const { pod, report } = holder;
   const held = { kind: lock.kind, state, pod, report, olderKind, obstacle: setup?.obstacle ?? null };
-  const outlook = forecastFailoverIfHolderDies({ ...held, deadHolder: { action: 'Release', container } });
+  const outlook = forecastFailover({ ...held, deadHolder: { action: 'Release', container } });
   if (outlook?.action === 'Wait') return never(outlook.why);
   if (setup === null) return unknown('the policies were not read');
   const rival = isApplied ? null : overruling(lock, setup.policies, subject);
   if (rival !== null) return never(`${rival} says so, and would overrule a new policy`);
-  if (!holder.isSeen && !identityContainsPodName(identity, pod.name))
+  if (!holder.isSeen && !containsPodName(identity, pod.name))
     return unknown('lockwarden has not seen a pod take it');
   if (container === null && report.containers.length > 1)
     return unknown('the policy must name the container that runs the election');
-  const end = terminationNeededForRelease(report, state);
+  const end = neededTermination(report, state);
   return end === null ? unknown('the clock of its holder is off') : { kind: 'released', end, isApplied };
 }
 
@@ -78,14 +74,14 @@ function releases({ action }: DeadHolderSettings): boolean {
 
 /** Names the existing policy that would override the proposed one; null if none would. */
 function overruling(lock: LockRef, policies: PolicyStore, subject: RemedyInputs): string | null {
-  const proposed = new PolicyStore(subject.ownNamespace).put(proposeEarlyReleasePolicy(subject).policy);
+  const proposed = new PolicyStore(subject.ownNamespace).put(proposeReleasePolicy(subject).policy);
   const effective = proposed.ok ? policies.resolverWith(proposed.policy)(lock) : null;
   return effective === null || releases(effective.deadHolder)
     ? null
     : (effective.sources.get('deadHolder') ?? null);
 }
 
-interface ProposedEarlyReleasePolicy {
+interface ProposedPolicy {
   readonly policy: UnvalidatedPolicy;
   /** This and `name` are the lock's, or placeholders if they are unknown. */
   readonly namespace: string;
@@ -94,7 +90,7 @@ interface ProposedEarlyReleasePolicy {
 }
 
 /** The policy matches only the diagnosed lock. */
-export function proposeEarlyReleasePolicy({ around, deployed }: RemedyInputs): ProposedEarlyReleasePolicy {
+export function proposeReleasePolicy({ around, deployed }: RemedyInputs): ProposedPolicy {
   const lock = parseLockRef(around.loss.lock);
   // The API server rejects placeholders in capitals, so the policy cannot be applied before the user fills them in.
   const namespace = isLockNameIncomplete(lock.namespace) ? 'NAMESPACE' : lock.namespace;

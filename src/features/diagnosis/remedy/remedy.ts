@@ -2,55 +2,43 @@
  * Builds the remedy: the advice on how to keep a leader from losing its lock again. It seldom depends on the cause: longer durations
  * outlast a fault, and an early release of a dead holder's lock keeps failover fast despite them. Pure.
  */
-import { formatDurationInSeconds } from '../../../core/message.ts';
+import { formatSeconds } from '../../../core/message.ts';
 import { mayHaveReleased, type Circumstances } from '../circumstances.ts';
 import type { LockLossCause } from '../evidence.ts';
 import { isUnanswered, clearestFailure } from '../failed-requests.ts';
 import { isTransientFailure } from '../failure.ts';
-import { wasContainerKilledBySignal } from '../pod-facts.ts';
-import { stepToRaisePolicyLeaseLimit } from './bounds.ts';
+import { wasKilledBySignal } from '../pod-facts.ts';
+import { leaseLimitStep } from './bounds.ts';
 import {
-  describeAdvisedElectionDurations,
-  electionDurationsToOutlastFault,
+  describeAdvisedDurations,
+  durationsToOutlast,
   estimateFaultDuration,
-  longestFaultToOutlastMs,
-  type LeaderElectionDurations,
-  type FaultDurationEstimate,
+  outlastedFaultMaxMs,
+  type ElectionDurations,
+  type FaultDuration,
 } from './durations.ts';
-import {
-  slowerFailoverWarningStep,
-  stepToApplyEarlyReleasePolicy,
-  exitCodeNotProvingProcessEnd,
-} from './early-release.ts';
-import {
-  lowCpuLimitHint,
-  livenessProbeFailsInOutageHint,
-  probeKillsWaitingCandidateHint,
-} from './pod-hints.ts';
-import { electionLibraryWithoutDurations } from './programs.ts';
-import { predictEarlyLockRelease, type EarlyLockReleasePrediction } from './release-prediction.ts';
+import { slowFailoverStep, earlyReleaseStep, unprovenExitCode } from './early-release.ts';
+import { lowCpuLimitHint, outageProbeHint, waitingProbeHint } from './pod-hints.ts';
+import { libraryWithoutDurations } from './programs.ts';
+import { predictRelease, type ReleasePrediction } from './release-prediction.ts';
 import {
   nodeBoundLeaderWarning,
   currentRenewDeadlineMs,
-  wereDurationsRaisedSinceLoss,
-  whyCurrentDurationsSuffice,
-  whyLongerLeaseRisksSplitBrain,
-  whyProgramShouldKeepShortLease,
+  wereDurationsRaised,
+  whyDurationsSuffice,
+  splitBrainWarning,
+  whyKeepShortLease,
 } from './restraint.ts';
-import {
-  stepForHardCodedDurations,
-  stepToSetElectionDurations,
-  stepTellingWhereDurationsAreSet,
-} from './setting-steps.ts';
-import { joinApplicableSentences, buildRemedyStep, type RemedyStep } from './step.ts';
-import { gatherRemedyInputs, type ClusterLookupsForRemedy, type RemedyInputs } from './subject.ts';
+import { hardCodedStep, setDurationsStep, whereToSetStep } from './setting-steps.ts';
+import { joinSentences, buildRemedyStep, type RemedyStep } from './step.ts';
+import { gatherRemedyInputs, type RemedyLookups, type RemedyInputs } from './subject.ts';
 
-export type { ClusterLookupsForRemedy } from './subject.ts';
+export type { RemedyLookups } from './subject.ts';
 
 /** The key `remedy` of an incident in the JSON output of `diagnose`. */
 export interface LockLossRemedy {
   /** Null if longer durations are not advised. */
-  readonly durations: LeaderElectionDurations | null;
+  readonly durations: ElectionDurations | null;
   /** The durations and the fault that they outlast, in words; or else what to do instead. */
   readonly summary: string | null;
   /** To be taken in order. */
@@ -65,23 +53,23 @@ type Steps = readonly (RemedyStep | null)[];
  */
 const [releasedRetryMs, usualRetryMs] = [1_000, 2_000];
 
-export function remedyForLockLoss(
+export function remedyFor(
   cause: LockLossCause,
   around: Circumstances,
-  site: ClusterLookupsForRemedy,
+  site: RemedyLookups,
 ): LockLossRemedy | null {
   if (hasNoSuccessor(cause, around, site)) return null;
   const subject = gatherRemedyInputs(around, site);
   const fault = estimateFaultDuration(around, subject.past);
-  const isEndless = around.loss.ending === 'blocked' && fault.ms > longestFaultToOutlastMs;
+  const isEndless = around.loss.ending === 'blocked' && fault.ms > outlastedFaultMaxMs;
   if (!wasFault(cause, around) || isEndless) return remedyAfterEnd(cause, subject);
   const { durations, summary, steps } = planFor(cause, fault, subject);
-  const hints = wereDurationsRaisedSinceLoss(subject) ? [] : [cpuStep(cause, subject), idleStep(subject)];
+  const hints = wereDurationsRaised(subject) ? [] : [cpuStep(cause, subject), idleStep(subject)];
   return { durations, summary, steps: [...steps, ...hints].filter((each) => each !== null) };
 }
 
 /** If no pod is going to take the lock, neither longer durations nor an early release would help. */
-function hasNoSuccessor(cause: LockLossCause, around: Circumstances, site: ClusterLookupsForRemedy): boolean {
+function hasNoSuccessor(cause: LockLossCause, around: Circumstances, site: RemedyLookups): boolean {
   const { loss, failures, isBlocked, mayBeUninstalled } = around;
   if (loss.next === null && site.isElectionOff?.(loss.lock) === true) return true;
   if (cause === 'PodDeleted') return mayBeUninstalled;
@@ -90,15 +78,15 @@ function hasNoSuccessor(cause: LockLossCause, around: Circumstances, site: Clust
 
 function planFor(
   cause: LockLossCause,
-  fault: FaultDurationEstimate,
+  fault: FaultDuration,
   subject: RemedyInputs,
 ): Omit<LockLossRemedy, 'steps'> & { readonly steps: Steps } {
   const { program, present } = subject;
-  const harmful = whyLongerLeaseRisksSplitBrain(cause, subject);
+  const harmful = splitBrainWarning(cause, subject);
   if (harmful !== null) return { durations: null, summary: harmful, steps: [] };
-  const prospect = predictEarlyLockRelease(subject);
-  const outlasting = (kept: Partial<LeaderElectionDurations>): LeaderElectionDurations => {
-    const wanted = electionDurationsToOutlastFault(
+  const prospect = predictRelease(subject);
+  const outlasting = (kept: Partial<ElectionDurations>): ElectionDurations => {
+    const wanted = durationsToOutlast(
       fault,
       kept,
       prospect.kind === 'never' ? usualRetryMs : releasedRetryMs,
@@ -106,47 +94,46 @@ function planFor(
     return program?.fit?.(wanted) ?? wanted;
   };
   const needed = outlasting({});
-  const unsuited = whyProgramShouldKeepShortLease(subject, needed);
-  if (unsuited !== null)
-    return { durations: null, summary: unsuited, steps: [stepTellingWhereDurationsAreSet(subject)] };
-  const enough = whyCurrentDurationsSuffice(subject, fault, needed);
+  const unsuited = whyKeepShortLease(subject, needed);
+  if (unsuited !== null) return { durations: null, summary: unsuited, steps: [whereToSetStep(subject)] };
+  const enough = whyDurationsSuffice(subject, fault, needed);
   if (enough !== null) return { durations: null, summary: enough, steps: remainingSteps(subject, prospect) };
 
   const durations = outlasting(present);
   const warning = nodeBoundLeaderWarning(subject, durations.leaseMs);
-  const summary = joinApplicableSentences([
+  const summary = joinSentences([
     warning,
     doubtAbout(cause, subject.around),
-    describeAdvisedElectionDurations(fault, durations),
-    `But a leader that has lost its lock, as after a freeze, can then work on for up to ${formatDurationInSeconds(durations.renewDeadlineMs)}.`,
+    describeAdvisedDurations(fault, durations),
+    `But a leader that has lost its lock, as after a freeze, can then work on for up to ${formatSeconds(durations.renewDeadlineMs)}.`,
   ]);
   if (program !== null && Object.keys(program.settings).length === 0)
-    return { durations, summary, steps: [stepForHardCodedDurations(program, subject)] };
-  const bounds = stepToRaisePolicyLeaseLimit(subject, durations.leaseMs);
+    return { durations, summary, steps: [hardCodedStep(program, subject)] };
+  const bounds = leaseLimitStep(subject, durations.leaseMs);
   // The policy comes before the longer durations, so that the long lease is never in force without it.
   const steps = [
-    slowerFailoverWarningStep(subject, prospect, durations),
-    stepToApplyEarlyReleasePolicy(subject, prospect, durations),
-    subject.deployed && livenessProbeFailsInOutageHint(subject.deployed, program, durations),
+    slowFailoverStep(subject, prospect, durations),
+    earlyReleaseStep(subject, prospect, durations),
+    subject.deployed && outageProbeHint(subject.deployed, program, durations),
     bounds,
-    stepToSetElectionDurations(subject, durations, warning === null && bounds === null),
+    setDurationsStep(subject, durations, warning === null && bounds === null),
     probeStep(subject, durations.leaseMs),
   ];
   return { durations, summary, steps };
 }
 
 /** The steps that remain if the durations are long enough. */
-function remainingSteps(subject: RemedyInputs, prospect: EarlyLockReleasePrediction): Steps {
+function remainingSteps(subject: RemedyInputs, prospect: ReleasePrediction): Steps {
   const { deployed, program, around } = subject;
   const durations = presentOf(subject);
   const isProbeSuspect = program?.probeAsksApiServer === true || around.probeKill !== null;
   return [
-    stepToApplyEarlyReleasePolicy(subject, prospect, durations),
-    deployed && isProbeSuspect ? livenessProbeFailsInOutageHint(deployed, program, durations) : null,
+    earlyReleaseStep(subject, prospect, durations),
+    deployed && isProbeSuspect ? outageProbeHint(deployed, program, durations) : null,
   ];
 }
 
-function presentOf(subject: RemedyInputs): LeaderElectionDurations {
+function presentOf(subject: RemedyInputs): ElectionDurations {
   const { leaseMs, loss } = subject.around;
   const retryPeriodMs = loss.everyMs ?? usualRetryMs;
   return { leaseMs, renewDeadlineMs: currentRenewDeadlineMs(subject), retryPeriodMs, ...subject.present };
@@ -165,7 +152,7 @@ const faults: readonly LockLossCause[] = [
 function wasFault(cause: LockLossCause, around: Circumstances): boolean {
   const { loss, end } = around;
   const failure = clearestFailure(around);
-  if (!faults.includes(cause) || loss.ending === 'waiting' || loss.client === electionLibraryWithoutDurations)
+  if (!faults.includes(cause) || loss.ending === 'waiting' || loss.client === libraryWithoutDurations)
     return false;
   // They can help a seeming candidate too: a partial log may begin after it took the lock, and a candidate's write also times out after
   // half the renew deadline.
@@ -178,7 +165,7 @@ function wasFault(cause: LockLossCause, around: Circumstances): boolean {
   if (loss.gaveUpMs !== null) return true;
   return end === null
     ? ['expired', 'paused'].includes(loss.ending)
-    : !wasContainerKilledBySignal(end) && end.exitCode !== 0;
+    : !wasKilledBySignal(end) && end.exitCode !== 0;
 }
 
 /** A caveat for longer durations, if the evidence does not show that a leader tried to renew. */
@@ -195,7 +182,7 @@ function doubtAbout(cause: LockLossCause, around: Circumstances): string | null 
 function probeStep({ deployed, around }: RemedyInputs, leaseMs: number): RemedyStep | null {
   // A ready standby shows that the probes also pass in a pod that does not lead.
   if (deployed === null || (deployed.workload?.object.status?.readyReplicas ?? 0) > 1) return null;
-  return probeKillsWaitingCandidateHint(deployed, leaseMs, around.probeKill !== null);
+  return waitingProbeHint(deployed, leaseMs, around.probeKill !== null);
 }
 
 function cpuStep(cause: LockLossCause, { deployed, around }: RemedyInputs): RemedyStep | null {
@@ -231,7 +218,7 @@ function remedyAfterEnd(cause: LockLossCause, subject: RemedyInputs): LockLossRe
   // Candidates whose requests fail could not take a released lock either.
   const release = hasWaited && !around.isBlocked ? releaseAfterEnd(cause, subject) : null;
   const steps = [
-    deployed && wasProbed && isVacant ? probeKillsWaitingCandidateHint(deployed, leaseMs, true) : null,
+    deployed && wasProbed && isVacant ? waitingProbeHint(deployed, leaseMs, true) : null,
     deployed && cause === 'ProbeFailed' ? lowCpuLimitHint(deployed) : null,
     release,
   ].filter((each) => each !== null);
@@ -243,8 +230,8 @@ function remedyAfterEnd(cause: LockLossCause, subject: RemedyInputs): LockLossRe
 
 /** Null if the policy would not have released the lock after this kind of end. */
 function releaseAfterEnd(cause: LockLossCause, subject: RemedyInputs): RemedyStep | null {
-  const prospect = predictEarlyLockRelease(subject);
+  const prospect = predictRelease(subject);
   const mayReturn = prospect.kind === 'released' && prospect.end === 'pod' && cause !== 'PodDeleted';
-  if (mayReturn || subject.around.end?.exitCode === exitCodeNotProvingProcessEnd) return null;
-  return stepToApplyEarlyReleasePolicy(subject, prospect, presentOf(subject));
+  if (mayReturn || subject.around.end?.exitCode === unprovenExitCode) return null;
+  return earlyReleaseStep(subject, prospect, presentOf(subject));
 }

@@ -1,20 +1,12 @@
 /** The reasons not to advise a longer lease: it would do harm, the program does not need it, or the lease is long enough. Pure. */
-import { formatDurationInSeconds } from '../../../core/message.ts';
-import {
-  identityContainsNodeName,
-  identityContainsPodName,
-  hostInIdentity,
-} from '../../../core/pod-names.ts';
+import { formatSeconds } from '../../../core/message.ts';
+import { containsNodeName, containsPodName, hostInIdentity } from '../../../core/pod-names.ts';
 import { lockRecordOf } from '../../../core/stamps.ts';
-import { hasGivenUpOnlyAfterTakeover, type LockLossCause } from '../evidence.ts';
+import { gaveUpAfterTakeover, type LockLossCause } from '../evidence.ts';
 import { usualDeadlineMs } from '../timing.ts';
-import { hasPodOwnerOfKind, isStaticPod } from './deployed.ts';
-import {
-  sufficientRenewDeadlineMs,
-  type LeaderElectionDurations,
-  type FaultDurationEstimate,
-} from './durations.ts';
-import { joinApplicableSentences } from './step.ts';
+import { hasOwnerOfKind, isStaticPod } from './deployed.ts';
+import { sufficientRenewDeadlineMs, type ElectionDurations, type FaultDuration } from './durations.ts';
+import { joinSentences } from './step.ts';
 import type { RemedyInputs } from './subject.ts';
 
 const leave = 'Leave the durations as they are.';
@@ -25,27 +17,22 @@ const leave = 'Leave the durations as they are.';
 const leastMargin = 1.2;
 
 /** Null if nothing points to a freeze. A fence changes nothing, because it rejects only the writes that it covers. */
-export function whyLongerLeaseRisksSplitBrain(cause: LockLossCause, { around }: RemedyInputs): string | null {
+export function splitBrainWarning(cause: LockLossCause, { around }: RemedyInputs): string | null {
   const { loss, leaseMs, failures, isAudited, end } = around;
   const hasTried = failures.length > 0 && (loss.gaveUpMs ?? Infinity) <= loss.atMs + leaseMs;
   const wasSilent = failures.length === 0 && (isAudited || (loss.gaveUpMs === null && end === null));
   const mayBeFrozen =
-    cause === 'Unknown'
-      ? hasGivenUpOnlyAfterTakeover(loss) || wasSilent
-      : cause === 'HolderStalled' && !hasTried;
+    cause === 'Unknown' ? gaveUpAfterTakeover(loss) || wasSilent : cause === 'HolderStalled' && !hasTried;
   return mayBeFrozen
     ? `${leave} A leader that was frozen works on without its lock until its renew deadline, so a longer deadline means a longer split brain.`
     : null;
 }
 
 /** Null unless a long lease harms the program, or the program survives a loss anyway. */
-export function whyProgramShouldKeepShortLease(
-  subject: RemedyInputs,
-  needed: LeaderElectionDurations,
-): string | null {
+export function whyKeepShortLease(subject: RemedyInputs, needed: ElectionDurations): string | null {
   const { program, deployed } = subject;
   const { harm } = program ?? {};
-  const cost = `A renew deadline of ${formatDurationInSeconds(needed.renewDeadlineMs)} needs a lease of ${formatDurationInSeconds(needed.leaseMs)}`;
+  const cost = `A renew deadline of ${formatSeconds(needed.renewDeadlineMs)} needs a lease of ${formatSeconds(needed.leaseMs)}`;
   const isRepaired = harm?.repairedImages?.test(deployed?.container?.image ?? '') === true;
   if (harm !== undefined && needed.leaseMs > harm.overMs && !isRepaired)
     return `${leave} ${cost}. ${harm.text}`;
@@ -66,7 +53,7 @@ function hasStoodAgain({ around: { loss, end, ranUntilMs } }: RemedyInputs): boo
   );
 }
 
-export function wereDurationsRaisedSinceLoss({ past, present }: RemedyInputs): boolean {
+export function wereDurationsRaised({ past, present }: RemedyInputs): boolean {
   return (['leaseMs', 'renewDeadlineMs'] as const).some(
     (key) => (present[key] ?? 0) > (past[key] ?? Infinity),
   );
@@ -80,7 +67,7 @@ export function currentRenewDeadlineMs(subject: RemedyInputs): number {
     return usualDeadlineMs;
   const { gaveUpMs, atMs, isLastRenewal } = around.loss;
   const triedMs =
-    gaveUpMs !== null && isLastRenewal && !wereDurationsRaisedSinceLoss(subject) ? gaveUpMs - atMs : Infinity;
+    gaveUpMs !== null && isLastRenewal && !wereDurationsRaised(subject) ? gaveUpMs - atMs : Infinity;
   return Math.min(triedMs, Math.floor((present.leaseMs ?? 0) / 1_500) * 1_000);
 }
 
@@ -88,26 +75,26 @@ export function currentRenewDeadlineMs(subject: RemedyInputs): number {
  * Null if they do not. The check is lenient, so that repeated diagnoses do not advise ever longer durations: the estimate of a fault
  * changes as its evidence expires, and a leader that gave up has always met a fault as long as its deadline.
  */
-export function whyCurrentDurationsSuffice(
+export function whyDurationsSuffice(
   subject: RemedyInputs,
-  fault: FaultDurationEstimate,
-  needed: LeaderElectionDurations,
+  fault: FaultDuration,
+  needed: ElectionDurations,
 ): string | null {
   const { leaseMs, renewDeadlineMs } = subject.present;
   const deadlineMs = currentRenewDeadlineMs(subject);
-  const isNew = wereDurationsRaisedSinceLoss(subject);
+  const isNew = wereDurationsRaised(subject);
   const enoughMs = Math.min(
     needed.renewDeadlineMs,
     sufficientRenewDeadlineMs,
     isNew ? leastMargin * fault.ms : Infinity,
   );
   if (deadlineMs < enoughMs) return null;
-  const outlasted = `a fault of ${formatDurationInSeconds(Math.floor(deadlineMs / 1_500) * 1_000)}`;
-  return joinApplicableSentences([
+  const outlasted = `a fault of ${formatSeconds(Math.floor(deadlineMs / 1_500) * 1_000)}`;
+  return joinSentences([
     leave,
     renewDeadlineMs === undefined
-      ? `The lease is ${formatDurationInSeconds(leaseMs ?? 0)}, which outlasts ${outlasted} if the renew deadline is about ${formatDurationInSeconds(deadlineMs)}.`
-      : `The renew deadline is ${formatDurationInSeconds(deadlineMs)}, which outlasts ${outlasted} if the program retries until that deadline.`,
+      ? `The lease is ${formatSeconds(leaseMs ?? 0)}, which outlasts ${outlasted} if the renew deadline is about ${formatSeconds(deadlineMs)}.`
+      : `The renew deadline is ${formatSeconds(deadlineMs)}, which outlasts ${outlasted} if the program retries until that deadline.`,
     isNew ? 'The workload got these durations after the incident.' : 'Repair a fault that lasts longer.',
   ]);
 }
@@ -121,10 +108,10 @@ export function nodeBoundLeaderWarning(
   const { pod } = deployed;
   const namesNode = (holder: string | null = null): boolean =>
     holder !== null &&
-    identityContainsNodeName(holder, pod.spec?.nodeName ?? '') &&
-    !identityContainsPodName(holder, pod.metadata?.name ?? '');
+    containsNodeName(holder, pod.spec?.nodeName ?? '') &&
+    !containsPodName(holder, pod.metadata?.name ?? '');
   const sign = [
-    hasPodOwnerOfKind(deployed, 'DaemonSet') && 'runs in a DaemonSet',
+    hasOwnerOfKind(deployed, 'DaemonSet') && 'runs in a DaemonSet',
     isStaticPod(deployed) && 'runs in a static pod',
     pod.spec?.hostNetwork === true && 'uses the host’s network',
     (namesNode(around.loss.holder) || namesNode(lockRecordOf(live?.state ?? null)?.holder)) &&
@@ -132,5 +119,5 @@ export function nodeBoundLeaderWarning(
   ].find((each) => each !== false);
   return sign === undefined
     ? null
-    : `The leader ${sign}, so its lock may move an address or a volume. If it does, leave the durations as they are: that would stay on a dead node for ${formatDurationInSeconds(leaseMs)}.`;
+    : `The leader ${sign}, so its lock may move an address or a volume. If it does, leave the durations as they are: that would stay on a dead node for ${formatSeconds(leaseMs)}.`;
 }

@@ -1,48 +1,46 @@
 /** The advice on where and how to set a program's durations. Pure. */
-import { joinAsEnglishList } from '../../../text/print/words.ts';
-import { adviceWhereToEditWorkload } from './deployed.ts';
-import type { LeaderElectionDurations } from './durations.ts';
-import { isManagedByServerSideApply } from '../../../kube-client/owner.ts';
-import { durationOptionNamesOfLibrary, type KnownProgramElectionSettings } from './programs.ts';
+import { joinWords } from '../../../text/print/words.ts';
+import { whereToEdit } from './deployed.ts';
+import type { ElectionDurations } from './durations.ts';
+import { isServerSideApplied } from '../../../kube-client/owner.ts';
+import { durationOptionsOf, type ProgramProfile } from './programs.ts';
 import {
-  kubectlCommandsToChangeSettings,
-  settingChangesForDurations,
-  envVarsOfContainer,
-  type FlagOrEnvVarChange,
+  changeSettingsCommand,
+  settingChangesFor,
+  containerVariables,
+  type SettingChange,
 } from './settings.ts';
 import { buildRemedyStep, type RemedyStep } from './step.ts';
 import type { RemedyInputs } from './subject.ts';
 
 /** `mayPatch` is false if the user must decide something first. The step then has no command. */
-export function stepToSetElectionDurations(
+export function setDurationsStep(
   subject: RemedyInputs,
-  durations: LeaderElectionDurations,
+  durations: ElectionDurations,
   mayPatch: boolean,
 ): RemedyStep {
   const { program, deployed, settings, around } = subject;
-  const changes = settingChangesForDurations(durations, settings, program);
-  const place = deployed && adviceWhereToEditWorkload(deployed);
+  const changes = settingChangesFor(durations, settings, program);
+  const place = deployed && whereToEdit(deployed);
   // Changing only the lease or only the deadline does not help, or keeps the program from starting, so a command needs both settings.
   if (program === null && (settings.leaseMs === undefined || settings.renewDeadlineMs === undefined))
     return buildRemedyStep([
-      `Look for these durations in the program’s --help or chart, and keep any that is longer already. They are called ${durationOptionNamesOfLibrary(around.loss.client)}.`,
+      `Look for these durations in the program’s --help or chart, and keep any that is longer already. They are called ${durationOptionsOf(around.loss.client)}.`,
       changes.length > 0 &&
-        `The pod sets only ${joinAsEnglishList(changes.map(({ name }) => name))}, which is not enough.`,
+        `The pod sets only ${joinWords(changes.map(({ name }) => name))}, which is not enough.`,
       place,
     ]);
   const command =
-    deployed && mayPatch && program?.place === undefined
-      ? kubectlCommandsToChangeSettings(deployed, changes)
-      : null;
+    deployed && mayPatch && program?.place === undefined ? changeSettingsCommand(deployed, changes) : null;
   const before = changes.map(({ name, present }) =>
     present?.value ? `${name} from ${present.value}` : name,
   );
   const sentences = [
     command === null
       ? `Set ${assignments(changes)} in ${placeOfSettings(subject)}.`
-      : `Change ${joinAsEnglishList(before)}, and copy that into your manifests.`,
+      : `Change ${joinWords(before)}, and copy that into your manifests.`,
     command !== null &&
-      isManagedByServerSideApply(deployed?.workload?.object) &&
+      isServerSideApplied(deployed?.workload?.object) &&
       'Otherwise their next server-side apply fails with a conflict.',
     place,
     chartValues(subject, durations),
@@ -57,24 +55,24 @@ export function stepToSetElectionDurations(
   return buildRemedyStep(sentences, command);
 }
 
-function assignments(changes: readonly FlagOrEnvVarChange[]): string {
-  return joinAsEnglishList(
+function assignments(changes: readonly SettingChange[]): string {
+  return joinWords(
     changes.map(
       ({ name, value, present }) => `${name}=${value}${present?.value ? ` (now ${present.value})` : ''}`,
     ),
   );
 }
 
-function chartValues({ program, deployed }: RemedyInputs, durations: LeaderElectionDurations): string | null {
+function chartValues({ program, deployed }: RemedyInputs, durations: ElectionDurations): string | null {
   if (deployed?.owner?.hasChart !== true || program?.place !== undefined) return null;
   return program?.chart === undefined
     ? 'If the chart has no values for them, look for one that adds arguments or variables, such as extraArgs.'
-    : `The chart’s values are ${assignments(settingChangesForDurations(durations, {}, { ...program, settings: program.chart }))}.`;
+    : `The chart’s values are ${assignments(settingChangesFor(durations, {}, { ...program, settings: program.chart }))}.`;
 }
 
 function placeOfSettings({ program, deployed, settings }: RemedyInputs): string {
   const variable = (name: string): string =>
-    envVarsOfContainer(deployed?.container).findLast((each) => each.name === name)?.value ?? '';
+    containerVariables(deployed?.container).findLast((each) => each.name === name)?.value ?? '';
   const name = Object.values(program?.settings ?? {})[0] ?? settings.leaseMs?.name ?? '';
   return (
     program?.place?.(variable) ??
@@ -83,26 +81,23 @@ function placeOfSettings({ program, deployed, settings }: RemedyInputs): string 
 }
 
 /** For a user who wants to raise the durations against the advice. */
-export function stepTellingWhereDurationsAreSet(subject: RemedyInputs): RemedyStep | null {
+export function whereToSetStep(subject: RemedyInputs): RemedyStep | null {
   const names = Object.values(subject.program?.settings ?? {});
   if (names.length === 0) return null;
   return buildRemedyStep([
-    `If you accept that price, the durations come from ${joinAsEnglishList(names)} in ${placeOfSettings(subject)}.`,
+    `If you accept that price, the durations come from ${joinWords(names)} in ${placeOfSettings(subject)}.`,
   ]);
 }
 
-export function stepForHardCodedDurations(
-  program: KnownProgramElectionSettings,
-  { deployed }: RemedyInputs,
-): RemedyStep {
+export function hardCodedStep(program: ProgramProfile, { deployed }: RemedyInputs): RemedyStep {
   const workload = deployed?.workload?.object;
   const replicas = workload === undefined ? null : (workload.spec?.replicas ?? 1);
-  const ask = `No flag of ${program.name} sets them, so ask its maintainers for ${durationOptionNamesOfLibrary('client-go')}.`;
+  const ask = `No flag of ${program.name} sets them, so ask its maintainers for ${durationOptionsOf('client-go')}.`;
   if (replicas !== null && replicas > 1)
     return buildRemedyStep([ask, 'Until then, leave it as it is: it has a standby already.']);
   return buildRemedyStep([
     ask,
     `Until then, a second replica shortens the gap${replicas === null ? ', if it has only one' : ''}.`,
-    deployed && adviceWhereToEditWorkload(deployed),
+    deployed && whereToEdit(deployed),
   ]);
 }

@@ -1,18 +1,18 @@
 /** Reads the durations from a container's settings, which are its flags and variables, and builds the commands that change them. Pure. */
 import type { Container, Pod } from '../../../kube-client/objects.ts';
 import { containersOf } from '../../../kube-client/pod-reports.ts';
-import { parseDurationToMs } from '../../../policy/duration.ts';
+import { parseDurationMs } from '../../../policy/duration.ts';
 import { quoteForShell } from '../../../text/print/shell.ts';
 import {
-  kubectlCommandForWorkload,
-  kubectlPatchContainerCommand,
-  type ContainerJsonPatchOperation,
-  type CandidateWorkloadAndContainer,
+  workloadCommand,
+  patchContainerCommand,
+  type ContainerPatch,
+  type DeployedCandidate,
 } from './deployed.ts';
-import type { LeaderElectionDurations } from './durations.ts';
-import type { KnownProgramElectionSettings, DurationUnit } from './programs.ts';
+import type { ElectionDurations } from './durations.ts';
+import type { ProgramProfile, DurationUnit } from './programs.ts';
 
-interface ContainerFlagOrEnvVar {
+interface ContainerSetting {
   readonly name: string;
   readonly value: string;
   /**
@@ -22,15 +22,11 @@ interface ContainerFlagOrEnvVar {
   readonly word?: { readonly path: string; readonly text: string; readonly offset: number };
 }
 
-export type ElectionDurationFlagsOrEnvVars = Readonly<
-  Partial<Record<keyof LeaderElectionDurations, ContainerFlagOrEnvVar>>
->;
+export type DurationSettings = Readonly<Partial<Record<keyof ElectionDurations, ContainerSetting>>>;
 
 const keys = ['leaseMs', 'renewDeadlineMs', 'retryPeriodMs'] as const;
 
-export function commandLineFlagsOfContainer(
-  container: Container | null | undefined,
-): readonly ContainerFlagOrEnvVar[] {
+export function containerFlags(container: Container | null | undefined): readonly ContainerSetting[] {
   const words = (['command', 'args'] as const).flatMap((list) =>
     (container?.[list] ?? []).map((text, index) => ({ path: `${list}/${index}`, text })),
   );
@@ -48,13 +44,11 @@ export function commandLineFlagsOfContainer(
   );
 }
 
-export function envVarsOfContainer(
-  container: Container | null | undefined,
-): readonly ContainerFlagOrEnvVar[] {
+export function containerVariables(container: Container | null | undefined): readonly ContainerSetting[] {
   return container?.env?.map(({ name = '', value = '' }) => ({ name, value })) ?? [];
 }
 
-const meanings: Readonly<Record<keyof LeaderElectionDurations, RegExp>> = {
+const meanings: Readonly<Record<keyof ElectionDurations, RegExp>> = {
   leaseMs: /leaseduration/,
   renewDeadlineMs: /renew(?:al)?(?:deadline|duration)/,
   retryPeriodMs: /retryperiod/,
@@ -63,27 +57,27 @@ const meanings: Readonly<Record<keyof LeaderElectionDurations, RegExp>> = {
 const election = /leader|(?<!s)elect/i;
 
 /** A program has other leases and retries too, so the name must mention leader election, or be nothing but the duration's name. */
-function means(key: keyof LeaderElectionDurations, name: string): boolean {
+function means(key: keyof ElectionDurations, name: string): boolean {
   const letters = name.toLowerCase().replaceAll(/[^a-z]/g, '');
   const rest = letters.replace(meanings[key], '');
   return rest !== letters && (election.test(name) || /^(?:lease)?(?:seconds|ms)?$/.test(rest));
 }
 
 /** The last occurrence counts, and a flag overrides a variable. */
-export function findElectionDurationSettings(
+export function findDurationSettings(
   container: Container | null | undefined,
-  program: KnownProgramElectionSettings | null,
-): ElectionDurationFlagsOrEnvVars {
-  const all = [...envVarsOfContainer(container), ...commandLineFlagsOfContainer(container)];
+  program: ProgramProfile | null,
+): DurationSettings {
+  const all = [...containerVariables(container), ...containerFlags(container)];
   return program === null
     ? guessedSettings(all)
     : lastOfEach(all, (key, { name }) => name.replace(/^-+/, '--') === program.settings[key]);
 }
 
 function lastOfEach(
-  all: readonly ContainerFlagOrEnvVar[],
-  isFor: (key: keyof LeaderElectionDurations, setting: ContainerFlagOrEnvVar) => boolean,
-): ElectionDurationFlagsOrEnvVars {
+  all: readonly ContainerSetting[],
+  isFor: (key: keyof ElectionDurations, setting: ContainerSetting) => boolean,
+): DurationSettings {
   return Object.fromEntries(keys.map((key) => [key, all.findLast((each) => isFor(key, each))]));
 }
 
@@ -91,26 +85,25 @@ function lastOfEach(
  * For an unrecognised program. A generic name such as `--retry-period` needs caution: it may pace other work, which the advice must not
  * change.
  */
-function guessedSettings(all: readonly ContainerFlagOrEnvVar[]): ElectionDurationFlagsOrEnvVars {
+function guessedSettings(all: readonly ContainerSetting[]): DurationSettings {
   const named = keys.filter((key) => all.some(({ name }) => means(key, name) && election.test(name)));
-  const mayBePlain = (key: keyof LeaderElectionDurations): boolean =>
-    named.length < 2 && !named.includes(key);
+  const mayBePlain = (key: keyof ElectionDurations): boolean => named.length < 2 && !named.includes(key);
   const settings = lastOfEach(
     all,
     (key, each) =>
       means(key, each.name) && unitOf(each) !== null && (election.test(each.name) || mayBePlain(key)),
   );
   // No election library would accept a retry period that is not below the deadline, so it is an unrelated setting.
-  const { retryPeriodMs = 0, renewDeadlineMs = Infinity } = parseConfiguredElectionDurations(settings);
+  const { retryPeriodMs = 0, renewDeadlineMs = Infinity } = configuredDurations(settings);
   return retryPeriodMs < renewDeadlineMs
     ? settings
     : Object.fromEntries(Object.entries(settings).filter(([key]) => key !== 'retryPeriodMs'));
 }
 
 /** The container whose settings mention leader election; undefined unless exactly one does. */
-export function nameOfContainerRunningElection(pod: Pod): string | undefined {
+export function electingContainerName(pod: Pod): string | undefined {
   const elects = (container: Container): boolean =>
-    [...envVarsOfContainer(container), ...commandLineFlagsOfContainer(container)].some(
+    [...containerVariables(container), ...containerFlags(container)].some(
       ({ name }) => /leader.?elect/i.test(name) || means('leaseMs', name),
     );
   const [only, ...others] = containersOf(pod).filter(elects);
@@ -118,37 +111,35 @@ export function nameOfContainerRunningElection(pod: Pod): string | undefined {
 }
 
 /** Null if the value is no duration or number, as when it comes from a ConfigMap. */
-function unitOf({ name, value }: ContainerFlagOrEnvVar): DurationUnit | null {
-  if (parseDurationToMs(value) !== null) return 'duration';
+function unitOf({ name, value }: ContainerSetting): DurationUnit | null {
+  if (parseDurationMs(value) !== null) return 'duration';
   if (!/^\d+$/.test(value)) return null;
   return /(?:ms|millis\w*)$/i.test(name) || Number(value) >= 1_000 ? 'milliseconds' : 'seconds';
 }
 
-export function parseConfiguredElectionDurations(
-  settings: ElectionDurationFlagsOrEnvVars,
-): Partial<LeaderElectionDurations> {
+export function configuredDurations(settings: DurationSettings): Partial<ElectionDurations> {
   const entries = keys.flatMap((key) => {
     const setting = settings[key];
     const unit = setting && unitOf(setting);
     if (setting === undefined || unit == null) return [];
-    const ms = parseDurationToMs(setting.value) ?? Number(setting.value) * (unit === 'seconds' ? 1_000 : 1);
+    const ms = parseDurationMs(setting.value) ?? Number(setting.value) * (unit === 'seconds' ? 1_000 : 1);
     return [[key, ms] as const];
   });
   return Object.fromEntries(entries);
 }
 
-export interface FlagOrEnvVarChange {
+export interface SettingChange {
   readonly name: string;
   readonly value: string;
-  readonly present: ContainerFlagOrEnvVar | undefined;
+  readonly present: ContainerSetting | undefined;
 }
 
 /** A setting is included only if the container has it already, or programs.ts lists it. */
-export function settingChangesForDurations(
-  durations: LeaderElectionDurations,
-  settings: ElectionDurationFlagsOrEnvVars,
-  program: KnownProgramElectionSettings | null,
-): readonly FlagOrEnvVarChange[] {
+export function settingChangesFor(
+  durations: ElectionDurations,
+  settings: DurationSettings,
+  program: ProgramProfile | null,
+): readonly SettingChange[] {
   return keys.flatMap((key) => {
     const present = settings[key];
     const name = present?.name ?? program?.settings[key];
@@ -161,32 +152,32 @@ export function settingChangesForDurations(
 }
 
 /** Null if the user must make the change by hand. */
-export function kubectlCommandsToChangeSettings(
-  deployed: CandidateWorkloadAndContainer,
-  changes: readonly FlagOrEnvVarChange[],
+export function changeSettingsCommand(
+  deployed: DeployedCandidate,
+  changes: readonly SettingChange[],
 ): string | null {
   const { flags = [], variables = [] } = Object.groupBy(changes, ({ name }) =>
     name.startsWith('-') ? 'flags' : 'variables',
   );
   const patch = flagChanges(deployed.container, flags);
-  const setEnv = kubectlCommandForWorkload(deployed, 'set env');
+  const setEnv = workloadCommand(deployed, 'set env');
   if (patch === null || setEnv === null) return null;
   const assignments = variables.map(({ name, value }) => quoteForShell(`${name}=${value}`));
   const container = quoteForShell(deployed.container?.name ?? '');
   return [
-    ...(flags.length === 0 ? [] : [kubectlPatchContainerCommand(deployed, patch)]),
+    ...(flags.length === 0 ? [] : [patchContainerCommand(deployed, patch)]),
     ...(variables.length === 0 ? [] : [`${setEnv} -c ${container} ${assignments.join(' ')}`]),
   ].join('\n');
 }
 
 function flagChanges(
   container: Container | null,
-  flags: readonly FlagOrEnvVarChange[],
-): readonly ContainerJsonPatchOperation[] | null {
+  flags: readonly SettingChange[],
+): readonly ContainerPatch[] | null {
   const words = new Map<string, string>();
   const added: string[] = [];
   // Values are replaced from the end of each argument, so that earlier offsets stay valid.
-  const offsetOf = ({ present }: FlagOrEnvVarChange): number => present?.word?.offset ?? 0;
+  const offsetOf = ({ present }: SettingChange): number => present?.word?.offset ?? 0;
   for (const { name, value, present } of flags.toSorted((a, b) => offsetOf(b) - offsetOf(a))) {
     if (present?.word === undefined) added.push(`${name}=${value}`);
     else {

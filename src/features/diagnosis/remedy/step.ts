@@ -8,10 +8,10 @@ export interface RemedyStep {
 
 type Sentences = readonly (string | false | null | undefined)[];
 
-export function joinApplicableSentences(sentences: Sentences): string {
+export function joinSentences(sentences: Sentences): string {
   return sentences.filter((each) => typeof each === 'string').join(' ');
 }
 
 export function buildRemedyStep(sentences: Sentences, command: string | null = null): RemedyStep {
-  return { text: joinApplicableSentences(sentences), command };
+  return { text: joinSentences(sentences), command };
 }

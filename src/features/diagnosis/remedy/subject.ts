@@ -9,22 +9,18 @@ import type { PolicyStore } from '../../../policy/store.ts';
 import type { Circumstances } from '../circumstances.ts';
 import type { LockLoss } from '../evidence.ts';
 import { parseOptionalTimestampMs, namespacedPodName } from '../pod-facts.ts';
+import { deployedCandidateOf, type PodWithWorkload, type DeployedCandidate } from './deployed.ts';
+import type { ElectionDurations } from './durations.ts';
+import { identifyKnownProgram, type ProgramProfile } from './programs.ts';
 import {
-  findElectingContainerInWorkload,
-  type CandidatePodWithWorkload,
-  type CandidateWorkloadAndContainer,
-} from './deployed.ts';
-import type { LeaderElectionDurations } from './durations.ts';
-import { identifyKnownProgram, type KnownProgramElectionSettings } from './programs.ts';
-import {
-  findElectionDurationSettings,
-  nameOfContainerRunningElection,
-  parseConfiguredElectionDurations,
-  type ElectionDurationFlagsOrEnvVars,
+  findDurationSettings,
+  electingContainerName,
+  configuredDurations,
+  type DurationSettings,
 } from './settings.ts';
 
 /** What decides whether lockwarden can release a dead holder's lock early, in one namespace. */
-export interface EarlyReleasePrerequisites {
+export interface ReleaseSetup {
   readonly policies: PolicyStore;
   /** Why it releases none there at present; null if nothing prevents it. */
   readonly obstacle: string | null;
@@ -43,12 +39,12 @@ export interface CurrentLockInCluster {
     readonly isSeen: boolean;
   } | null;
   /** Null if the user may not read the policies. */
-  readonly setup: EarlyReleasePrerequisites | null;
+  readonly setup: ReleaseSetup | null;
 }
 
-export interface ClusterLookupsForRemedy {
+export interface RemedyLookups {
   readonly ownNamespace: string;
-  readonly candidateOf: (loss: LockLoss) => CandidatePodWithWorkload | null;
+  readonly candidateOf: (loss: LockLoss) => PodWithWorkload | null;
   /** The lock's present duration; null if it is not known. */
   readonly leaseMsOf: (lock: string) => number | null;
   readonly liveLockOf?: (loss: LockLoss) => CurrentLockInCluster | null;
@@ -61,13 +57,13 @@ export interface ClusterLookupsForRemedy {
 export interface RemedyInputs {
   readonly around: Circumstances;
   readonly ownNamespace: string;
-  readonly deployed: CandidateWorkloadAndContainer | null;
-  readonly program: KnownProgramElectionSettings | null;
-  readonly settings: ElectionDurationFlagsOrEnvVars;
+  readonly deployed: DeployedCandidate | null;
+  readonly program: ProgramProfile | null;
+  readonly settings: DurationSettings;
   readonly live: CurrentLockInCluster | null;
   /** At the time of the loss. The workload may have been changed since, as after an earlier diagnosis. */
-  readonly past: Partial<LeaderElectionDurations>;
-  readonly present: Partial<LeaderElectionDurations>;
+  readonly past: Partial<ElectionDurations>;
+  readonly present: Partial<ElectionDurations>;
 }
 
 /**
@@ -76,26 +72,26 @@ export interface RemedyInputs {
  */
 const openShiftDurations = { leaseMs: 137_000 };
 
-export function gatherRemedyInputs(around: Circumstances, site: ClusterLookupsForRemedy): RemedyInputs {
+export function gatherRemedyInputs(around: Circumstances, site: RemedyLookups): RemedyInputs {
   const { loss } = around;
   const candidate = site.candidateOf(loss);
   const deployed =
     candidate &&
-    findElectingContainerInWorkload(
+    deployedCandidateOf(
       candidate,
-      loss.container ?? nameOfContainerRunningElection(candidate.pod) ?? around.end?.container,
+      loss.container ?? electingContainerName(candidate.pod) ?? around.end?.container,
     );
   const program = identifyKnownProgram(loss.lock, loss.client, deployed?.container?.image ?? '');
-  const settings = findElectionDurationSettings(deployed?.container, program);
+  const settings = findDurationSettings(deployed?.container, program);
   const usual = loss.lock.includes(`/${openShiftNamespacePrefix}`) ? openShiftDurations : {};
   const then = loss.leaseMs === null ? usual : { leaseMs: loss.leaseMs };
   const storedMs = site.leaseMsOf(loss.lock) ?? 0;
   const now = storedMs > releasedLeaseDurationMs ? { leaseMs: storedMs } : then;
   const completed = (
-    stored: Partial<LeaderElectionDurations>,
-    set: ElectionDurationFlagsOrEnvVars,
-  ): Partial<LeaderElectionDurations> => {
-    const known = { ...stored, ...parseConfiguredElectionDurations(set) };
+    stored: Partial<ElectionDurations>,
+    set: DurationSettings,
+  ): Partial<ElectionDurations> => {
+    const known = { ...stored, ...configuredDurations(set) };
     return program?.derive?.(known) ?? known;
   };
   return {
@@ -105,15 +101,12 @@ export function gatherRemedyInputs(around: Circumstances, site: ClusterLookupsFo
     program,
     settings,
     live: site.liveLockOf?.(loss) ?? null,
-    past: completed(then, findElectionDurationSettings(losingContainer(loss, deployed), program)),
+    past: completed(then, findDurationSettings(losingContainer(loss, deployed), program)),
     present: completed(now, settings),
   };
 }
 
-function losingContainer(
-  loss: LockLoss,
-  deployed: CandidateWorkloadAndContainer | null,
-): Container | undefined {
+function losingContainer(loss: LockLoss, deployed: DeployedCandidate | null): Container | undefined {
   if (deployed === null) return undefined;
   const { pod, container } = deployed;
   const isLoser =

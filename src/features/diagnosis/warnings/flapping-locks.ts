@@ -1,7 +1,7 @@
 /** Reports the locks whose holders keep losing them, in a gauge and in Events. A release and a replaced pod are no losses. */
 import { createHash } from 'node:crypto';
 import {
-  flappingHolderChangesMin,
+  flappingChangesMin,
   flappingSentence,
   flappingWindowMs,
   isFlapping,
@@ -11,7 +11,7 @@ import { apiVersionOf } from '../../../core/locks/lock-object.ts';
 import type { MonotonicMs } from '../../../core/time.ts';
 import { isLockSharedByDesign } from '../rivals.ts';
 import { isLostToOther } from '../../history/change.ts';
-import { lockFlappingEventReason } from '../holder-changes.ts';
+import { flappingReason } from '../holder-changes.ts';
 import { setInLruMap } from '../../../runtime/lru.ts';
 import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
 import type { KubernetesEventSink, PickDependencies } from '../../../webhook/replica/context.ts';
@@ -59,7 +59,7 @@ export class FlappingLockReporter {
     if (isLockSharedByDesign(describeLock(lock))) return;
     const [at, { renewedMs }, entry] = [this.#options.clock.monotonicMs(), change.from, this.#entryOf(lock)];
     if (renewedMs === entry.orderlyMs) return;
-    entry.losses = [...entry.losses, { at, renewedMs }].slice(-flappingHolderChangesMin);
+    entry.losses = [...entry.losses, { at, renewedMs }].slice(-flappingChangesMin);
     const period = Math.floor(change.atMs / periodMs);
     if (!isFlapping(entry.losses, at) || entry.reported === period || !this.#reports.take(at)) return;
     entry.reported = period;
@@ -90,7 +90,7 @@ export class FlappingLockReporter {
     this.#options.events.record({
       regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },
       type: 'Warning',
-      reason: lockFlappingEventReason,
+      reason: flappingReason,
       action: 'Acquire',
       note: `${flappingSentence}; \`lockwarden diagnose -n ${lock.namespace}\` says why`,
       id: createHash('sha256').update(`${uid} ${period} flapping`).digest('hex').slice(0, 16),

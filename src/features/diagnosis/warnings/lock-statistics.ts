@@ -2,7 +2,7 @@
 import type { Histogram } from 'prom-client';
 import { lockKinds, type LockKind, type LockRef } from '../../../core/lock.ts';
 import { isSameRenewal, type ObservedStoredLock } from '../../../core/stored.ts';
-import { serverTimestampResolutionMs } from '../../../core/time.ts';
+import { stampResolutionMs } from '../../../core/time.ts';
 import type { PickDependencies } from '../../../webhook/replica/context.ts';
 
 /** LIMIT: the buckets reach several common leases (15 s), because a lag of one lease makes a holder look dead. */
@@ -52,7 +52,7 @@ export class LockStatistics {
     const { stampedAt } = after;
     const now = this.#options.serverTime.bounds;
     if (now === null) return;
-    this.#lag.observe({ kind }, Math.max(0, now.min - stampedAt - serverTimestampResolutionMs) / 1000);
+    this.#lag.observe({ kind }, Math.max(0, now.min - stampedAt - stampResolutionMs) / 1000);
   }
 
   #addHeld(kind: LockKind, holder: string, difference: number): void {

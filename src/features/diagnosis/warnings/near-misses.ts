@@ -6,17 +6,17 @@ import { isSameRenewal } from '../../../core/stored.ts';
 import { mayBeElectionLock } from '../elections.ts';
 import { apiVersionOf } from '../../../core/locks/lock-object.ts';
 import {
-  describeNearlyLostLock,
-  measureIntervalBetweenRenewals,
-  isUnusuallyLongRenewalInterval,
-  lockNearlyLostEventReason,
-  didRenewalTakeMostOfLease,
-  minSamplesForUsualRenewalInterval,
+  describeNearMiss,
+  measureRenewalGap,
+  isUnusualGap,
+  nearMissReason,
+  tookMostOfLease,
+  usualGapSamplesMin,
 } from '../near-miss.ts';
 import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
 import type { KubernetesEventSink, PickDependencies } from '../../../webhook/replica/context.ts';
 import type { TrackedLockChange, LongRenewalGap } from '../incidents/tracked-lock.ts';
-import { initCounterSeriesAtZero } from '../../../webhook/metrics/registry.ts';
+import { initAtZero } from '../../../webhook/metrics/registry.ts';
 
 /** LIMIT: one stall of etcd delays every lock. A few reports show that, and leave room for Events about rejections. */
 const reports: RateLimit = { burst: 20, perSecond: 1 / 30 };
@@ -25,7 +25,7 @@ interface Options extends PickDependencies<'clock' | 'logger' | 'metrics', 'name
   readonly events: KubernetesEventSink;
 }
 
-export class NearlyExpiredLeaseReporter {
+export class NearMissReporter {
   readonly #options: Options;
   readonly #count: Counter<'kind'>;
   readonly #reports = new TokenBucket(reports);
@@ -37,24 +37,22 @@ export class NearlyExpiredLeaseReporter {
       'Times that a leader kept its lock after a gap of more than half its lease.',
       'kind',
     );
-    initCounterSeriesAtZero(this.#count, { kind: lockKinds });
+    initAtZero(this.#count, { kind: lockKinds });
   }
 
   changed({ lock, before, after, tracked }: TrackedLockChange): void {
     if (before !== null && after !== null && isSameRenewal(before, after)) return;
     // Only a watch event sets `stampedAt`. A relist may have missed renewals in between.
     const gap =
-      before !== null && after?.stampedAt != null
-        ? measureIntervalBetweenRenewals(before.state, after.state)
-        : null;
+      before !== null && after?.stampedAt != null ? measureRenewalGap(before.state, after.state) : null;
     const { suspect } = tracked;
     tracked.suspect = null;
     if (gap === null || after === null) return;
-    if (suspect !== null && isUnusuallyLongRenewalInterval(suspect.gap, gap.gapMs)) {
+    if (suspect !== null && isUnusualGap(suspect.gap, gap.gapMs)) {
       const next = { ...suspect, laterGapsMs: [...suspect.laterGapsMs, gap.gapMs] };
-      if (next.laterGapsMs.length < minSamplesForUsualRenewalInterval) tracked.suspect = next;
+      if (next.laterGapsMs.length < usualGapSamplesMin) tracked.suspect = next;
       else this.#report(lock, after.state.uid, next);
-    } else if (didRenewalTakeMostOfLease(gap) && mayBeElectionLock(lock, this.#options.config.namespace))
+    } else if (tookMostOfLease(gap) && mayBeElectionLock(lock, this.#options.config.namespace))
       tracked.suspect = { gap, version: after.version, laterGapsMs: [] };
   }
 
@@ -66,9 +64,9 @@ export class NearlyExpiredLeaseReporter {
     this.#options.events.record({
       regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },
       type: 'Warning',
-      reason: lockNearlyLostEventReason,
+      reason: nearMissReason,
       action: 'Renew',
-      note: describeNearlyLostLock(gap, Math.max(...laterGapsMs)),
+      note: describeNearMiss(gap, Math.max(...laterGapsMs)),
       id: createHash('sha256').update(`${uid} ${version} near miss`).digest('hex').slice(0, 16),
     });
   }

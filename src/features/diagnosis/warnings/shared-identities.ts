@@ -11,16 +11,16 @@ import { apiVersionOf } from '../../../core/locks/lock-object.ts';
 import { lockRecordOf } from '../../../core/stamps.ts';
 import type { ObservedStoredLock } from '../../../core/stored.ts';
 import type { LockWriteEvent } from '../../history/event.ts';
-import { applyWriteToLeadershipHistory } from '../../history/history.ts';
+import { nextHistory } from '../../history/history.ts';
 import type { LeadershipTerm } from '../../history/term.ts';
 import {
-  sharedIdentityEvidenceAnnotation,
+  sharingAnnotation,
   lockRecordIfRenewal,
   SharedIdentityDetector,
-  sharedIdentityEventReason,
+  sharedIdentityReason,
   sharedIdentityRemedy,
-  sharedIdentityEvidenceMaxAgeMs,
-  evidenceThatTwoPodsShareIdentity,
+  sharingAgeMaxMs,
+  provenSharing,
   type SharedIdentityEvidence,
 } from '../shared-identity.ts';
 import type { KubernetesEventSink, PickDependencies } from '../../../webhook/replica/context.ts';
@@ -39,7 +39,7 @@ interface Options extends PickDependencies<'clock' | 'logger' | 'memories' | 'me
   readonly events: KubernetesEventSink;
 }
 
-export class SharedHolderIdentityReporter {
+export class SharedIdentityReporter {
   readonly #options: Options;
   readonly #reports = new Map<string, Report>();
 
@@ -67,20 +67,16 @@ export class SharedHolderIdentityReporter {
     const event = outcome === 'Deny' || dryRun ? null : renewalIn(write, this.#options.clock.monotonicMs());
     const tracked = event && trackedLockOf(this.#options.memories.entryOf(lock));
     if (event === null || after === null || tracked?.term == null) return;
-    tracked.reviewed = applyWriteToLeadershipHistory(tracked.reviewed, event);
+    tracked.reviewed = nextHistory(tracked.reviewed, event);
     for (const { how, from, to } of tracked.reviewed.changes)
       if (how === 'shared')
-        this.#report(
-          lock,
-          after,
-          evidenceThatTwoPodsShareIdentity(to.record?.holder ?? '', podNameOf(from), podNameOf(to)),
-        );
+        this.#report(lock, after, provenSharing(to.record?.holder ?? '', podNameOf(from), podNameOf(to)));
   }
 
   #current(): ReadonlyMap<string, Report> {
     const now = this.#options.clock.monotonicMs();
     for (const [lock, { seenAt }] of this.#reports)
-      if (now - seenAt >= sharedIdentityEvidenceMaxAgeMs) this.#reports.delete(lock);
+      if (now - seenAt >= sharingAgeMaxMs) this.#reports.delete(lock);
     return this.#reports;
   }
 
@@ -125,14 +121,14 @@ function eventAbout(
   remedy: string,
 ): EventContent {
   const { holder, transitions } = lockRecordOf(state) ?? {};
-  const key = JSON.stringify([sharedIdentityEventReason, state.uid, holder, transitions, sign.isProven]);
+  const key = JSON.stringify([sharedIdentityReason, state.uid, holder, transitions, sign.isProven]);
   return {
     regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid: state.uid },
     type: 'Warning',
-    reason: sharedIdentityEventReason,
+    reason: sharedIdentityReason,
     action: 'Renew',
     note: `${sign.message}. ${remedy}`,
-    annotations: { [sharedIdentityEvidenceAnnotation]: sign.message },
+    annotations: { [sharingAnnotation]: sign.message },
     id: createHash('sha256').update(key).digest('hex').slice(0, 16),
   };
 }

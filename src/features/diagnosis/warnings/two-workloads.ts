@@ -7,17 +7,13 @@ import type { Pod } from '../../../kube-client/objects.ts';
 import { readPodByName } from '../../../kube-client/pod-reports.ts';
 import { describeLock } from '../../../core/lock.ts';
 import { apiVersionOf } from '../../../core/locks/lock-object.ts';
-import { factThatWorkloadHoldsLockFromState, workloadKeyFromPodName } from '../abandoned.ts';
-import { findCandidatesByLock, podWithWorkloadAndState } from '../candidates.ts';
+import { holdsFactFromState, guessWorkloadKey } from '../abandoned.ts';
+import { findCandidatesByLock, listedPodOf } from '../candidates.ts';
 import type { LockAcquisition, DiagnosisFact, LockLoss } from '../evidence.ts';
-import {
-  lifecycleFactsOfPod,
-  guessPodFromHolderIdentity,
-  defaultTerminationGracePeriodMs,
-} from '../pod-facts.ts';
-import { describeCompetingWorkloads, isLockSharedByDesign, twoWorkloadsOneLockAdvice } from '../rivals.ts';
-import { hasLeaseOfTermExpiredAt } from '../../history/term.ts';
-import { formerHolderPodAnnotation, twoWorkloadsOneLockEventReason } from '../holder-changes.ts';
+import { lifecycleFactsOfPod, guessHolderPod, defaultGraceMs } from '../pod-facts.ts';
+import { describeRivals, isLockSharedByDesign, twoWorkloadsAdvice } from '../rivals.ts';
+import { hasTermExpired } from '../../history/term.ts';
+import { formerPodAnnotation, twoWorkloadsReason } from '../holder-changes.ts';
 import { setInLruMap } from '../../../runtime/lru.ts';
 import { messageOf } from '../../../runtime/errors.ts';
 import { Loop } from '../../../runtime/loop.ts';
@@ -29,10 +25,10 @@ import type {
 } from '../../../webhook/replica/context.ts';
 import type { RenewalTracker } from '../incidents/renewal-tracker.ts';
 import type { TrackedLockChange, TrackedLock } from '../incidents/tracked-lock.ts';
-import { LockLossEvidenceReader } from '../incidents/lookups.ts';
+import { LossLookups } from '../incidents/lookups.ts';
 
 /** LIMIT: a pod that released the lock in order to terminate is gone after this time. One that keeps running has used it as a mutex. */
-const settleMs = defaultTerminationGracePeriodMs + 1_000;
+const settleMs = defaultGraceMs + 1_000;
 /** LIMIT: each move takes about 1 KiB while it waits. */
 const movesMax = 1_000;
 /** LIMIT: a check costs two requests and a short watch on the namespace's pods. Moves beyond this rate are not checked. */
@@ -72,7 +68,7 @@ export class RivalWorkloadReporter extends Loop {
     const { loss = null, renewed } = leads ?? {};
     if (loss?.holder == null || renewed === undefined || loss.holder === loss.next?.holder) return;
     // No admission request names the pod of a lock that the webhook does not cover. A wrong guess finds no pod, and so causes no Event.
-    const pod = loss.pod ?? guessPodFromHolderIdentity(loss.lock, loss.holder);
+    const pod = loss.pod ?? guessHolderPod(loss.lock, loss.holder);
     if (pod === null || !loss.isElection || isLockSharedByDesign(loss.lock)) return;
     if (!mayBeRivals(pod, holderPodOf(tracked))) return;
     const dueAt = this.#options.clock.monotonicMs() + settleMs;
@@ -97,7 +93,7 @@ export class RivalWorkloadReporter extends Loop {
   /** Null if no holder is renewing the lock. */
   #liveTermOf(tracked: TrackedLock): LockAcquisition | null {
     const { lock, term } = tracked;
-    if (term?.release !== null || term.renewals === 0 || hasLeaseOfTermExpiredAt(term, this.#options.nowMs()))
+    if (term?.release !== null || term.renewals === 0 || hasTermExpired(term, this.#options.nowMs()))
       return null;
     const held = { holder: term.record?.holder ?? null, pod: holderPodOf(tracked) };
     const times = { atMs: term.seenMs, untilMs: term.renewedMs };
@@ -110,9 +106,9 @@ export class RivalWorkloadReporter extends Loop {
     const holder = await read(holderPod);
     if (holder === null) return [];
     const former = await read(formerPod);
-    if (former !== null && podWithWorkloadAndState(former).state === 'runs') return [holder, former];
-    const isReplica = (pod: string) => workloadKeyFromPodName(pod) === workloadKeyFromPodName(formerPod);
-    const [other] = await new LockLossEvidenceReader(this.#options).podsBeside(formerPod, isReplica, signal);
+    if (former !== null && listedPodOf(former).state === 'runs') return [holder, former];
+    const isReplica = (pod: string) => guessWorkloadKey(pod) === guessWorkloadKey(formerPod);
+    const [other] = await new LossLookups(this.#options).podsBeside(formerPod, isReplica, signal);
     return other === undefined ? [] : [holder, other];
   }
 
@@ -123,18 +119,18 @@ export class RivalWorkloadReporter extends Loop {
     const facts = [...ofPods, ...this.#holdingsBeside(formerPod)];
     const candidates = findCandidatesByLock(
       { losses: [loss], acquisitions: [term], facts },
-      pods.map(podWithWorkloadAndState),
+      pods.map(listedPodOf),
     );
-    return describeCompetingWorkloads(loss.lock, candidates.get(loss.lock) ?? []);
+    return describeRivals(loss.lock, candidates.get(loss.lock) ?? []);
   }
 
   *#holdingsBeside(pod: string): Iterable<DiagnosisFact> {
-    const [{ namespace }, workload] = [placeOf(pod), workloadKeyFromPodName(pod)];
+    const [{ namespace }, workload] = [placeOf(pod), guessWorkloadKey(pod)];
     for (const tracked of this.#options.renewals.all()) {
       const { lock, latest } = tracked;
       const holder = lock.namespace === namespace ? (this.#liveTermOf(tracked)?.pod ?? null) : null;
-      if (latest !== null && holder !== null && workloadKeyFromPodName(holder) === workload)
-        yield* factThatWorkloadHoldsLockFromState(lock, latest.state, holder);
+      if (latest !== null && holder !== null && guessWorkloadKey(holder) === workload)
+        yield* holdsFactFromState(lock, latest.state, holder);
     }
   }
 
@@ -144,10 +140,10 @@ export class RivalWorkloadReporter extends Loop {
     this.#options.events.record({
       regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },
       type: 'Warning',
-      reason: twoWorkloadsOneLockEventReason,
+      reason: twoWorkloadsReason,
       action: 'Acquire',
-      note: `${rivals}. ${twoWorkloadsOneLockAdvice}`,
-      annotations: { [formerHolderPodAnnotation]: formerPod },
+      note: `${rivals}. ${twoWorkloadsAdvice}`,
+      annotations: { [formerPodAnnotation]: formerPod },
       id: createHash('sha256').update(`${uid} ${version} two workloads`).digest('hex').slice(0, 16),
     });
   }
@@ -155,13 +151,13 @@ export class RivalWorkloadReporter extends Loop {
 
 /** Compares only names, so that an ordinary change of leader costs no request. `holderPod` is null if it is not known yet. */
 function mayBeRivals(formerPod: string, holderPod: string | null): boolean {
-  const former = workloadKeyFromPodName(formerPod);
-  return former !== null && former !== workloadKeyFromPodName(holderPod);
+  const former = guessWorkloadKey(formerPod);
+  return former !== null && former !== guessWorkloadKey(holderPod);
 }
 
 function holderPodOf({ lock, term }: TrackedLock): string | null {
   const holder = term?.record?.holder ?? null;
-  return term?.pod ?? (holder === null ? null : guessPodFromHolderIdentity(describeLock(lock), holder));
+  return term?.pod ?? (holder === null ? null : guessHolderPod(describeLock(lock), holder));
 }
 
 function placeOf(pod: string): { readonly namespace: string; readonly name: string } {

@@ -1,17 +1,17 @@
 /** Describes an overlap (see overlaps.ts) for the user. Pure. */
 import { parseLockRef } from '../../../core/lock.ts';
-import { workloadHolderIdentityPattern, possibleWorkloadNamesOfPod } from '../../fences/pods.ts';
+import { holderIdentityPattern, possibleWorkloadsOf } from '../../fences/pods.ts';
 import { isExcludedNamespace } from '../../../policy/built-in.ts';
 import { quoteForShell } from '../../../text/print/shell.ts';
-import { countWithNoun, formatRfc3339Seconds, joinAsEnglishList } from '../../../text/print/words.ts';
+import { countWithNoun, formatRfc3339Seconds, joinWords } from '../../../text/print/words.ts';
 import { uniqueIdentityAdvice } from '../advice.ts';
 import { truncatedIdentity } from '../evidence.ts';
-import type { ConcurrentPodWritesPeriod, ConcurrentPodWritesCause } from './overlaps.ts';
-import type { LeadershipTermOfPod } from './role.ts';
+import type { WorkOverlap, OverlapCause } from './overlaps.ts';
+import type { PodTerm } from './role.ts';
 
 /** Part of the JSON output of `diagnose`. Times are RFC 3339. */
-export interface ConcurrentPodWritesReport {
-  readonly cause: ConcurrentPodWritesCause['cause'];
+export interface OverlapReport {
+  readonly cause: OverlapCause['cause'];
   readonly isTwoLeaders: boolean;
   /** Whether a fence rejected every change that the former holder attempted. */
   readonly isFenced: boolean;
@@ -26,10 +26,7 @@ export interface ConcurrentPodWritesReport {
 }
 
 /** `hasLeases` tells whether the audit log has a write to any Lease. */
-export function describeConcurrentPodWrites(
-  overlap: ConcurrentPodWritesPeriod,
-  hasLeases: boolean,
-): ConcurrentPodWritesReport {
+export function describeOverlap(overlap: WorkOverlap, hasLeases: boolean): OverlapReport {
   const { sign, writer, pods, objects, fromMs, toMs } = overlap;
   const doubt = sign.cause === 'NoElection' ? doubtOf(overlap, hasLeases) : null;
   const [locks, writes] = [doubt?.evidence ?? lockEvidence(sign), writeEvidence(overlap)];
@@ -48,15 +45,12 @@ export function describeConcurrentPodWrites(
   };
 }
 
-function isFenced({ late }: ConcurrentPodWritesPeriod): boolean {
+function isFenced({ late }: WorkOverlap): boolean {
   return late.rejected > 0 && late.stored === 0;
 }
 
 /** For pods that may have an election which the audit log cannot show, as when its policy omits Leases; otherwise null. */
-function doubtOf(
-  { writer }: ConcurrentPodWritesPeriod,
-  hasLeases: boolean,
-): Record<'evidence' | 'advice', string> | null {
+function doubtOf({ writer }: WorkOverlap, hasLeases: boolean): Record<'evidence' | 'advice', string> | null {
   const [lock] = writer.locks.length === 0 ? writer.possibleLocks.names : [];
   if (lock !== undefined)
     return {
@@ -72,24 +66,15 @@ function doubtOf(
   };
 }
 
-function writeEvidence({
-  sign,
-  pods,
-  objects,
-  turns,
-  late,
-  impersonated,
-}: ConcurrentPodWritesPeriod): readonly string[] {
+function writeEvidence({ sign, pods, objects, turns, late, impersonated }: WorkOverlap): readonly string[] {
   const isFormer = sign.cause === 'FormerLeader';
   const stored = `The log has ${countWithNoun(late.stored, 'late write')}.`;
   const did =
-    late.stored > 0
-      ? `wrote ${joinAsEnglishList(objects)}. ${stored}`
-      : `tried to change ${joinAsEnglishList(objects)}.`;
+    late.stored > 0 ? `wrote ${joinWords(objects)}. ${stored}` : `tried to change ${joinWords(objects)}.`;
   return [
     isFormer && `After that, ${nameOf(sign.terms[0])} still ${did}`,
     turns > 0 &&
-      `The pods ${joinAsEnglishList(pods)} took ${countWithNoun(turns, 'turn')} in writing objects such as ${joinAsEnglishList(objects)}.`,
+      `The pods ${joinWords(pods)} took ${countWithNoun(turns, 'turn')} in writing objects such as ${joinWords(objects)}.`,
     !isFormer &&
       late.stored > 0 &&
       `One pod went on writing after its renewals had stopped, or were rejected. ${stored}`,
@@ -103,12 +88,12 @@ function writeEvidence({
   ].filter((each) => each !== false);
 }
 
-function lockEvidence({ cause, terms }: ConcurrentPodWritesCause): string {
+function lockEvidence({ cause, terms }: OverlapCause): string {
   switch (cause) {
     case 'FormerLeader':
       return `The pod ${nameOf(terms[0])} last wrote ${terms[0].lock} at ${formatRfc3339Seconds(terms[0].renewedMs)}, and the pod ${nameOf(terms[1])} took it at ${formatRfc3339Seconds(terms[1].fromMs)}.`;
     case 'SharedIdentity': {
-      const both = `${joinAsEnglishList(terms.map(nameOf))} both renewed ${terms[0].lock}`;
+      const both = `${joinWords(terms.map(nameOf))} both renewed ${terms[0].lock}`;
       const identity = truncatedIdentity(terms[0].record?.holder ?? null);
       return identity === null
         ? `${both}. The log lacks its content, so check that this Lease is an election, and not a heartbeat that the pods share on purpose.`
@@ -125,7 +110,7 @@ function lockEvidence({ cause, terms }: ConcurrentPodWritesCause): string {
   }
 }
 
-function adviceOf(overlap: ConcurrentPodWritesPeriod): string {
+function adviceOf(overlap: WorkOverlap): string {
   const { cause, terms, isTwoLeaders } = overlap.sign;
   const stop = 'Make the program stop its work before it gives up the lock, and exit when it loses it.';
   if (isFenced(overlap)) return `Keep the fence. It does not cover work outside the Kubernetes API. ${stop}`;
@@ -151,17 +136,17 @@ function adviceOf(overlap: ConcurrentPodWritesPeriod): string {
 }
 
 /** If so, a fence cannot tell their pods apart. */
-function haveOneIdentity(a: LeadershipTermOfPod, b: LeadershipTermOfPod): boolean {
+function haveOneIdentity(a: PodTerm, b: PodTerm): boolean {
   return a.record !== null && a.record.holder === b.record?.holder;
 }
 
 /** Empty if no fence would help. Names `fence suggest` only for a lock that this command accepts. */
 function fenceFor(
-  term: LeadershipTermOfPod,
-  { writer: { fencedMs }, impersonated, hasSeveralLocks }: ConcurrentPodWritesPeriod,
+  term: PodTerm,
+  { writer: { fencedMs }, impersonated, hasSeveralLocks }: WorkOverlap,
 ): string {
   const { kind, namespace, name } = parseLockRef(term.lock);
-  const [workload] = possibleWorkloadNamesOfPod(term.writer.name);
+  const [workload] = possibleWorkloadsOf(term.writer.name);
   if (impersonated !== null) return '';
   if (fencedMs !== null)
     return ` A fence rejected a write of this ServiceAccount at ${formatRfc3339Seconds(fencedMs)}, but not these: check that it is in Deny, and covers them.`;
@@ -169,7 +154,7 @@ function fenceFor(
   const identity = term.record?.holder ?? null;
   if (
     workload === undefined ||
-    (identity !== null && !new RegExp(workloadHolderIdentityPattern(workload)).test(identity))
+    (identity !== null && !new RegExp(holderIdentityPattern(workload)).test(identity))
   )
     return '';
   const effect = `${identity === null ? 'If the holder’s identity begins with its pod’s name, a' : 'A'} fence makes the API server reject such writes`;
@@ -182,6 +167,6 @@ function getCommand(lock: string): string {
   return `\`kubectl get ${quoteForShell(`${kind.toLowerCase()}/${name}`)} -n ${quoteForShell(namespace)} -o yaml\``;
 }
 
-function nameOf({ writer }: LeadershipTermOfPod): string {
+function nameOf({ writer }: PodTerm): string {
   return `${writer.namespace}/${writer.name}`;
 }

@@ -3,31 +3,31 @@
  * object in turn, or a former holder kept writing. The history of their locks then tells the cause. Some programs write from all replicas
  * on purpose, so such writes alone never count as two leaders. Pure.
  */
-import { arePodsOfSameWorkload, identityContainsPodName } from '../../../core/pod-names.ts';
-import { kubectlResourceNameOf } from '../../fences/resources.ts';
+import { isSameWorkload, containsPodName } from '../../../core/pod-names.ts';
+import { kubectlResourceName } from '../../fences/resources.ts';
 import type { PodBoundToToken } from '../../history/event.ts';
-import { doLeadershipTermsOverlap } from '../../history/term.ts';
+import { doTermsOverlap } from '../../history/term.ts';
 import { setInLruMap } from '../../../runtime/lru.ts';
 import type { LockLoss } from '../evidence.ts';
-import { wasLockRenamedByRollout, type HolderPodWithEarlierHolders } from '../renamed.ts';
+import { wasLockRenamed, type HolderSuccession } from '../renamed.ts';
 import { usualDeadlineMs } from '../timing.ts';
-import { LockLikeObjectDetector } from './possible-locks.ts';
-import type { PodRequestInAuditLog, LeadershipTermOfPod, PodElectionRole } from './role.ts';
+import { PossibleLocks } from './possible-locks.ts';
+import type { PodRequest, PodTerm, PodElectionRole } from './role.ts';
 
 /** `terms` are the proof. `Unknown`: the pods take turns in patching one Lease whose content the audit log lacks. */
-export type ConcurrentPodWritesCause = { readonly isTwoLeaders: boolean } & (
+export type OverlapCause = { readonly isTwoLeaders: boolean } & (
   | {
       readonly cause: 'FormerLeader' | 'TwoLocks' | 'SharedIdentity';
-      readonly terms: readonly [LeadershipTermOfPod, LeadershipTermOfPod];
+      readonly terms: readonly [PodTerm, PodTerm];
     }
-  | { readonly cause: 'StandbyWorks' | 'Unknown'; readonly terms: readonly [LeadershipTermOfPod] }
+  | { readonly cause: 'StandbyWorks' | 'Unknown'; readonly terms: readonly [PodTerm] }
   | { readonly cause: 'NoElection'; readonly terms: readonly [] }
 );
 
-export interface ConcurrentPodWritesPeriod {
-  readonly writer: UserWritesInAuditLog;
+export interface WorkOverlap {
+  readonly writer: UserWrites;
   /** The first cause found that proves two leaders, or else the first found. */
-  sign: ConcurrentPodWritesCause;
+  sign: OverlapCause;
   /** As `NAMESPACE/NAME`. Those that prove the cause come first. */
   pods: readonly string[];
   objects: readonly string[];
@@ -46,11 +46,11 @@ export interface ConcurrentPodWritesPeriod {
   isReported: boolean;
 }
 
-export interface UserWritesInAuditLog {
+export interface UserWrites {
   readonly user: string;
   locks: readonly string[];
   /** Tracked only until the user has written a known lock. */
-  readonly possibleLocks: LockLikeObjectDetector;
+  readonly possibleLocks: PossibleLocks;
   /** Counts the stored writes to objects other than locks, if the token names a pod. */
   writes: number;
   hasPodNames: boolean;
@@ -71,8 +71,8 @@ interface Write {
 
 /** The write that is being compared with those of other pods. */
 interface Work extends Write {
-  readonly writer: UserWritesInAuditLog;
-  readonly request: PodRequestInAuditLog;
+  readonly writer: UserWrites;
+  readonly request: PodRequest;
   readonly role: PodElectionRole;
   readonly objectName: string;
 }
@@ -80,7 +80,7 @@ interface Work extends Write {
 interface WrittenObject extends WrittenBy {
   /** The latest write of each pod, oldest first. */
   writes: readonly Write[];
-  turns: Partial<Record<ConcurrentPodWritesCause['cause'], number>>;
+  turns: Partial<Record<OverlapCause['cause'], number>>;
 }
 
 /** LIMIT: two pods' writes are concurrent only if they are this close. Most controllers reconcile at least this often. */
@@ -101,31 +101,29 @@ const objectsNamed = 3;
 const noWork =
   /^(coordination|events|authentication|authorization)\.k8s\.io\/|^\/events\/|\/(token|exec|attach|portforward|proxy)$/;
 
-export function mayBeLeaderOnlyWrite(
-  target: Omit<PodRequestInAuditLog['target'], 'namespace' | 'name'>,
-): boolean {
+export function mayBeLeaderWork(target: Omit<PodRequest['target'], 'namespace' | 'name'>): boolean {
   return (
     target.resource !== '' && !noWork.test(`${target.apiGroup}/${target.resource}/${target.subresource}`)
   );
 }
 
-export class ConcurrentPodWritesDetector {
-  readonly found: ConcurrentPodWritesPeriod[] = [];
-  readonly writers = new Map<string, UserWritesInAuditLog>();
+export class OverlapDetector {
+  readonly found: WorkOverlap[] = [];
+  readonly writers = new Map<string, UserWrites>();
   /** Whether overlaps may have been missed, because of a limit on memory. */
   isCut = false;
   readonly #objects = new Map<string, WrittenObject>();
-  readonly #latest = new Map<string, ConcurrentPodWritesPeriod>();
+  readonly #latest = new Map<string, WorkOverlap>();
 
   /** Requests must come in time order. */
-  add(request: PodRequestInAuditLog, roleOf: () => PodElectionRole): void {
+  add(request: PodRequest, roleOf: () => PodElectionRole): void {
     const { pod, lock, target, result, arrivedMs: atMs } = request;
     if (!request.isWrite || request.isDryRun || (result !== 'succeeded' && result !== 'fenced')) return;
-    if (lock === null && !mayBeLeaderOnlyWrite(target)) return;
+    if (lock === null && !mayBeLeaderWork(target)) return;
     const writer = this.#writerOf(request);
     if (lock !== null) writer.locks = withItems(writer.locks, [lock], podsMax);
     // A pod may write an object that is named after it, such as its own Pod, whether it leads or not.
-    if (lock !== null || pod === null || identityContainsPodName(target.name, pod.name)) return;
+    if (lock !== null || pod === null || containsPodName(target.name, pod.name)) return;
     const role = roleOf();
     const { held, lost } = role;
     const objectName = objectNameOf(target);
@@ -155,11 +153,11 @@ export class ConcurrentPodWritesDetector {
     );
   }
 
-  #writerOf({ user, pod }: PodRequestInAuditLog): UserWritesInAuditLog {
+  #writerOf({ user, pod }: PodRequest): UserWrites {
     const writer = this.writers.get(user) ?? {
       user,
       locks: [],
-      possibleLocks: new LockLikeObjectDetector(),
+      possibleLocks: new PossibleLocks(),
       writes: 0,
       hasPodNames: false,
       fencedMs: null,
@@ -174,7 +172,7 @@ export class ConcurrentPodWritesDetector {
     const { writer, request, pod, atMs, held, isLate } = work;
     const { own, lost, leader } = work.role;
     if (writer.locks.length === 0) writer.possibleLocks.add(request);
-    const resourceName = kubectlResourceNameOf(request.target.apiGroup, request.target.resource);
+    const resourceName = kubectlResourceName(request.target.apiGroup, request.target.resource);
     const resource = writer.resources.get(resourceName) ?? { holder: false, standby: false };
     setInLruMap(writer.resources, resourceName, resource, resourcesMax);
     // Writes are compared only within one program: the sidecars of a pod share its token, may each have an election, and work on the same
@@ -212,7 +210,7 @@ export class ConcurrentPodWritesDetector {
   #late(
     work: Work,
     lost: NonNullable<PodElectionRole['lost']>,
-    fate: keyof ConcurrentPodWritesPeriod['late'],
+    fate: keyof WorkOverlap['late'],
     isTwoLeaders: boolean,
   ): void {
     const terms = [lost.term, lost.successor] as const;
@@ -240,12 +238,7 @@ export class ConcurrentPodWritesDetector {
     return object;
   }
 
-  #note(
-    work: Work,
-    sign: ConcurrentPodWritesCause,
-    writers: readonly PodBoundToToken[],
-    atMs: number,
-  ): ConcurrentPodWritesPeriod {
+  #note(work: Work, sign: OverlapCause, writers: readonly PodBoundToToken[], atMs: number): WorkOverlap {
     const subjects = subjectsOf(sign);
     const key = [work.writer.user, sign.cause, ...subjects].join(' ');
     const last = this.#latest.get(key);
@@ -262,7 +255,7 @@ export class ConcurrentPodWritesDetector {
     return overlap;
   }
 
-  #report(overlap: ConcurrentPodWritesPeriod): void {
+  #report(overlap: WorkOverlap): void {
     if (overlap.isReported) return;
     overlap.isReported = true;
     if (this.found.length < overlapsMax) this.found.push(overlap);
@@ -271,19 +264,13 @@ export class ConcurrentPodWritesDetector {
 }
 
 /** Tells apart overlaps with the same user and cause. Each term that a former leader lost is one of its own. */
-function subjectsOf({ cause, terms, isTwoLeaders }: ConcurrentPodWritesCause): readonly (string | number)[] {
+function subjectsOf({ cause, terms, isTwoLeaders }: OverlapCause): readonly (string | number)[] {
   if (cause === 'FormerLeader') return [terms[0].lock, terms[0].writer.id, terms[0].seenMs];
   return isTwoLeaders ? terms.map(({ lock }) => lock).sort() : [];
 }
 
-function overlapOf(
-  { writer, pod, role }: Work,
-  sign: ConcurrentPodWritesCause,
-  atMs: number,
-): ConcurrentPodWritesPeriod {
-  const open = role.terms.filter(
-    (term) => term.endedMs === Infinity && arePodsOfSameWorkload(term.writer, pod),
-  );
+function overlapOf({ writer, pod, role }: Work, sign: OverlapCause, atMs: number): WorkOverlap {
+  const open = role.terms.filter((term) => term.endedMs === Infinity && isSameWorkload(term.writer, pod));
   return {
     writer,
     sign,
@@ -299,22 +286,22 @@ function overlapOf(
   };
 }
 
-function objectNameOf({ apiGroup, resource, namespace, name }: PodRequestInAuditLog['target']): string {
-  return `${kubectlResourceNameOf(apiGroup, resource)}${name === '' ? '' : `/${name}`}${namespace === '' ? '' : ` in ${namespace}`}`;
+function objectNameOf({ apiGroup, resource, namespace, name }: PodRequest['target']): string {
+  return `${kubectlResourceName(apiGroup, resource)}${name === '' ? '' : `/${name}`}${namespace === '' ? '' : ` in ${namespace}`}`;
 }
 
-function nameObject(overlap: ConcurrentPodWritesPeriod, { objectName, request }: Work): void {
+function nameObject(overlap: WorkOverlap, { objectName, request }: Work): void {
   overlap.objects = withItems(overlap.objects, [objectName], objectsNamed);
   overlap.impersonated ??= request.impersonated;
 }
 
 /** Without request bodies, the holder's last write may have been a release, so the term is certain only up to that write. */
-function isKnownToLast({ record, renewedMs, endedMs }: LeadershipTermOfPod, untilMs: number): boolean {
+function isKnownToLast({ record, renewedMs, endedMs }: PodTerm, untilMs: number): boolean {
   return untilMs <= (record === null ? renewedMs : endedMs);
 }
 
-function areShared(a: LeadershipTermOfPod, b: LeadershipTermOfPod): boolean {
-  return a.isShared && b.isShared && doLeadershipTermsOverlap(a, b);
+function areShared(a: PodTerm, b: PodTerm): boolean {
+  return a.isShared && b.isShared && doTermsOverlap(a, b);
 }
 
 /** Records the write. Returns the write of another pod that came between this pod's last two, if there is one. */
@@ -328,7 +315,7 @@ function takeTurn(object: WrittenObject, write: Write): Write | null {
 }
 
 /** Null if each pod wrote during its own term of the same lock, as around a handover, or if it is too early to tell. */
-function signOfTurn(first: Write, second: Work): ConcurrentPodWritesCause | null {
+function signOfTurn(first: Write, second: Work): OverlapCause | null {
   const common = first.held.flatMap((a) =>
     second.held.filter((b) => a.lock === b.lock).map((b) => [a, b] as const),
   );
@@ -350,16 +337,13 @@ function signOfTurn(first: Write, second: Work): ConcurrentPodWritesCause | null
 }
 
 function haveRenamedLock(first: Write, second: Work): boolean {
-  const successionOf = ({ pod, held }: Write): HolderPodWithEarlierHolders => ({
+  const successionOf = ({ pod, held }: Write): HolderSuccession => ({
     pod: pod.name,
     earlierPods: second.role.terms
       .filter(({ lock, seenMs }) => held.some((term) => term.lock === lock && seenMs < term.seenMs))
       .map(({ writer }) => writer.name),
   });
-  return (
-    arePodsOfSameWorkload(first.pod, second.pod) &&
-    wasLockRenamedByRollout(successionOf(first), successionOf(second))
-  );
+  return isSameWorkload(first.pod, second.pod) && wasLockRenamed(successionOf(first), successionOf(second));
 }
 
 function withItems(list: readonly string[], items: readonly string[], max: number): readonly string[] {

@@ -2,14 +2,10 @@
  * Finds the objects that an audit log shows without content, but that are written like a lock: by one pod at a time, at a steady pace. They
  * are only possible locks, because a ConfigMap with a program's status is written in the same way. Pure.
  */
-import {
-  applyWriteToLeadershipHistory,
-  emptyLeadershipHistory,
-  type LockLeadershipHistory,
-} from '../../history/history.ts';
+import { nextHistory, emptyHistory, type TermHistory } from '../../history/history.ts';
 import { medianRenewalIntervalMs, type LeadershipTerm } from '../../history/term.ts';
 import { setInLruMap } from '../../../runtime/lru.ts';
-import type { PodRequestInAuditLog } from './role.ts';
+import type { PodRequest } from './role.ts';
 
 /** LIMIT: a lock is renewed before its program has written this many other objects of the kinds that can be locks. */
 const objectsMax = 64;
@@ -19,27 +15,24 @@ const objectsMax = 64;
  */
 const [steadyGapsMin, jitter] = [3, 0.25];
 
-export class LockLikeObjectDetector {
-  readonly #objects = new Map<
-    string,
-    { history: LockLeadershipHistory; isSteady: boolean; isShared: boolean }
-  >();
+export class PossibleLocks {
+  readonly #objects = new Map<string, { history: TermHistory; isSteady: boolean; isShared: boolean }>();
 
   get names(): readonly string[] {
     return [...this.#objects].filter(([, each]) => each.isSteady && !each.isShared).map(([name]) => name);
   }
 
   /** Takes the stored writes of one user, in time order. */
-  add({ possibleLock, user, pod, doneMs: atMs }: PodRequestInAuditLog): void {
+  add({ possibleLock, user, pod, doneMs: atMs }: PodRequest): void {
     if (possibleLock === null || pod === null) return;
     const object = this.#objects.get(possibleLock) ?? {
-      history: emptyLeadershipHistory,
+      history: emptyHistory,
       isSteady: false,
       isShared: false,
     };
     setInLruMap(this.#objects, possibleLock, object, objectsMax);
     const client = { user, pod, address: '', agent: '' };
-    object.history = applyWriteToLeadershipHistory(object.history, {
+    object.history = nextHistory(object.history, {
       did: 'wrote',
       record: null,
       atMs,

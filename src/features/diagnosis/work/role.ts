@@ -1,12 +1,12 @@
 /** Tells from the terms of locks whether a pod was a holder, a former holder or a standby when it made a request. Pure. */
-import { arePodsOfSameWorkload, identityContainsPodName } from '../../../core/pod-names.ts';
+import { isSameWorkload, containsPodName } from '../../../core/pod-names.ts';
 import type { PodBoundToToken } from '../../history/event.ts';
-import { minWritesToCountAsLeader } from '../../history/contest.ts';
-import { mayBeSharedLivenessLease, leaseExpiryToleranceMs, type LeadershipTerm } from '../../history/term.ts';
-import { arePodsOfDifferentReplicaSets } from '../abandoned.ts';
+import { leaderWritesMin } from '../../history/contest.ts';
+import { mayBeLivenessLease, leaseExpiryToleranceMs, type LeadershipTerm } from '../../history/term.ts';
+import { differInReplicaSet } from '../abandoned.ts';
 
 /** Times are Unix milliseconds. */
-export interface PodRequestInAuditLog {
+export interface PodRequest {
   readonly user: string;
   /** Null if the token is not bound to a pod. */
   readonly pod: PodBoundToToken | null;
@@ -30,28 +30,28 @@ export interface PodRequestInAuditLog {
 }
 
 /** `writer` is the pod whose token renewed the lock. */
-export interface LeadershipTermOfPod extends LeadershipTerm {
+export interface PodTerm extends LeadershipTerm {
   readonly lock: string;
   readonly writer: PodBoundToToken;
 }
 
 export interface PodElectionRole {
   /** By any holder, of the locks that the pod or its ServiceAccount has written. */
-  readonly terms: readonly LeadershipTermOfPod[];
+  readonly terms: readonly PodTerm[];
   /** The pod's terms that began before the request. `held` are those that had not ended by then. */
-  readonly own: readonly LeadershipTermOfPod[];
-  readonly held: readonly LeadershipTermOfPod[];
+  readonly own: readonly PodTerm[];
+  readonly held: readonly PodTerm[];
   /** Set for a former holder: it holds no election's lock, and another pod has taken the one that it held. */
-  readonly lost: { readonly term: LeadershipTermOfPod; readonly successor: LeadershipTermOfPod } | null;
+  readonly lost: { readonly term: PodTerm; readonly successor: PodTerm } | null;
   /**
    * The term in the pod's workload that was running, or about to begin. If it is set, a pod that is no holder or former holder is a
    * standby.
    */
-  readonly leader: LeadershipTermOfPod | null;
+  readonly leader: PodTerm | null;
   /**
    * Set if the pod patched a Lease in turn with another, without a logged body. They either share an identity, or a liveness Lease on purpose.
    */
-  readonly patched: LeadershipTermOfPod | null;
+  readonly patched: PodTerm | null;
   /** When a fence last rejected this pod's write to the request's resource and namespace; minus infinity if none has. */
   readonly fencedMs: number;
 }
@@ -60,53 +60,44 @@ export interface PodElectionRole {
  * Null if the pod is unknown, or if the Lease has no acquireTime and so only signals liveness. Some home-made elections set none either,
  * and are recognised by the pod's name in the identity.
  */
-export function leadershipTermOfPodIfElection(
-  lock: string,
-  term: LeadershipTerm,
-): LeadershipTermOfPod | null {
+export function podTermOf(lock: string, term: LeadershipTerm): PodTerm | null {
   const { record, client } = term;
   if (client?.pod == null || term.leaseMs === Infinity) return null;
-  const mayBeElection =
-    record?.acquireTime !== null || identityContainsPodName(record.holder ?? '', client.pod.name);
+  const mayBeElection = record?.acquireTime !== null || containsPodName(record.holder ?? '', client.pod.name);
   return mayBeElection ? { ...term, lock, writer: client.pod } : null;
 }
 
-export function podElectionRoleAtRequest(
-  { pod, arrivedMs }: PodRequestInAuditLog,
-  all: readonly LeadershipTermOfPod[],
+export function electionRoleAt(
+  { pod, arrivedMs }: PodRequest,
+  all: readonly PodTerm[],
   fencedMs: number,
 ): PodElectionRole {
   // The tolerance allows for requests that were under way at a handover, and for the clocks of several API servers.
-  const isHeld = (term: LeadershipTermOfPod): boolean => isHeldAt(term, arrivedMs, leaseExpiryToleranceMs);
-  const isOwn = (term: LeadershipTermOfPod): boolean => term.writer.id === pod?.id;
+  const isHeld = (term: PodTerm): boolean => isHeldAt(term, arrivedMs, leaseExpiryToleranceMs);
+  const isOwn = (term: PodTerm): boolean => term.writer.id === pod?.id;
   const { terms = [], doubtful = [] } = Object.groupBy(all, (term) =>
-    term.isShared && mayBeSharedLivenessLease(term) ? 'doubtful' : 'terms',
+    term.isShared && mayBeLivenessLease(term) ? 'doubtful' : 'terms',
   );
   const own = terms.filter((term) => isOwn(term) && term.fromMs - leaseExpiryToleranceMs <= arrivedMs);
   const held = own.filter(isHeld);
   const others = terms.filter((term) => !isOwn(term) && term.fromMs <= arrivedMs && isHeld(term));
   const losses = own.flatMap((term) => {
     const successor = others.findLast(({ lock }) => lock === term.lock);
-    const hasLost =
-      successor !== undefined && term.writes >= minWritesToCountAsLeader && !held.includes(term);
+    const hasLost = successor !== undefined && term.writes >= leaderWritesMin && !held.includes(term);
     return hasLost ? { term, successor } : [];
   });
   // A Lease that is named after the pod itself shows only that the pod is alive, and not that it leads.
-  const leads = held.some((term) => !identityContainsPodName(term.lock, term.writer.name));
+  const leads = held.some((term) => !containsPodName(term.lock, term.writer.name));
   const lost = leads ? null : (losses.at(-1) ?? null);
   const leader = pod && leaderAt(terms, pod, arrivedMs);
   return { terms, own, held, lost, leader, patched: doubtful.findLast(isOwn) ?? null, fencedMs };
 }
 
 /** An upcoming term of another revision does not count, because that rollout may have turned the election on. */
-function leaderAt(
-  terms: readonly LeadershipTermOfPod[],
-  pod: PodBoundToToken,
-  atMs: number,
-): LeadershipTermOfPod | null {
-  const ofWorkload = terms.filter(({ writer }) => writer.id === pod.id || arePodsOfSameWorkload(writer, pod));
-  const winsSoon = ({ fromMs, leaseMs, writer }: LeadershipTermOfPod): boolean =>
-    atMs < fromMs && fromMs < atMs + leaseMs && !arePodsOfDifferentReplicaSets(writer.name, pod.name);
+function leaderAt(terms: readonly PodTerm[], pod: PodBoundToToken, atMs: number): PodTerm | null {
+  const ofWorkload = terms.filter(({ writer }) => writer.id === pod.id || isSameWorkload(writer, pod));
+  const winsSoon = ({ fromMs, leaseMs, writer }: PodTerm): boolean =>
+    atMs < fromMs && fromMs < atMs + leaseMs && !differInReplicaSet(writer.name, pod.name);
   const leader = ofWorkload.findLast((term) => term.fromMs <= atMs && isHeldAt(term, atMs, 0));
   return leader ?? ofWorkload.find(winsSoon) ?? null;
 }

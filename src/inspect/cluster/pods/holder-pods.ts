@@ -6,20 +6,15 @@ import type { ResourceCollection } from '../../../kube-client/paths.ts';
 import { pods as allPods } from '../../../kube-client/resources.ts';
 import { readPodByName, unfinishedPods } from '../../../kube-client/pod-reports.ts';
 import { parseWatchedObject, type WatchedResource } from '../../../kube-client/resource.ts';
-import { possiblePodNamesInIdentity } from '../../../core/holder-pod.ts';
+import { guessPodNames } from '../../../core/holder-pod.ts';
 import { emptyLockMemory } from '../../../core/lock-memory.ts';
 import { parseLockRef } from '../../../core/lock.ts';
 import type { Interval } from '../../../core/time.ts';
 import type { HolderPodFinder } from '../../../features/diagnosis/evidence.ts';
 import { setInLruMap } from '../../../runtime/lru.ts';
 import type { LockHistoryStore } from '../../locks/lock-store.ts';
-import {
-  forEachListedObject,
-  resultOrKubeError,
-  nullOnKubeError,
-  type ClientAndNamespaces,
-} from '../read.ts';
-import { holderOfLockAtTime, type HolderPodClues } from './holder.ts';
+import { forEachListed, resultOrKubeError, nullOnKubeError, type ReadScope } from '../read.ts';
+import { holderAtTime, type HolderPodClues } from './holder.ts';
 import { PodIndex } from './pod-index.ts';
 import { WorkloadPodStore } from './workloads.ts';
 
@@ -67,7 +62,7 @@ export class HolderPodLoader {
   }
 
   /** Lists the pods of the command's namespace, then those of all namespaces if a holder was not found. */
-  async find(scope: ClientAndNamespaces, holders: readonly HolderPodClues[]): Promise<void> {
+  async find(scope: ReadScope, holders: readonly HolderPodClues[]): Promise<void> {
     const own = await this.#list(scope.client, scope.namespace);
     if (own instanceof KubeError) {
       this.error = own;
@@ -89,7 +84,7 @@ export class HolderPodLoader {
 
   /** The list has only metadata, so holders that may be named after a node need the specs of their possible pods. */
   async readNodes(
-    { client }: ClientAndNamespaces,
+    { client }: ReadScope,
     holders: readonly HolderPodClues[],
     list = this.listed,
   ): Promise<void> {
@@ -99,12 +94,12 @@ export class HolderPodLoader {
   /** Also finds the pods of earlier holders, for a diagnosis. */
   finder(locks: LockHistoryStore, now: Interval | null): HolderPodFinder {
     return (lock, identity, heldMs) =>
-      this.index.resolve(holderNamedInLogOrEvent(locks, { lock, identity, heldMs }, now));
+      this.index.resolve(namedHolderClues(locks, { lock, identity, heldMs }, now));
   }
 
   #mayBeElsewhere(holder: HolderPodClues): boolean {
     const pod = this.index.resolve(holder);
-    return pod === null ? possiblePodNamesInIdentity(holder.identity).length > 0 : pod.state === 'unknown';
+    return pod === null ? guessPodNames(holder.identity).length > 0 : pod.state === 'unknown';
   }
 
   async #readNodes(
@@ -128,7 +123,7 @@ export class HolderPodLoader {
         requests += 1;
         setInLruMap(askedNodes, question, true, askedMax);
         const onNode = { ...allPods, namespace: resource.namespace, fieldSelector: `spec.nodeName=${node}` };
-        await forEachListedObject(client, onNode, (pod) => index.complete(pod));
+        await forEachListed(client, onNode, (pod) => index.complete(pod));
       }
     }
   }
@@ -143,7 +138,7 @@ export class HolderPodLoader {
 async function listPods(client: KubeClient, namespace: string | null): Promise<PodList> {
   const [index, workloads] = [new PodIndex(namespace === null ? null : [namespace]), new WorkloadPodStore()];
   const resource = { ...runningPods, namespace };
-  await forEachListedObject(client, resource, (pod) => {
+  await forEachListed(client, resource, (pod) => {
     index.put(pod);
     workloads.put(pod);
   });
@@ -151,13 +146,13 @@ async function listPods(client: KubeClient, namespace: string | null): Promise<P
 }
 
 /** For a holder that a log line or an Event mentions. The lock may have been deleted since. */
-export function holderNamedInLogOrEvent(
+export function namedHolderClues(
   locks: LockHistoryStore,
   named: { readonly lock: string; readonly identity: string; readonly heldMs: number },
   now: Interval | null,
 ): HolderPodClues {
   const lock = parseLockRef(named.lock);
-  return holderOfLockAtTime(
+  return holderAtTime(
     locks.get(lock) ?? { lock, memory: emptyLockMemory },
     named.identity,
     named.heldMs,

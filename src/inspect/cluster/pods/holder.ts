@@ -4,10 +4,10 @@ import type { PodRef } from '../../../core/facts.ts';
 import { isIdentityOfOnePod } from '../../../core/identity.ts';
 import type { LockMemory } from '../../../core/lock-memory.ts';
 import type { LockRef, LockState } from '../../../core/lock.ts';
-import { holderAcquireAndRenewTimesOf } from '../../../core/process.ts';
+import { tenancyOf } from '../../../core/process.ts';
 import { holderPodOf } from '../../../core/stored.ts';
 import type { Interval } from '../../../core/time.ts';
-import { isNodeOrApiServerLease } from '../../../features/diagnosis/elections.ts';
+import { isSystemLease } from '../../../features/diagnosis/elections.ts';
 import type { LockHistoryStore } from '../../locks/lock-store.ts';
 
 export interface HolderPodClues {
@@ -26,18 +26,18 @@ export interface HolderPodClues {
   } | null;
 }
 
-interface LockRefWithRememberedState {
+interface RememberedLock {
   readonly lock: LockRef;
   readonly memory: LockMemory;
 }
 
 /** Null if the lock is free. */
-export function currentHolderOfLock(
-  { lock, memory }: LockRefWithRememberedState,
+export function currentHolderOf(
+  { lock, memory }: RememberedLock,
   now: Interval | null,
 ): HolderPodClues | null {
   const { stored, known } = memory;
-  const tenancy = stored && holderAcquireAndRenewTimesOf(stored.state);
+  const tenancy = stored && tenancyOf(stored.state);
   if (stored === null || tenancy === null) return null;
   const { state } = stored;
   const pod = holderPodOf(stored, known.asserted);
@@ -51,13 +51,13 @@ export function currentHolderOfLock(
   };
 }
 
-export function holderOfLockAtTime(
-  read: LockRefWithRememberedState,
+export function holderAtTime(
+  read: RememberedLock,
   identity: string,
   heldMs: number,
   now: Interval | null,
 ): HolderPodClues {
-  const present = currentHolderOfLock(read, now);
+  const present = currentHolderOf(read, now);
   if (present?.identity !== identity)
     return {
       lock: read.lock,
@@ -71,18 +71,14 @@ export function holderOfLockAtTime(
   // An identity that names a node may have been another pod's earlier, so the present holder's pod counts only since it acquired the lock.
   const isSamePod =
     judged !== null &&
-    (isIdentityOfOnePod(identity, judged.pod) ||
-      heldMs >= (holderAcquireAndRenewTimesOf(judged.state)?.acquiredAt ?? Infinity));
+    (isIdentityOfOnePod(identity, judged.pod) || heldMs >= (tenancyOf(judged.state)?.acquiredAt ?? Infinity));
   return { ...present, heldMs, judged: isSamePod ? judged : null };
 }
 
 /** Skips the Leases of nodes and API servers, whose holders are not pods. */
-export function currentHoldersOfLocks(
-  locks: LockHistoryStore,
-  now: Interval | null,
-): readonly HolderPodClues[] {
+export function currentHoldersOf(locks: LockHistoryStore, now: Interval | null): readonly HolderPodClues[] {
   return [...locks.all()].flatMap(
-    (each) => (isNodeOrApiServerLease(each.lock) ? null : currentHolderOfLock(each, now)) ?? [],
+    (each) => (isSystemLease(each.lock) ? null : currentHolderOf(each, now)) ?? [],
   );
 }
 

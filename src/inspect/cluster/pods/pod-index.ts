@@ -1,17 +1,13 @@
 /** Finds the pod that holds a lock, and whether that pod still runs. All commands get this answer from `PodIndex.resolve`. */
 import type { Pod } from '../../../kube-client/objects.ts';
-import { possiblePodNamesInIdentity, staticPodName } from '../../../core/holder-pod.ts';
+import { guessPodNames, staticPodName } from '../../../core/holder-pod.ts';
 import type { PodRef } from '../../../core/facts.ts';
 import { isIdentityOfOnePod } from '../../../core/identity.ts';
 import { testNamespacePrefix, type LockState } from '../../../core/lock.ts';
-import { identityContainsNodeName, identityContainsPodName, workloadOf } from '../../../core/pod-names.ts';
-import {
-  mayBeSharedIdentity,
-  identitySurvivesPodRecreation,
-  holderAcquireAndRenewTimesOf,
-} from '../../../core/process.ts';
-import { serverTimestampResolutionMs } from '../../../core/time.ts';
-import { isNodeOrApiServerLease } from '../../../features/diagnosis/elections.ts';
+import { containsNodeName, containsPodName, workloadOf } from '../../../core/pod-names.ts';
+import { mayBeSharedIdentity, survivesPodRecreation, tenancyOf } from '../../../core/process.ts';
+import { stampResolutionMs } from '../../../core/time.ts';
+import { isSystemLease } from '../../../features/diagnosis/elections.ts';
 import { addOnNamespace } from '../../../policy/add-ons.ts';
 import { setInLruMap } from '../../../runtime/lru.ts';
 import type { HolderPodClues } from './holder.ts';
@@ -27,7 +23,7 @@ export interface HolderPod {
 }
 
 /** Different teams give their pods the same names, so such a pod may have nothing to do with the lock. */
-export function isPodGuessedAcrossNamespaces({ told, namespace }: HolderPod, lockNamespace: string): boolean {
+export function isGuessedElsewhere({ told, namespace }: HolderPod, lockNamespace: string): boolean {
   return told === 'identity' && namespace !== lockNamespace;
 }
 
@@ -108,7 +104,7 @@ export class PodIndex {
   mayBeIn(namespace: string, holder: HolderPodClues): boolean {
     const { identity, judged } = holder;
     if (judged !== null) return judged.pod.namespace === namespace;
-    const named = [identity, ...possiblePodNamesInIdentity(identity)].flatMap((name) => this.#named(name));
+    const named = [identity, ...guessPodNames(identity)].flatMap((name) => this.#named(name));
     return [...named, ...this.#replicasOf(identity), ...this.ofProgram(holder)].some(
       (pod) => pod.namespace === namespace,
     );
@@ -120,8 +116,8 @@ export class PodIndex {
    */
   byToken(pod: PodRef, lock: LockState, isWrittenSince: boolean): HolderPod {
     const { namespace, name, uid } = pod;
-    const tenancy = holderAcquireAndRenewTimesOf(lock);
-    const isByName = tenancy !== null && identitySurvivesPodRecreation(tenancy.holder, name);
+    const tenancy = tenancyOf(lock);
+    const isByName = tenancy !== null && survivesPodRecreation(tenancy.holder, name);
     const runs = this.#named(name).some(
       (each) => each.uid === uid || (isByName && each.namespace === namespace && each.name === name),
     );
@@ -134,7 +130,7 @@ export class PodIndex {
   /** Prefers the lock's `namespace`, and accepts only a unique match elsewhere. */
   byIdentity(identity: string, namespace: string, isLive = true): HolderPod | null {
     // The guesses split the identity at dots, but a pod's name may contain dots.
-    const guesses = possiblePodNamesInIdentity(identity);
+    const guesses = guessPodNames(identity);
     const names = [...new Set([identity, ...guesses])];
     const ended = names.find((name) => this.#ended.has(`${namespace}/${name}`));
     // Different tenants may run StatefulSets of the same name. If the holder's pod may have died, its namesake in another namespace must
@@ -164,9 +160,7 @@ export class PodIndex {
 
   /** The running pods of the same Deployment as the pod in the identity. */
   #replicasOf(identity: string): readonly IndexedPod[] {
-    return this.#programs.of(
-      workloadOf(possiblePodNamesInIdentity(identity).find(isOfDeployment) ?? '')?.name ?? '',
-    );
+    return this.#programs.of(workloadOf(guessPodNames(identity).find(isOfDeployment) ?? '')?.name ?? '');
   }
 
   /**
@@ -178,8 +172,8 @@ export class PodIndex {
     if (!this.#isListed(lock.namespace)) return null;
     const onNode = this.ofProgram(holder).filter(
       ({ node, createdMs }) =>
-        identityContainsNodeName(identity, node ?? '') &&
-        (createdMs ?? 0) <= (heldMs ?? Infinity) + serverTimestampResolutionMs,
+        containsNodeName(identity, node ?? '') &&
+        (createdMs ?? 0) <= (heldMs ?? Infinity) + stampResolutionMs,
     );
     // The longest name wins, because the identity `worker-2` also contains the name of the node `worker`.
     const byLength = Map.groupBy(onNode, ({ node }) => node?.length ?? 0);
@@ -189,13 +183,13 @@ export class PodIndex {
   /** Cluster API names nodes the way a Deployment names its pods. */
   #isNamedLikeNodes(holder: HolderPodClues): boolean {
     return this.ofProgram(holder).some(({ node }) =>
-      identityContainsPodName(holder.identity, workloadOf(node ?? '')?.name ?? ''),
+      containsPodName(holder.identity, workloadOf(node ?? '')?.name ?? ''),
     );
   }
 
   /** The pods that are named like the holder's program. */
   ofProgram({ lock, managers }: HolderPodClues): readonly IndexedPod[] {
-    if (isNodeOrApiServerLease(lock)) return [];
+    if (isSystemLease(lock)) return [];
     // The field managers come first, because a lock may be named after a Service or volume instead of its program.
     const ofWriter = this.#programs.namedLike(managers);
     return ofWriter.length > 0 ? ofWriter : this.#programs.namedLike([lock.name]);

@@ -3,21 +3,21 @@ import type { KubeClient } from '../../../kube-client/client.ts';
 import { get } from '../../../kube-client/requests.ts';
 import { workloadOf } from '../../../core/pod-names.ts';
 import {
-  factThatWorkloadHoldsLockFromState,
-  namespacedWorkloadKey,
-  workloadKeyFromPodName,
-  apiResourceByWorkloadKind,
+  holdsFactFromState,
+  workloadKey,
+  guessWorkloadKey,
+  workloadResources,
 } from '../../../features/diagnosis/abandoned.ts';
 import type { DiagnosisFact, LockLoss } from '../../../features/diagnosis/evidence.ts';
 import type { LockLoader } from '../lock-loader.ts';
-import { currentHolderOfLock } from './holder.ts';
+import { currentHolderOf } from './holder.ts';
 import { candidatesFact, isHeir } from '../../../features/diagnosis/heirs.ts';
 import { isOld } from '../../../features/diagnosis/demand.ts';
 import { readPodByName } from '../../../kube-client/pod-reports.ts';
 import { nullOnKubeError } from '../read.ts';
-import { holderNamedInLogOrEvent } from './holder-pods.ts';
+import { namedHolderClues } from './holder-pods.ts';
 
-export const abandonedLocksUnknownMessage = 'whether locks were abandoned is not known';
+export const demandUnknownMessage = 'whether locks were abandoned is not known';
 
 /** LIMIT: all requests are sent at once. The most recently lost locks come first. */
 const readsMax = 30;
@@ -35,13 +35,13 @@ export async function addDemand(
     pod === null
       ? holder !== null && error === null
       : (index.namespaces?.includes(pod.split('/')[0] ?? '') ?? true);
-  const byWorkload = Map.groupBy(workloads?.all() ?? [], ({ pod }) => workloadKeyFromPodName(pod) ?? pod);
+  const byWorkload = Map.groupBy(workloads?.all() ?? [], ({ pod }) => guessWorkloadKey(pod) ?? pod);
   const reads = losses
     .filter((loss) => workloads !== null && loss.next === null && loss.vacantMs !== null && isListed(loss))
     .sort((a, b) => Number(b.pod !== null) - Number(a.pod !== null) || b.atMs - a.atMs)
     .map(async (loss, rank) => {
       if (loss.pod === null) return candidatesFact(loss, isOld(loss) ? 0 : namesakesOf(loss, loader), null);
-      const pods = byWorkload.get(workloadKeyFromPodName(loss.pod) ?? loss.pod) ?? [];
+      const pods = byWorkload.get(guessWorkloadKey(loss.pod) ?? loss.pod) ?? [];
       if (pods.length === 0 && rank < readsMax) return readWorkload(client, loss);
       const [first, ...others] = pods.filter(({ pod }) => isHeir(pod, loss));
       if (first === undefined) return candidatesFact(loss, 0, null);
@@ -56,11 +56,7 @@ export async function addDemand(
 
 /** An identity may name a node or nothing, so the pods of the holder's program are found by their names. */
 function namesakesOf({ lock, holder, atMs }: LockLoss, loader: LockLoader): number {
-  const clues = holderNamedInLogOrEvent(
-    loader.locks,
-    { lock, identity: holder ?? '', heldMs: atMs },
-    loader.now(),
-  );
+  const clues = namedHolderClues(loader.locks, { lock, identity: holder ?? '', heldMs: atMs }, loader.now());
   return loader.pods.index.ofProgram(clues).length;
 }
 
@@ -68,14 +64,10 @@ function namesakesOf({ lock, holder, atMs }: LockLoss, loader: LockLoader): numb
 function holdings(loader: LockLoader): readonly DiagnosisFact[] {
   const [{ index }, now] = [loader.pods, loader.now()];
   return [...loader.locks.all()].flatMap((history) => {
-    const holder = currentHolderOfLock(history, now);
+    const holder = currentHolderOf(history, now);
     const pod = holder?.isLive === true ? index.resolve(holder) : null;
     if (pod?.state !== 'runs' || history.last === null || history.record?.leaseDurationMs == null) return [];
-    return factThatWorkloadHoldsLockFromState(
-      history.lock,
-      history.last.state,
-      `${pod.namespace}/${pod.name}`,
-    );
+    return holdsFactFromState(history.lock, history.last.state, `${pod.namespace}/${pod.name}`);
   });
 }
 
@@ -85,7 +77,7 @@ async function readWorkload(client: KubeClient, loss: LockLoss): Promise<Diagnos
   const workload = workloadOf(pod);
   if (workload === null) return candidatesFact(loss, 0, null);
   const object = await get(client, {
-    ...apiResourceByWorkloadKind[workload.kind],
+    ...workloadResources[workload.kind],
     namespace,
     name: workload.name,
   });
@@ -94,7 +86,7 @@ async function readWorkload(client: KubeClient, loss: LockLoss): Promise<Diagnos
     ? {
         kind: 'gone',
         isScaledDown: true,
-        workload: namespacedWorkloadKey(namespace, workload),
+        workload: workloadKey(namespace, workload),
         atMs: loss.atMs,
       }
     : candidatesFact(loss, object === null ? 0 : (replicas ?? 1), null);

@@ -4,16 +4,12 @@
  */
 import type { Pod } from '../../../kube-client/objects.ts';
 import type { WatchedObject } from '../../../kube-client/resource.ts';
-import {
-  podWithWorkloadAndState,
-  workloadOwningPod,
-  type PodWithWorkloadAndState,
-} from '../../../features/diagnosis/candidates.ts';
+import { listedPodOf, workloadOwningPod, type ListedPod } from '../../../features/diagnosis/candidates.ts';
 
 type NamedPod = Pick<WatchedObject<Pod>, 'namespace' | 'name'>;
 
 /** A pod that is not being deleted. */
-export interface WorkloadPod extends PodWithWorkloadAndState, NamedPod {
+export interface WorkloadPod extends ListedPod, NamedPod {
   /** The hash of the pod's template; empty if no label has it. */
   readonly revision: string;
   readonly createdMs: number;
@@ -23,7 +19,7 @@ export class WorkloadPodStore {
   readonly #byNamespace = new Map<string, Map<string, WorkloadPod>>();
 
   put({ namespace, name, object }: WatchedObject<Pod>): void {
-    const listed = podWithWorkloadAndState(object);
+    const listed = listedPodOf(object);
     if (listed.state === 'gone') {
       this.remove({ namespace, name });
       return;
@@ -62,6 +58,6 @@ function revisionOf({ metadata }: Pod): string {
   return revisionLabels.map((label) => metadata?.labels?.[label]).find(Boolean) ?? '';
 }
 
-export function isPodOfNewerRevision(replica: WorkloadPod, leader: WorkloadPod): boolean {
+export function isNewerRevision(replica: WorkloadPod, leader: WorkloadPod): boolean {
   return replica.revision !== leader.revision && replica.createdMs >= leader.createdMs;
 }

@@ -6,27 +6,27 @@ import type { Pod } from '../../../kube-client/objects.ts';
 import { readPodByName } from '../../../kube-client/pod-reports.ts';
 import { coreEvents } from '../../../kube-client/resources.ts';
 import { describeLock } from '../../../core/lock.ts';
-import { addEvidenceFromLockObject, mayBeElectionLock } from '../../../features/diagnosis/elections.ts';
-import { addEvidenceFromKubernetesEvent } from '../../../features/diagnosis/event-facts.ts';
-import { emptyDiagnosisEvidence, type DiagnosisEvidence } from '../../../features/diagnosis/evidence.ts';
+import { addLockEvidence, mayBeElectionLock } from '../../../features/diagnosis/elections.ts';
+import { addEventEvidence } from '../../../features/diagnosis/event-facts.ts';
+import { emptyEvidence, type DiagnosisEvidence } from '../../../features/diagnosis/evidence.ts';
 import { diagnoseLockLosses, type LockLossIncident } from '../../../features/diagnosis/incident.ts';
-import { evidenceWithPodNamesCorrected } from '../../../features/diagnosis/known-pods.ts';
-import { mergeDuplicateLockLosses } from '../../../features/diagnosis/merge.ts';
+import { withPodsCorrected } from '../../../features/diagnosis/known-pods.ts';
+import { mergeLosses } from '../../../features/diagnosis/merge.ts';
 import {
   factsFromNodeLease,
   lifecycleFactsOfPod,
-  guessPodFromHolderIdentity,
+  guessHolderPod,
 } from '../../../features/diagnosis/pod-facts.ts';
-import { describeRepeatedHolderRestarts } from '../../../features/diagnosis/restarts.ts';
+import { describeHolderRestarts } from '../../../features/diagnosis/restarts.ts';
 import type { LockLoader } from '../lock-loader.ts';
-import { currentHolderOfLock } from '../pods/holder.ts';
-import { abandonedLocksUnknownMessage, addDemand } from '../pods/workload-facts.ts';
-import { forEachListedObject, nullOnKubeError, readNodeLease, type ClientAndNamespaces } from '../read.ts';
-import type { BestEffortClusterReader } from '../reading.ts';
-import type { EvidenceForLockFindings } from '../snapshot.ts';
+import { currentHolderOf } from '../pods/holder.ts';
+import { demandUnknownMessage, addDemand } from '../pods/workload-facts.ts';
+import { forEachListed, nullOnKubeError, readNodeLease, type ReadScope } from '../read.ts';
+import type { ClusterReader } from '../reading.ts';
+import type { FindingEvidence } from '../snapshot.ts';
 import { knownTerms } from './candidate-hazards.ts';
 
-export interface RecentLosses extends Pick<EvidenceForLockFindings, 'diagnosed' | 'abandoned'> {
+export interface RecentLosses extends Pick<FindingEvidence, 'diagnosed' | 'abandoned'> {
   /** Without orderly handovers, and old locks that a program has left behind. */
   readonly incidents: readonly LockLossIncident[];
   readonly evidence: DiagnosisEvidence;
@@ -37,8 +37,8 @@ const recentMs = 3_600_000;
 /** LIMIT: each pod takes two requests, all sent at once. `diagnose` reads more. */
 const podsMax = 30;
 
-export async function diagnoseLocksWithoutLogs(
-  reading: BestEffortClusterReader,
+export async function diagnoseBriefly(
+  reading: ClusterReader,
   loader: LockLoader,
   agoMs = recentMs,
 ): Promise<RecentLosses> {
@@ -46,34 +46,32 @@ export async function diagnoseLocksWithoutLogs(
   const { locks, pods: holderPods } = loader;
   const now = loader.now();
   const nowMs = now.min;
-  const evidence = { ...emptyDiagnosisEvidence(), findPod: holderPods.finder(locks, now) };
+  const evidence = { ...emptyEvidence(), findPod: holderPods.finder(locks, now) };
   const holders = new Map<string, string | null>();
   for (const history of locks.all()) {
     const { lock, last, record } = history;
     if (last === null || !mayBeElectionLock(lock, ownNamespace)) continue;
-    addEvidenceFromLockObject(evidence, lock, last.state, nowMs);
-    const [key, holder] = [describeLock(lock), currentHolderOfLock(history, now)];
+    addLockEvidence(evidence, lock, last.state, nowMs);
+    const [key, holder] = [describeLock(lock), currentHolderOf(history, now)];
     const pod = holder && holderPods.index.resolve(holder);
     // A pod that is not listed may have finished, so guess its name and fetch it later. The guess is reported only if that pod exists.
     holders.set(
       key,
-      pod === null ? guessPodFromHolderIdentity(key, record?.holder ?? '') : `${pod.namespace}/${pod.name}`,
+      pod === null ? guessHolderPod(key, record?.holder ?? '') : `${pod.namespace}/${pod.name}`,
     );
   }
   addReleasers(evidence, loader, holders);
   const events = { ...coreEvents, namespace, fieldSelector: 'involvedObject.kind=Lease' };
-  await nullOnKubeError(
-    forEachListedObject(client, events, ({ object }) => addEvidenceFromKubernetesEvent(evidence, object)),
-  );
+  await nullOnKubeError(forEachListed(client, events, ({ object }) => addEventEvidence(evidence, object)));
 
-  const losses = mergeDuplicateLockLosses(evidenceWithPodNamesCorrected(evidence)).filter(
+  const losses = mergeLosses(withPodsCorrected(evidence)).filter(
     ({ lock, next }) => holders.has(lock) && (next?.atMs ?? nowMs) > nowMs - agoMs,
   );
   const newestFirst = losses.toSorted((a, b) => b.atMs - a.atMs);
   const wanted = new Set(
     newestFirst
       .flatMap(({ lock, pod, holder }) => [
-        pod ?? guessPodFromHolderIdentity(lock, holder ?? ''),
+        pod ?? guessHolderPod(lock, holder ?? ''),
         holders.get(lock) ?? null,
       ])
       .filter((each) => each !== null),
@@ -81,7 +79,7 @@ export async function diagnoseLocksWithoutLogs(
   const read = async (key: string) =>
     [key, await nullOnKubeError(readPod(reading, key, evidence, nowMs))] as const;
   const pods = new Map(await Promise.all([...wanted].slice(0, podsMax).map(read)));
-  await reading.attempt(abandonedLocksUnknownMessage, addDemand(evidence.facts, client, loader, losses));
+  await reading.attempt(demandUnknownMessage, addDemand(evidence.facts, client, loader, losses));
   return summarizeLosses(evidence, holders, pods, nowMs, agoMs);
 }
 
@@ -112,14 +110,14 @@ export function summarizeLosses(
       (Date.parse(ledAgain ?? time) >= nowMs - agoMs || (ongoing && pods.get(pod ?? '') != null)),
   );
   const diagnosed = [...Map.groupBy(incidents, ({ lock }) => lock)].map(([lock, ofLock]) => {
-    const restarts = describeRepeatedHolderRestarts(pods.get(holders.get(lock) ?? '') ?? null, ofLock, nowMs);
+    const restarts = describeHolderRestarts(pods.get(holders.get(lock) ?? '') ?? null, ofLock, nowMs);
     return [lock, { open: ofLock.filter(({ ongoing }) => ongoing), restarts }] as const;
   });
   return { incidents, evidence, diagnosed: new Map(diagnosed), abandoned: diagnosis.whyAbandoned };
 }
 
 async function readPod(
-  { client }: ClientAndNamespaces,
+  { client }: ReadScope,
   key: string,
   { facts }: DiagnosisEvidence,
   nowMs: number,

@@ -5,42 +5,37 @@
 import { readPodByName } from '../../../kube-client/pod-reports.ts';
 import { coreEvents } from '../../../kube-client/resources.ts';
 import { describeLock, releasedLeaseDurationMs } from '../../../core/lock.ts';
-import { serverTimeOfLastRenewal } from '../../../core/stamps.ts';
+import { lastRenewalStamp } from '../../../core/stamps.ts';
 import { findCandidatesByLock } from '../../../features/diagnosis/candidates.ts';
-import { allowedLeaderlessTimeMs } from '../../../features/diagnosis/classify.ts';
-import { addEvidenceFromKubernetesEvent } from '../../../features/diagnosis/event-facts.ts';
+import { leaderlessMaxMs } from '../../../features/diagnosis/classify.ts';
+import { addEventEvidence } from '../../../features/diagnosis/event-facts.ts';
 import {
-  emptyDiagnosisEvidence,
+  emptyEvidence,
   type LockAcquisition,
   type DiagnosisEvidence,
 } from '../../../features/diagnosis/evidence.ts';
-import { describeCompetingWorkloads, isLockSharedByDesign } from '../../../features/diagnosis/rivals.ts';
+import { describeRivals, isLockSharedByDesign } from '../../../features/diagnosis/rivals.ts';
 import { roundingMs, usualLeaseMs } from '../../../features/diagnosis/timing.ts';
-import type { ElectionCandidatePod } from '../../../features/history/candidates.ts';
+import type { CandidatePod } from '../../../features/history/candidates.ts';
 import { countWithNoun } from '../../../text/print/words.ts';
 import type { LockFinding, LockProblem } from '../../locks/finding-codes.ts';
 import { findingsOf } from '../../locks/lock-findings.ts';
 import type { LockHistory } from '../../locks/lock-history.ts';
 import type { LockLoader } from '../lock-loader.ts';
-import { holderOfLockAtTime, currentHolderOfLock } from '../pods/holder.ts';
-import { isPodOfNewerRevision, type WorkloadPod, type WorkloadPodStore } from '../pods/workloads.ts';
-import { forEachListedObject } from '../read.ts';
-import type { BestEffortClusterReader } from '../reading.ts';
-import {
-  hasPodRestartedRepeatedly,
-  rolloutRisksOfHeldLock,
-  candidateRisksOfLeaderlessLock,
-  type WorkloadPodWithObject,
-} from './replica-findings.ts';
-import { describeRenamedLock, type LockWithLeaderPod } from './two-locks.ts';
+import { holderAtTime, currentHolderOf } from '../pods/holder.ts';
+import { isNewerRevision, type WorkloadPod, type WorkloadPodStore } from '../pods/workloads.ts';
+import { forEachListed } from '../read.ts';
+import type { ClusterReader } from '../reading.ts';
+import { restartsOften, rolloutRisksOf, vacancyRisksOf, type FetchedPod } from './replica-findings.ts';
+import { describeRenamedLock, type LedLock } from './two-locks.ts';
 
 /** LIMIT: each pod takes a request. */
 const podReadsMax = 200;
 
 const unchecked = 'stuck rollouts and missing candidates were not checked';
 
-export async function readCandidatePodRisks(
-  reading: BestEffortClusterReader,
+export async function readCandidateRisks(
+  reading: ClusterReader,
   loader: LockLoader,
   elections: readonly LockHistory[],
   evidence: DiagnosisEvidence,
@@ -68,7 +63,7 @@ export async function readCandidatePodRisks(
   const hazards: LockProblem[] = [];
   for (const each of locks) {
     const lock = describeLock(each.history.lock);
-    const rivals = describeCompetingWorkloads(lock, each.candidates);
+    const rivals = describeRivals(lock, each.candidates);
     const ofReplicas = await reading.attempt(unchecked, reader.read(each));
     for (const finding of findingsOf({ 'two-workloads': rivals }, ofReplicas ?? []))
       hazards.push({ lock, ...finding });
@@ -78,9 +73,9 @@ export async function readCandidatePodRisks(
 
 interface WantedLock {
   readonly history: LockHistory;
-  readonly candidates: readonly ElectionCandidatePod[];
+  readonly candidates: readonly CandidatePod[];
   /** The present holder, or the last one if the lock is free. Null if its pod is not known. */
-  readonly holder: ElectionCandidatePod | null;
+  readonly holder: CandidatePod | null;
 }
 
 /** The acquisitions that are known even after their Events have expired: from the shared facts, and from the lock itself. */
@@ -101,18 +96,18 @@ export function knownTerms(history: LockHistory, loader: LockLoader): readonly L
     .filter(({ uid }) => uid === last?.state.uid)
     .flatMap(({ holder, pod, acquireTime }) => termOf(holder, pod, Date.parse(acquireTime ?? '')));
   const { holder = null, acquireTime = null } = lastHeld?.record ?? {};
-  const heldMs = last && serverTimeOfLastRenewal(last.state);
+  const heldMs = last && lastRenewalStamp(last.state);
   if (holder === null || heldMs === null) return shared;
-  const pod = loader.pods.index.resolve(holderOfLockAtTime(history, holder, heldMs, loader.now()));
+  const pod = loader.pods.index.resolve(holderAtTime(history, holder, heldMs, loader.now()));
   return [...shared, ...termOf(holder, pod, Math.min(acquireTime?.at ?? heldMs, heldMs))];
 }
 
 function lastHolderOf(
   history: LockHistory,
-  candidates: readonly ElectionCandidatePod[],
+  candidates: readonly CandidatePod[],
   loader: LockLoader,
-): ElectionCandidatePod | null {
-  const holder = currentHolderOfLock(history, loader.now());
+): CandidatePod | null {
+  const holder = currentHolderOf(history, loader.now());
   if (holder === null) return candidates.findLast(({ did }) => did === 'held') ?? null;
   const found = loader.pods.index.resolve(holder);
   return (found && candidates.find(({ pod }) => pod === `${found.namespace}/${found.name}`)) ?? null;
@@ -126,28 +121,28 @@ function isRenewed({ record }: LockHistory): boolean {
 /** Null unless an election's lock has been free or expired for longer than a candidate needs to take it. */
 function vacancyOf(history: LockHistory, loader: LockLoader) {
   const { last, record, lastHeld } = history;
-  const sinceMs = last && serverTimeOfLastRenewal(last.state);
+  const sinceMs = last && lastRenewalStamp(last.state);
   const isReleased = record?.holder == null;
   const isElection = isReleased ? record?.leaseDurationMs === releasedLeaseDurationMs : isRenewed(history);
   const leaseMs = lastHeld?.record.leaseDurationMs ?? usualLeaseMs;
   // Without a release, a newly started candidate waits a whole lease before it takes over.
-  const waitMs = isReleased ? allowedLeaderlessTimeMs(leaseMs) : leaseMs + allowedLeaderlessTimeMs(0);
+  const waitMs = isReleased ? leaderlessMaxMs(leaseMs) : leaseMs + leaderlessMaxMs(0);
   if (sinceMs === null || !isElection || loader.now().min - sinceMs < waitMs) return null;
-  return currentHolderOfLock(history, loader.now())?.isLive === true
+  return currentHolderOf(history, loader.now())?.isLive === true
     ? null
     : { sinceMs, isReleased, graceMs: waitMs };
 }
 
 class CandidateReader {
-  readonly #reading: BestEffortClusterReader;
+  readonly #reading: ClusterReader;
   readonly #loader: LockLoader;
   readonly #workloads: WorkloadPodStore;
   /** The locks that each workload holds at present. */
-  readonly #led: ReadonlyMap<string, readonly LockWithLeaderPod[]>;
-  readonly #pods = new Map<string, WorkloadPodWithObject | null>();
+  readonly #led: ReadonlyMap<string, readonly LedLock[]>;
+  readonly #pods = new Map<string, FetchedPod | null>();
 
   constructor(
-    reading: BestEffortClusterReader,
+    reading: ClusterReader,
     loader: LockLoader,
     workloads: WorkloadPodStore,
     locks: readonly WantedLock[],
@@ -173,7 +168,7 @@ class CandidateReader {
     const hazards =
       vacancy === null
         ? await this.#whileHeld(history, holder, replicas, led)
-        : candidateRisksOfLeaderlessLock(
+        : vacancyRisksOf(
             await this.#readPods(replicas),
             { ...vacancy, holder: name, holdsOtherLock: led.length > 0 },
             this.#loader.now().min,
@@ -187,31 +182,27 @@ class CandidateReader {
 
   async #whileHeld(
     history: LockHistory,
-    holder: ElectionCandidatePod,
+    holder: CandidatePod,
     replicas: readonly WorkloadPod[],
-    led: readonly LockWithLeaderPod[],
+    led: readonly LedLock[],
   ): Promise<readonly LockFinding[]> {
     const listed = this.#workloads.get(holder.pod);
     if (history.record?.holder == null || listed === null) return [];
     const own = led.find(({ lock }) => lock === describeLock(history.lock));
-    const hasOlderLeader =
-      own !== undefined && led.some(({ leader }) => isPodOfNewerRevision(listed, leader));
-    if (!hasOlderLeader && !replicas.some((each) => isPodOfNewerRevision(each, listed))) return [];
+    const hasOlderLeader = own !== undefined && led.some(({ leader }) => isNewerRevision(listed, leader));
+    if (!hasOlderLeader && !replicas.some((each) => isNewerRevision(each, listed))) return [];
     const read = await this.#readPods(replicas);
     const leader = read.find(({ pod }) => pod === holder.pod);
     if (leader === undefined) return [];
     const others = read.filter((each) => each !== leader);
     const renamed = hasOlderLeader ? describeRenamedLock(own, led, read) : null;
-    return findingsOf(
-      { 'two-locks': renamed },
-      rolloutRisksOfHeldLock(leader, others, this.#loader.now().min),
-    );
+    return findingsOf({ 'two-locks': renamed }, rolloutRisksOf(leader, others, this.#loader.now().min));
   }
 
-  #ledLock({ history, candidates, holder }: WantedLock): LockWithLeaderPod | null {
+  #ledLock({ history, candidates, holder }: WantedLock): LedLock | null {
     const lock = describeLock(history.lock);
     const leader = holder && this.#workloads.get(holder.pod);
-    const isLive = currentHolderOfLock(history, this.#loader.now())?.isLive === true;
+    const isLive = currentHolderOf(history, this.#loader.now())?.isLive === true;
     if (leader === null || !isLive || !isRenewed(history) || isLockSharedByDesign(lock)) return null;
     const earlierPods = candidates.flatMap(({ pod, workload, did }) =>
       did === 'held' && workload === leader.workload && pod !== leader.pod ? pod : [],
@@ -219,7 +210,7 @@ class CandidateReader {
     return { lock, createdMs: history.last?.state.createdAt ?? 0, leader, earlierPods };
   }
 
-  async #readPods(replicas: readonly WorkloadPod[]): Promise<readonly WorkloadPodWithObject[]> {
+  async #readPods(replicas: readonly WorkloadPod[]): Promise<readonly FetchedPod[]> {
     const unread = replicas.filter(({ pod }) => !this.#pods.has(pod));
     if (this.#pods.size + unread.length > podReadsMax) {
       this.#reading.note(
@@ -231,21 +222,18 @@ class CandidateReader {
     return replicas.flatMap(({ pod }) => this.#pods.get(pod) ?? []);
   }
 
-  async #readPod(replica: WorkloadPod): Promise<WorkloadPodWithObject | null> {
+  async #readPod(replica: WorkloadPod): Promise<FetchedPod | null> {
     const object = await readPodByName(this.#reading.client, replica);
     if (object === null || object.metadata?.deletionTimestamp != null) return null;
     const isKilled =
-      hasPodRestartedRepeatedly(object) &&
-      (await this.#reading.attempt(unchecked, this.#isKilledByProbe(replica)));
+      restartsOften(object) && (await this.#reading.attempt(unchecked, this.#isKilledByProbe(replica)));
     return { ...replica, object, isKilledByProbe: isKilled === true };
   }
 
   async #isKilledByProbe({ namespace, name }: WorkloadPod): Promise<boolean> {
-    const evidence = emptyDiagnosisEvidence();
+    const evidence = emptyEvidence();
     const events = { ...coreEvents, namespace, fieldSelector: `involvedObject.name=${name}` };
-    await forEachListedObject(this.#reading.client, events, ({ object }) =>
-      addEvidenceFromKubernetesEvent(evidence, object),
-    );
+    await forEachListed(this.#reading.client, events, ({ object }) => addEventEvidence(evidence, object));
     return evidence.facts.some((fact) => fact.kind === 'probeKill' && fact.pod === `${namespace}/${name}`);
   }
 }

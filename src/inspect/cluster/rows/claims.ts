@@ -7,21 +7,21 @@
 import { readLockouts, type Lockout } from '../../../features/lockouts/lockout.ts';
 import { describeLock, hasRecordInAnnotation, type LockRef, type LockState } from '../../../core/lock.ts';
 import { oneSecondIntervalFrom, serverMs, type Interval } from '../../../core/time.ts';
-import { legacyLockKindAlsoHeld } from '../../../features/failover/dual-lock.ts';
-import { missingPatchPermissionMessage } from '../../../features/failover/blockers.ts';
-import { forecastFailoverIfHolderDies, type FailoverForecast } from '../../../features/failover/outlook.ts';
+import { dualLockKindOf } from '../../../features/failover/dual-lock.ts';
+import { mayNotPatchMessage } from '../../../features/failover/blockers.ts';
+import { forecastFailover, type FailoverForecast } from '../../../features/failover/outlook.ts';
 import {
   protectionOf,
-  protectionWithoutLeaseDuration,
+  untimedProtectionOf,
   type Protection,
 } from '../../../features/protection/protection.ts';
 import { theftMethodsFor, type TheftTarget } from '../../../features/protection/thefts.ts';
 import type { EffectivePolicy } from '../../../policy/effective.ts';
-import { defaultDeadHolderSettings } from '../../../policy/policy.ts';
-import { lacksPermissionToReleaseLocks } from '../policies.ts';
+import { defaultDeadHolder } from '../../../policy/policy.ts';
+import { isReleaseDenied } from '../policies.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 
-export function theftSimulationInputsFor(
+export function theftTargetIn(
   { locks, seenAt, context, objects }: ClusterSnapshot,
   lock: LockRef,
 ): TheftTarget & { readonly now: Interval } {
@@ -36,7 +36,7 @@ export function theftSimulationInputsFor(
 }
 
 /** Whether it is known what checks writes (the webhook, the stand-in or nothing), and with which settings. */
-export function isEnforcementStateKnown({
+export function isEnforcementKnown({
   own: { state, doubt, installation, standIn },
 }: ClusterSnapshot): boolean {
   if (state === 'NotInstalled' && standIn === 'Off' && installation.webhook === 'absent') return true;
@@ -45,9 +45,9 @@ export function isEnforcementStateKnown({
   return installation.webhook === 'called' || installation.isSuspended || standIn !== 'Unknown';
 }
 
-export function lockProtectionInSnapshot(snapshot: ClusterSnapshot, lock: LockRef): Protection | null {
+export function protectionIn(snapshot: ClusterSnapshot, lock: LockRef): Protection | null {
   const { leaseless, policies, hasFacts } = snapshot.context;
-  const target = theftSimulationInputsFor(snapshot, lock);
+  const target = theftTargetIn(snapshot, lock);
   const isLeaseless = leaseless.has(describeLock(lock));
   // The webhook is never called for a ConfigMap or Endpoints object without a leader annotation.
   if (
@@ -58,45 +58,40 @@ export function lockProtectionInSnapshot(snapshot: ClusterSnapshot, lock: LockRe
       state: 'Nothing',
       gaps: [{ cause: isLeaseless ? 'Untimed' : 'NoRecord', ways: theftMethodsFor(lock), subjects: [] }],
     };
-  if (!isEnforcementStateKnown(snapshot)) return null;
+  if (!isEnforcementKnown(snapshot)) return null;
   const protection = protectionOf(
     snapshot.own.installation,
     target,
     policies.store.effectiveFor(lock)?.settings ?? null,
   );
-  if (isLeaseless) return protectionWithoutLeaseDuration(lock, protection);
+  if (isLeaseless) return untimedProtectionOf(lock, protection);
   if (hasFacts || protection.gaps.length === 0) return protection;
   const gaps = protection.gaps.filter(({ cause }) => cause !== 'HolderUnknown');
   return gaps.length === 0 ? null : { ...protection, gaps };
 }
 
-export function policyReleasesDeadHolderLock(effective: EffectivePolicy | null): boolean {
+export function releasesEarly(effective: EffectivePolicy | null): boolean {
   const action = effective?.deadHolder.action;
   return action === 'Release' || action === 'ReleaseSilent';
 }
 
 /** Null if that is not known, or if nobody holds the lock. */
-export function predictFailoverIfHolderDies(
-  snapshot: ClusterSnapshot,
-  lock: LockRef,
-): FailoverForecast | null {
+export function failoverIn(snapshot: ClusterSnapshot, lock: LockRef): FailoverForecast | null {
   const { locks, context } = snapshot;
   const stateOf = (each: LockRef): LockState | null => locks.get(each)?.last?.state ?? null;
   const state = stateOf(lock);
   if (state === null || context.policies.errors.length > 0) return null;
   const effective = context.policies.store.effectiveFor(lock);
-  const obstacle = policyReleasesDeadHolderLock(effective)
-    ? releaseObstacleIn(snapshot, lock.namespace)
-    : null;
+  const obstacle = releasesEarly(effective) ? releaseObstacleIn(snapshot, lock.namespace) : null;
   const needsFacts = (effective?.deadHolder.action ?? 'Wait') !== 'Wait' && obstacle === null;
   if (obstacle === undefined || (needsFacts && !context.hasFacts)) return null;
-  return forecastFailoverIfHolderDies({
+  return forecastFailover({
     kind: lock.kind,
     state,
     pod: locks.holderPod(lock),
-    deadHolder: effective?.deadHolder ?? defaultDeadHolderSettings,
+    deadHolder: effective?.deadHolder ?? defaultDeadHolder,
     obstacle,
-    olderKind: legacyLockKindAlsoHeld(lock, stateOf),
+    olderKind: dualLockKindOf(lock, stateOf),
     ...context.holderDetails?.get(describeLock(lock)),
   });
 }
@@ -111,12 +106,7 @@ function releaseObstacleIn(
   if (own.doubt !== null || own.state === 'Elsewhere') return undefined;
   if (own.state === 'Down') return 'lockwarden does not answer';
   const stop = context.releaseStops.get(namespace);
-  return (
-    stop ??
-    (lacksPermissionToReleaseLocks(context.policies, namespace)
-      ? missingPatchPermissionMessage(namespace)
-      : stop)
-  );
+  return stop ?? (isReleaseDenied(context.policies, namespace) ? mayNotPatchMessage(namespace) : stop);
 }
 
 /** The candidates that replicas keep rejecting. Their reports count only while lockwarden can reject anybody. */

@@ -6,7 +6,7 @@ import type { VersionInfo } from '../../../kube-client/objects.ts';
 import { mutatingWebhookConfigurations, webhookConfigurations } from '../../../kube-client/resources.ts';
 import { describeLock } from '../../../core/lock.ts';
 import { fieldsOf } from '../../../core/locks/json.ts';
-import { ownWebhookConfigurationName } from '../../../webhook/registration/webhook-configuration.ts';
+import { webhookConfigurationName } from '../../../webhook/registration/webhook-configuration.ts';
 import { mayBeElectionLock } from '../../../features/diagnosis/elections.ts';
 import type { DiagnosisEvidence } from '../../../features/diagnosis/evidence.ts';
 import { usualLeaseMs } from '../../../features/diagnosis/timing.ts';
@@ -14,11 +14,11 @@ import type { LockProblem } from '../../locks/finding-codes.ts';
 import type { LockHistory } from '../../locks/lock-history.ts';
 import type { LockLoader } from '../lock-loader.ts';
 import type { LoadedPolicies } from '../policies.ts';
-import { forEachListedObject } from '../read.ts';
-import type { BestEffortClusterReader } from '../reading.ts';
-import { readCandidatePodRisks } from './candidate-hazards.ts';
-import { readLockFindingsFromEvents } from './lock-events.ts';
-import { describeWebhookRiskToRenewals, type ThirdPartyWebhook } from './other-webhooks.ts';
+import { forEachListed } from '../read.ts';
+import type { ClusterReader } from '../reading.ts';
+import { readCandidateRisks } from './candidate-hazards.ts';
+import { readLockEvents } from './lock-events.ts';
+import { describeWebhookRisk, type ThirdPartyWebhook } from './other-webhooks.ts';
 
 /**
  * The first Kubernetes minor version whose API server can load admission webhooks from files, which the API does not list.
@@ -26,9 +26,9 @@ import { describeWebhookRiskToRenewals, type ThirdPartyWebhook } from './other-w
  */
 const webhooksFromFilesMinor = 37;
 
-/** `evidence` comes from `diagnoseLocksWithoutLogs`. */
+/** `evidence` comes from `diagnoseBriefly`. */
 export async function readElectionRisks(
-  reading: BestEffortClusterReader,
+  reading: ClusterReader,
   loader: LockLoader,
   policies: LoadedPolicies,
   evidence: DiagnosisEvidence,
@@ -40,10 +40,10 @@ export async function readElectionRisks(
   const webhooks = await reading.attempt('other webhooks were not checked', readWebhooks(reading));
   const events = await reading.attempt(
     'earlier near misses were not checked',
-    readLockFindingsFromEvents(reading, loader.now().min),
+    readLockEvents(reading, loader.now().min),
   );
   const acquisitions = evidence.acquisitions.concat(events?.formerTerms ?? []);
-  const ofCandidates = await readCandidatePodRisks(reading, loader, elections, { ...evidence, acquisitions });
+  const ofCandidates = await readCandidateRisks(reading, loader, elections, { ...evidence, acquisitions });
   const ofWebhooks = elections.flatMap((history): LockProblem[] => {
     const message = webhooks && hazardOfWebhooks(history, webhooks, policies);
     return message === null ? [] : [{ lock: describeLock(history.lock), code: 'webhook', message }];
@@ -55,7 +55,7 @@ export async function readElectionRisks(
   return { hazards, blindSpots: await readBlindSpots(reading) };
 }
 
-async function readBlindSpots({ client }: BestEffortClusterReader): Promise<readonly string[]> {
+async function readBlindSpots({ client }: ClusterReader): Promise<readonly string[]> {
   const { body } = await client.request({ method: 'GET', path: '/version' });
   const version: VersionInfo = fieldsOf(body);
   // Providers append to the minor version, as in `37+`. A missing version counts as new enough.
@@ -63,12 +63,12 @@ async function readBlindSpots({ client }: BestEffortClusterReader): Promise<read
   return isOlder ? [] : ['webhooks that the API server loads from files, because the API does not list them'];
 }
 
-async function readWebhooks({ client }: BestEffortClusterReader): Promise<readonly ThirdPartyWebhook[]> {
+async function readWebhooks({ client }: ClusterReader): Promise<readonly ThirdPartyWebhook[]> {
   const webhooks: ThirdPartyWebhook[] = [];
   const resources = { validating: webhookConfigurations, mutating: mutatingWebhookConfigurations };
   for (const [type, resource] of Object.entries(resources)) {
-    await forEachListedObject(client, resource, ({ name, object }) => {
-      if (type === 'validating' && name === ownWebhookConfigurationName) return;
+    await forEachListed(client, resource, ({ name, object }) => {
+      if (type === 'validating' && name === webhookConfigurationName) return;
       const configuration = `${type}webhookconfiguration/${name}`;
       for (const entry of object.webhooks ?? []) webhooks.push({ configuration, entry });
     });
@@ -83,7 +83,5 @@ function hazardOfWebhooks(
 ): string | null {
   const namespaceLabels = errors.length === 0 ? store.labelsOf(lock.namespace) : null;
   const leaseMs = lastHeld?.record.leaseDurationMs ?? usualLeaseMs;
-  return (
-    last && describeWebhookRiskToRenewals(webhooks, { lock, object: last.object, leaseMs, namespaceLabels })
-  );
+  return last && describeWebhookRisk(webhooks, { lock, object: last.object, leaseMs, namespaceLabels });
 }

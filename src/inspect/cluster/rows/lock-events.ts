@@ -9,33 +9,33 @@ import type { LockAcquisition } from '../../../features/diagnosis/evidence.ts';
 import { printable } from '../../../text/print/text.ts';
 import { formatRfc3339Seconds } from '../../../text/print/words.ts';
 import {
-  lockFlappingEventReason,
-  formerHolderPodAnnotation,
-  twoWorkloadsOneLockEventReason,
+  flappingReason,
+  formerPodAnnotation,
+  twoWorkloadsReason,
 } from '../../../features/diagnosis/holder-changes.ts';
-import { lockNearlyLostEventReason } from '../../../features/diagnosis/near-miss.ts';
+import { nearMissReason } from '../../../features/diagnosis/near-miss.ts';
 import {
-  sharedIdentityEvidenceAnnotation,
-  sharedIdentityEventReason,
-  sharedIdentityEvidenceMaxAgeMs,
+  sharingAnnotation,
+  sharedIdentityReason,
+  sharingAgeMaxMs,
 } from '../../../features/diagnosis/shared-identity.ts';
 import type { FindingCode, LockProblem } from '../../locks/finding-codes.ts';
-import { forEachListedObject, type ClientAndNamespaces } from '../read.ts';
+import { forEachListed, type ReadScope } from '../read.ts';
 
 /** LIMIT: lockwarden's messages are shorter, but anybody in a namespace can write an Event. */
 const noteMax = 200;
 const evidenceMax = 900;
 
 /** The problems that replicas have reported, the latest first, and who held a lock before another workload took it. @throws KubeError */
-export async function readLockFindingsFromEvents(
-  scope: ClientAndNamespaces,
+export async function readLockEvents(
+  scope: ReadScope,
   nowMs: number,
 ): Promise<{ readonly problems: readonly LockProblem[]; readonly formerTerms: readonly LockAcquisition[] }> {
   const messageOf = ({ message = '' }: CoreEvent): string => printable(message, noteMax);
-  const nearMisses = await readNotes(scope, lockNearlyLostEventReason, messageOf);
-  const flapping = await readNotes(scope, lockFlappingEventReason, messageOf);
-  const moves = await readNotes(scope, twoWorkloadsOneLockEventReason, (event) =>
-    printable(event.metadata?.annotations?.[formerHolderPodAnnotation] ?? '', evidenceMax),
+  const nearMisses = await readNotes(scope, nearMissReason, messageOf);
+  const flapping = await readNotes(scope, flappingReason, messageOf);
+  const moves = await readNotes(scope, twoWorkloadsReason, (event) =>
+    printable(event.metadata?.annotations?.[formerPodAnnotation] ?? '', evidenceMax),
   );
   return {
     problems: [
@@ -55,16 +55,11 @@ export async function readLockFindingsFromEvents(
 }
 
 /** Only the identities that are still shared at `nowMs`. @throws KubeError */
-export async function readSharedHolderIdentityEvents(
-  scope: ClientAndNamespaces,
-  nowMs: number,
-): Promise<readonly LockProblem[]> {
-  const notes = await readNotes(scope, sharedIdentityEventReason, (event) =>
-    printable(event.metadata?.annotations?.[sharedIdentityEvidenceAnnotation] ?? '', evidenceMax),
+export async function readSharedIdentities(scope: ReadScope, nowMs: number): Promise<readonly LockProblem[]> {
+  const notes = await readNotes(scope, sharedIdentityReason, (event) =>
+    printable(event.metadata?.annotations?.[sharingAnnotation] ?? '', evidenceMax),
   );
-  const current = notes.filter(
-    ({ atMs, note }) => note !== '' && nowMs - atMs < sharedIdentityEvidenceMaxAgeMs,
-  );
+  const current = notes.filter(({ atMs, note }) => note !== '' && nowMs - atMs < sharingAgeMaxMs);
   // The Event that was created last comes first: a proof follows a suspicion, and replicas may keep updating both.
   return current
     .toSorted((a, b) => a.firstMs - b.firstMs)
@@ -82,13 +77,13 @@ interface Note {
 
 /** Oldest first. */
 async function readNotes(
-  scope: ClientAndNamespaces,
+  scope: ReadScope,
   reason: string,
   noteOf: (event: CoreEvent) => string,
 ): Promise<readonly Note[]> {
   const notes: Note[] = [];
   const events = { ...coreEvents, namespace: scope.namespace, fieldSelector: `reason=${reason}` };
-  await forEachListedObject(scope.client, events, ({ namespace, object }) => {
+  await forEachListed(scope.client, events, ({ namespace, object }) => {
     const { kind = '', namespace: ofLock, name = '' } = object.involvedObject ?? {};
     const firstMs = Date.parse(object.eventTime ?? '');
     const atMs = Date.parse(object.series?.lastObservedTime ?? '') || firstMs;

@@ -1,36 +1,36 @@
 /** Builds one table row for each lock of a cluster, with its holder, lease state, policies, protection and problems. Pure. */
 import { describeLock, hasRecordInAnnotation, type LockRef } from '../../../core/lock.ts';
 import type { HolderWithPodState, DurationlessLock } from '../../../core/locks/durationless-holders.ts';
-import type { DurationlessLockProgram } from '../../../core/locks/durationless.ts';
+import type { DurationlessProgram } from '../../../core/locks/durationless.ts';
 import { mayBeLock } from '../../../core/locks/registry.ts';
 import type { Interval } from '../../../core/time.ts';
 import type { FailoverForecast } from '../../../features/failover/outlook.ts';
 import type { ProtectionGap } from '../../../features/protection/gaps.ts';
 import {
   lockDisplayStateOf,
-  printableTruncatedName,
+  printableName,
   type LockDisplayState,
 } from '../../../webhook/judge/lock-view.ts';
 import type { ProtectionState } from '../../../features/protection/protection.ts';
 import { isAddOnLock } from '../../../policy/add-ons.ts';
-import { isNodeLease, describeWhyLockIsExcluded } from '../../../policy/built-in.ts';
-import { hasApacheCamelLabel } from '../../locks/client-form.ts';
-import { policyYamlForApacheCamelLock } from '../../locks/exception.ts';
-import { findingNeedsAttention, type LockFinding, type LockProblem } from '../../locks/finding-codes.ts';
+import { isNodeLease, whyExcluded } from '../../../policy/built-in.ts';
+import { hasCamelLabel } from '../../locks/client-form.ts';
+import { camelPolicyYaml } from '../../locks/exception.ts';
+import { needsAttention, type LockFinding, type LockProblem } from '../../locks/finding-codes.ts';
 import { claimsNobodyStands } from '../../locks/lock-findings.ts';
 import type { LockHistory } from '../../locks/lock-history.ts';
 import { compareLocksByName } from '../../locks/lock-store.ts';
-import { onePodPerIdentityPolicyYaml } from '../../locks/one-pod-policy.ts';
+import { onePodPolicyYaml } from '../../locks/one-pod-policy.ts';
 import type { KnownLockState } from '../../locks/seen-write.ts';
-import { currentHolderOfLock, type HolderPodClues } from '../pods/holder.ts';
+import { currentHolderOf, type HolderPodClues } from '../pods/holder.ts';
 import type { HolderPod } from '../pods/pod-index.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { currentLockoutsIn, predictFailoverIfHolderDies, lockProtectionInSnapshot } from './claims.ts';
-import { findingsForLockRow, findingsForDurationlessLock } from './row-findings.ts';
+import { currentLockoutsIn, failoverIn, protectionIn } from './claims.ts';
+import { rowFindingsOf, durationlessFindingsOf } from './row-findings.ts';
 
 /** The strings are already escaped for printing. */
-export interface DurationlessLockHolders {
-  readonly program: DurationlessLockProgram;
+export interface DurationlessHolders {
+  readonly program: DurationlessProgram;
   readonly holders: readonly Pick<HolderWithPodState, 'identity' | 'role' | 'pod'>[];
 }
 
@@ -45,7 +45,7 @@ export interface LockRow extends LockDisplayState, ShownProtection {
   /** Null if the user may not read fences. */
   readonly fences: readonly string[] | null;
   readonly findings: readonly LockFinding[];
-  readonly leaseless: DurationlessLockHolders | null;
+  readonly leaseless: DurationlessHolders | null;
 }
 
 interface ShownProtection {
@@ -74,7 +74,7 @@ export function lockRowsOf(snapshot: ClusterSnapshot): readonly LockRow[] {
 export function problemsOfAllLocks(seen: SeenLocks): readonly LockProblem[] {
   return locksIn(seen).flatMap((lock) =>
     (plainRowOf(seen, lock, true)?.findings ?? [])
-      .filter(({ code }) => findingNeedsAttention(code))
+      .filter(({ code }) => needsAttention(code))
       .map((finding) => ({ lock: describeLock(lock), ...finding })),
   );
 }
@@ -95,7 +95,7 @@ export function lockRowOf(snapshot: ClusterSnapshot, lock: LockRef): LockRow | n
     row && {
       ...row,
       findings: findingsWithLockout(snapshot, row),
-      ifHolderDies: predictFailoverIfHolderDies(snapshot, lock),
+      ifHolderDies: failoverIn(snapshot, lock),
       ...shownProtection(snapshot, lock),
     }
   );
@@ -123,7 +123,7 @@ function plainRowOf(seen: SeenLocks, lock: LockRef, isRegistered: boolean): Plai
 function shownProtection(snapshot: ClusterSnapshot, lock: LockRef): ShownProtection {
   const { locks, context, ownNamespace } = snapshot;
   const { record = null, last = null } = locks.get(lock) ?? {};
-  const { state = null, gaps = null } = lockProtectionInSnapshot(snapshot, lock) ?? {};
+  const { state = null, gaps = null } = protectionIn(snapshot, lock) ?? {};
   // `gaps` names a missing duration only while the webhook is called, so look at the lock too.
   const lacksLease =
     context.leaseless.has(describeLock(lock)) ||
@@ -132,7 +132,7 @@ function shownProtection(snapshot: ClusterSnapshot, lock: LockRef): ShownProtect
       record.leaseDurationMs === null &&
       context.policies.store.effectiveFor(lock) !== null);
   // No policy applies in lockwarden's own namespace, and a plain one would reject the takeovers that Apache Camel makes by design.
-  const isAddOn = isAddOnLock(lock) && lock.namespace !== ownNamespace && !hasApacheCamelLabel(last?.object);
+  const isAddOn = isAddOnLock(lock) && lock.namespace !== ownNamespace && !hasCamelLabel(last?.object);
   const arePoliciesKnown = knowsPolicies(snapshot, lock);
   return { protection: state, gaps, arePoliciesKnown, hasLease: !lacksLease, ...(isAddOn && { isAddOn }) };
 }
@@ -147,22 +147,22 @@ function rowWithoutRecord(found: DurationlessLock): PlainRow {
   const identities = [...new Set(holders.map(({ identity }) => identity))];
   return {
     ...lockDisplayStateOf({ lock, state, observation: null, effective: null }, null),
-    ...(holders.length > 0 && { holder: printableTruncatedName(identities.join(', ')), lease: 'untimed' }),
+    ...(holders.length > 0 && { holder: printableName(identities.join(', ')), lease: 'untimed' }),
     pod: identities.length === 1 ? (holders[0]?.pod ?? null) : null,
     renewedEveryMs: null,
     clockOffsetMs: null,
     client: program,
     fences: [],
-    findings: findingsForDurationlessLock(found),
-    leaseless: durationlessLockHoldersOf(found),
+    findings: durationlessFindingsOf(found),
+    leaseless: durationlessHoldersOf(found),
   };
 }
 
-export function durationlessLockHoldersOf({ program, holders }: DurationlessLock): DurationlessLockHolders {
+export function durationlessHoldersOf({ program, holders }: DurationlessLock): DurationlessHolders {
   return {
     program,
     holders: holders.map(({ identity, role, pod }) => ({
-      identity: printableTruncatedName(identity),
+      identity: printableName(identity),
       role,
       pod,
     })),
@@ -189,7 +189,7 @@ function rowWithRecord(
   const found = !hasRecordInAnnotation(lock.kind) ? context.leaseless.get(key) : undefined;
   // The watch may have delivered a new holder since the pods were read.
   const leaseless = found !== undefined && view.leaseDurationMs === null ? ofHolder(found, history) : null;
-  const pod = leaseless?.holders[0]?.pod ?? podOf(snapshot, currentHolderOfLock(history, serverNow));
+  const pod = leaseless?.holders[0]?.pod ?? podOf(snapshot, currentHolderOf(history, serverNow));
   const unguardedWhy = isRegistered
     ? whyNotJudged(view, snapshot)
     : 'lockwarden is not registered in this cluster';
@@ -201,7 +201,7 @@ function rowWithRecord(
     clockOffsetMs: history.clockOffset(),
     client: leaseless?.program ?? history.client()?.name ?? null,
     fences: context.fences && (context.fences.get(key) ?? []),
-    findings: findingsForLockRow({
+    findings: rowFindingsOf({
       view,
       pod,
       pods: snapshot.pods,
@@ -214,11 +214,11 @@ function rowWithRecord(
       diagnosed: findings.diagnosed.get(key),
       abandoned: findings.abandoned.get(key),
       hazards: findings.hazards.get(key),
-      onePodPolicy: () => onePodPerIdentityPolicyYaml(lock, store),
+      onePodPolicy: () => onePodPolicyYaml(lock, store),
       leaseless,
-      policy: policyYamlForApacheCamelLock(lock, last.object, effective, context.accounts.get(key) ?? null),
+      policy: camelPolicyYaml(lock, last.object, effective, context.accounts.get(key) ?? null),
     }),
-    leaseless: leaseless && durationlessLockHoldersOf(leaseless),
+    leaseless: leaseless && durationlessHoldersOf(leaseless),
   };
 }
 
@@ -238,17 +238,15 @@ function ofHolder(found: DurationlessLock, { record }: LockHistory): Durationles
 }
 
 function whyNotJudged(view: LockDisplayState, snapshot: SeenLocks): string | null {
-  return view.guarded || !knowsPolicies(snapshot, view)
-    ? null
-    : describeWhyLockIsExcluded(view, snapshot.ownNamespace);
+  return view.guarded || !knowsPolicies(snapshot, view) ? null : whyExcluded(view, snapshot.ownNamespace);
 }
 
-export function problemsOfLockRow({ findings }: LockRow): readonly LockFinding[] {
-  return findings.filter(({ code }) => findingNeedsAttention(code));
+export function rowProblemsOf({ findings }: LockRow): readonly LockFinding[] {
+  return findings.filter(({ code }) => needsAttention(code));
 }
 
 /** The output shows an exclusion as the lock's protection instead. */
-export function findingsToPrintForLock({ findings }: LockRow): readonly LockFinding[] {
+export function shownFindingsOf({ findings }: LockRow): readonly LockFinding[] {
   return findings.filter(({ code }) => code !== 'unguarded');
 }
 

@@ -6,8 +6,8 @@
 import type { KubeObject, LabelSelector, Webhook } from '../../../kube-client/objects.ts';
 import { labelsOf } from '../../../kube-client/resource.ts';
 import { lockKindApiInfo, type LockRef } from '../../../core/lock.ts';
-import { formatDurationInSeconds } from '../../../core/message.ts';
-import { printableTruncatedName } from '../../../webhook/judge/lock-view.ts';
+import { formatSeconds } from '../../../core/message.ts';
+import { printableName } from '../../../webhook/judge/lock-view.ts';
 import { jsonToCelVariables, evaluateCelCondition } from '../../admission/expressions.ts';
 import {
   namespaceNameLabel,
@@ -15,7 +15,7 @@ import {
   selectorMatches,
   type Labels,
 } from '../../../policy/selector.ts';
-import { joinAsEnglishList } from '../../../text/print/words.ts';
+import { joinWords } from '../../../text/print/words.ts';
 
 export interface ThirdPartyWebhook {
   /** As kubectl names it, such as `validatingwebhookconfiguration/NAME`. */
@@ -23,7 +23,7 @@ export interface ThirdPartyWebhook {
   readonly entry: Webhook;
 }
 
-export interface LockForWebhookMatching {
+export interface RenewedLock {
   readonly lock: LockRef;
   readonly object: KubeObject;
   readonly leaseMs: number;
@@ -40,9 +40,9 @@ const patienceShare = 1 / 3;
 /** LIMIT: enough to identify a policy engine that registers several webhooks. */
 const namedMax = 3;
 
-export function describeWebhookRiskToRenewals(
+export function describeWebhookRisk(
   webhooks: readonly ThirdPartyWebhook[],
-  renewed: LockForWebhookMatching,
+  renewed: RenewedLock,
 ): string | null {
   const called = webhooks.flatMap((webhook) => calledFor(webhook, renewed) ?? []);
   const patienceMs = patienceShare * renewed.leaseMs;
@@ -56,7 +56,7 @@ export function describeWebhookRiskToRenewals(
   const series = [...mutating, ...validating.sort((a, b) => b.timeoutMs - a.timeoutMs).slice(0, 1)];
   const totalMs = series.reduce((sum, { timeoutMs }) => sum + timeoutMs, 0);
   if (series.length === 0 || totalMs < patienceMs) return null;
-  return `its leader loses it if other webhooks hang together, because their timeouts add up to ${formatDurationInSeconds(totalMs)}: renewals go through ${namesOf(series)}`;
+  return `its leader loses it if other webhooks hang together, because their timeouts add up to ${formatSeconds(totalMs)}: renewals go through ${namesOf(series)}`;
 }
 
 interface CalledWebhook {
@@ -68,14 +68,11 @@ interface CalledWebhook {
 
 function namesOf(webhooks: readonly CalledWebhook[]): string {
   const more = webhooks.length > namedMax ? [`${webhooks.length - namedMax} more`] : [];
-  return joinAsEnglishList([...webhooks.slice(0, namedMax).map(({ description }) => description), ...more]);
+  return joinWords([...webhooks.slice(0, namedMax).map(({ description }) => description), ...more]);
 }
 
 /** Null if the lock's renewals do not match the webhook. */
-function calledFor(
-  { configuration, entry }: ThirdPartyWebhook,
-  renewed: LockForWebhookMatching,
-): CalledWebhook | null {
+function calledFor({ configuration, entry }: ThirdPartyWebhook, renewed: RenewedLock): CalledWebhook | null {
   const timeoutMs = 1_000 * (entry.timeoutSeconds ?? 10);
   const failsClosed = entry.failurePolicy !== 'Ignore';
   if (!entry.rules?.some((rule) => coversRenewals(rule, renewed.lock))) return null;
@@ -87,11 +84,11 @@ function calledFor(
     configuration,
     failsClosed
       ? 'fails closed'
-      : `waits ${formatDurationInSeconds(timeoutMs)}, with a lease of ${formatDurationInSeconds(renewed.leaseMs)}`,
+      : `waits ${formatSeconds(timeoutMs)}, with a lease of ${formatSeconds(renewed.leaseMs)}`,
     ...(inNamespace === null ? ['its namespaceSelector was not checked'] : []),
     ...(conditions.includes(null) ? ['its matchConditions were not checked'] : []),
   ];
-  const description = `${printableTruncatedName(entry.name ?? '')} (${facts.join('; ')})`;
+  const description = `${printableName(entry.name ?? '')} (${facts.join('; ')})`;
   return { isMutating: configuration.startsWith('mutating'), failsClosed, timeoutMs, description };
 }
 
@@ -110,10 +107,7 @@ function coversRenewals(rule: NonNullable<Webhook['rules']>[number], { kind }: L
 }
 
 /** Null if that depends on labels that are not known. */
-function selectsNamespace(
-  selector: LabelSelector,
-  { lock, namespaceLabels }: LockForWebhookMatching,
-): boolean | null {
+function selectsNamespace(selector: LabelSelector, { lock, namespaceLabels }: RenewedLock): boolean | null {
   if (namespaceLabels !== null) return selectorMatches(selector, namespaceLabels);
   const all = selectorAsRequirements(selector);
   const byName = all.filter(({ key }) => key === namespaceNameLabel);
@@ -122,10 +116,7 @@ function selectsNamespace(
 }
 
 /** A result is null if the condition needs what the command lacks, such as the user or the authorizer. */
-function meetsConditions(
-  entry: Webhook,
-  { lock, object }: LockForWebhookMatching,
-): readonly (boolean | null)[] {
+function meetsConditions(entry: Webhook, { lock, object }: RenewedLock): readonly (boolean | null)[] {
   const { kind, namespace, name } = lock;
   const { group, version, resource: plural } = lockKindApiInfo[kind];
   const resource = { group, version, resource: plural };

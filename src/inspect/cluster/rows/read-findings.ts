@@ -2,42 +2,42 @@
 import { KubeError } from '../../../kube-client/errors.ts';
 import { get } from '../../../kube-client/requests.ts';
 import { webhookConfigurations } from '../../../kube-client/resources.ts';
-import { ownWebhookConfigurationName } from '../../../webhook/registration/webhook-configuration.ts';
+import { webhookConfigurationName } from '../../../webhook/registration/webhook-configuration.ts';
 import { mayBeElectionLock } from '../../../features/diagnosis/elections.ts';
 import type { LockLoader } from '../lock-loader.ts';
-import { currentHolderOfLock } from '../pods/holder.ts';
+import { currentHolderOf } from '../pods/holder.ts';
 import type { LoadedPolicies } from '../policies.ts';
-import { resultOrKubeError, type ClientAndNamespaces } from '../read.ts';
-import type { BestEffortClusterReader } from '../reading.ts';
-import { noEvidenceForLockFindings, type EvidenceForLockFindings } from '../snapshot.ts';
-import { diagnoseLocksWithoutLogs, type RecentLosses } from './brief-diagnosis.ts';
+import { resultOrKubeError, type ReadScope } from '../read.ts';
+import type { ClusterReader } from '../reading.ts';
+import { noFindingEvidence, type FindingEvidence } from '../snapshot.ts';
+import { diagnoseBriefly, type RecentLosses } from './brief-diagnosis.ts';
 import { readElectionRisks } from './hazards.ts';
-import { readSharedHolderIdentityEvents } from './lock-events.ts';
+import { readSharedIdentities } from './lock-events.ts';
 
 /**
  * @param isThorough whether to look for restarts and risks too. Otherwise it only tells abandoned locks from outages and looks for shared
  * identities, which takes one request while all locks have leaders.
  * @param known from a command that has gathered the evidence already
  */
-export async function readEvidenceForLockFindings(
-  reading: BestEffortClusterReader,
+export async function readFindingEvidence(
+  reading: ClusterReader,
   loader: LockLoader,
   policies: LoadedPolicies,
   isThorough: boolean,
   known?: RecentLosses,
-): Promise<EvidenceForLockFindings> {
+): Promise<FindingEvidence> {
   const isNeeded = isThorough || hasLeaderlessLock(reading, loader);
-  const brief = known ?? (isNeeded ? await diagnoseLocksWithoutLogs(reading, loader) : null);
+  const brief = known ?? (isNeeded ? await diagnoseBriefly(reading, loader) : null);
   const risks =
     isThorough && brief !== null ? await readElectionRisks(reading, loader, policies, brief.evidence) : null;
   // Only replicas record Events about shared identities.
-  const mayShare = loader.locks.size > 0 && (await readIsWebhookRegistered(reading)) !== false;
+  const mayShare = loader.locks.size > 0 && (await readIsRegistered(reading)) !== false;
   const unread = 'shared identities were not checked';
   const shared = mayShare
-    ? await reading.attempt(unread, readSharedHolderIdentityEvents(reading, loader.now().min))
+    ? await reading.attempt(unread, readSharedIdentities(reading, loader.now().min))
     : null;
   return {
-    ...noEvidenceForLockFindings,
+    ...noFindingEvidence,
     ...(brief && { diagnosed: brief.diagnosed, abandoned: brief.abandoned }),
     hazards: Map.groupBy([...(risks?.hazards ?? []), ...(shared ?? [])], ({ lock }) => lock),
     blindSpots: risks?.blindSpots ?? [],
@@ -45,17 +45,17 @@ export async function readEvidenceForLockFindings(
   };
 }
 
-export function hasLeaderlessLock({ ownNamespace }: ClientAndNamespaces, loader: LockLoader): boolean {
+export function hasLeaderlessLock({ ownNamespace }: ReadScope, loader: LockLoader): boolean {
   const elections = [...loader.locks.all()].filter(
     ({ lock, record }) => record !== null && mayBeElectionLock(lock, ownNamespace),
   );
-  return elections.some((each) => currentHolderOfLock(each, loader.now())?.isLive !== true);
+  return elections.some((each) => currentHolderOf(each, loader.now())?.isLive !== true);
 }
 
 /** Null if the webhook configuration cannot be read. */
-export async function readIsWebhookRegistered({ client }: BestEffortClusterReader): Promise<boolean | null> {
+export async function readIsRegistered({ client }: ClusterReader): Promise<boolean | null> {
   const configuration = await resultOrKubeError(
-    get(client, { ...webhookConfigurations, name: ownWebhookConfigurationName }),
+    get(client, { ...webhookConfigurations, name: webhookConfigurationName }),
   );
   return configuration instanceof KubeError ? null : configuration !== null;
 }

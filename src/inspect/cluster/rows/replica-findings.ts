@@ -5,15 +5,15 @@
 import type { ContainerStatus, Pod } from '../../../kube-client/objects.ts';
 import { workloadOf } from '../../../core/pod-names.ts';
 import { formatTimeSpan } from '../../../core/span.ts';
-import { arePodsOfDifferentReplicaSets } from '../../../features/diagnosis/abandoned.ts';
-import { findLeaderElectFlagInPod } from '../../../features/diagnosis/remedy/election-flags.ts';
+import { differInReplicaSet } from '../../../features/diagnosis/abandoned.ts';
+import { findElectionFlag } from '../../../features/diagnosis/remedy/election-flags.ts';
 import { printable } from '../../../text/print/text.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../../text/print/words.ts';
 import type { LockFinding } from '../../locks/finding-codes.ts';
 import { findingsOf } from '../../locks/lock-findings.ts';
-import { isPodOfNewerRevision, workloadNameOf, type WorkloadPod } from '../pods/workloads.ts';
+import { isNewerRevision, workloadNameOf, type WorkloadPod } from '../pods/workloads.ts';
 
-export interface WorkloadPodWithObject extends WorkloadPod {
+export interface FetchedPod extends WorkloadPod {
   readonly object: Pod;
   /** A liveness or startup probe has lately caused a restart. */
   readonly isKilledByProbe: boolean;
@@ -27,9 +27,9 @@ const readyWithinMs = 60_000;
 /** LIMIT: one restart may be an accident. */
 const restartsMin = 2;
 
-export function rolloutRisksOfHeldLock(
-  leader: WorkloadPodWithObject,
-  others: readonly WorkloadPodWithObject[],
+export function rolloutRisksOf(
+  leader: FetchedPod,
+  others: readonly FetchedPod[],
   nowMs: number,
 ): readonly LockFinding[] {
   // If the leader has the flag too, it must be about a different election.
@@ -42,14 +42,10 @@ export function rolloutRisksOfHeldLock(
 }
 
 /** If a pod other than the leader is ready, readiness does not depend on leading. */
-function stuckRollout(
-  leader: WorkloadPodWithObject,
-  others: readonly WorkloadPodWithObject[],
-  nowMs: number,
-): string | undefined {
+function stuckRollout(leader: FetchedPod, others: readonly FetchedPod[], nowMs: number): string | undefined {
   if (!isReady(leader) || others.some(isReady)) return undefined;
   const [sign] = others.flatMap((each) =>
-    isPodOfNewerRevision(each, leader) ? (signOfWaiting(each, nowMs) ?? []) : [],
+    isNewerRevision(each, leader) ? (signOfWaiting(each, nowMs) ?? []) : [],
   );
   return (
     sign &&
@@ -58,7 +54,7 @@ function stuckRollout(
 }
 
 /** Null for a pod that crashes by itself, or is still within its startup probe. */
-function signOfWaiting(replica: WorkloadPodWithObject, nowMs: number): string | null {
+function signOfWaiting(replica: FetchedPod, nowMs: number): string | null {
   const { name, object, isKilledByProbe } = replica;
   if (isKilledByProbe)
     return `the new pod ${name} fails its liveness or startup probe, and has been restarted ${restartsOf(object)} times`;
@@ -69,12 +65,12 @@ function signOfWaiting(replica: WorkloadPodWithObject, nowMs: number): string | 
     : null;
 }
 
-export function hasPodRestartedRepeatedly(pod: Pod): boolean {
+export function restartsOften(pod: Pod): boolean {
   return restartsOf(pod) >= restartsMin;
 }
 
 /** A lock that has been free or expired for longer than a candidate needs to take it. */
-interface LeaderlessLockInfo {
+interface Vacancy {
   /** The name of the pod that last held the lock. */
   readonly holder: string;
   readonly sinceMs: number;
@@ -85,9 +81,9 @@ interface LeaderlessLockInfo {
 }
 
 /** `replicas` are the pods of the last holder's workload, of all revisions. */
-export function candidateRisksOfLeaderlessLock(
-  replicas: readonly WorkloadPodWithObject[],
-  vacancy: LeaderlessLockInfo,
+export function vacancyRisksOf(
+  replicas: readonly FetchedPod[],
+  vacancy: Vacancy,
   nowMs: number,
 ): readonly LockFinding[] {
   const { sinceMs, isReleased, graceMs, holdsOtherLock } = vacancy;
@@ -102,7 +98,7 @@ export function candidateRisksOfLeaderlessLock(
     });
   // A single pod needs no election, and a workload that holds another lock may have renamed this one.
   const idle = holdsOtherLock ? [] : changed.filter((each) => !isOff(each));
-  const [first, second] = idle.filter(({ object }) => findLeaderElectFlagInPod(object) === null);
+  const [first, second] = idle.filter(({ object }) => findElectionFlag(object) === null);
   if (first !== undefined && second !== undefined)
     return findingsOf({
       'no-election': `the election of ${workloadNameOf(first.name, first.object)} seems to be off: nobody has led since ${formatRfc3339Seconds(sinceMs)}, although the newer ${podsRun(idle)}. If they fail to get the lock instead, \`lockwarden diagnose\` finds that in their logs`,
@@ -124,20 +120,20 @@ export function candidateRisksOfLeaderlessLock(
 function mayHaveChanged(
   replica: WorkloadPod,
   replicas: readonly WorkloadPod[],
-  { holder, sinceMs }: LeaderlessLockInfo,
+  { holder, sinceMs }: Vacancy,
 ): boolean {
   const own = replicas.find(({ name, createdMs }) => name === holder && !(createdMs > sinceMs));
   if (own !== undefined) return replica.revision !== own.revision;
-  return workloadOf(holder)?.kind !== 'Deployment' || arePodsOfDifferentReplicaSets(holder, replica.name);
+  return workloadOf(holder)?.kind !== 'Deployment' || differInReplicaSet(holder, replica.name);
 }
 
-function isOff({ object }: WorkloadPodWithObject): boolean {
-  return findLeaderElectFlagInPod(object)?.isOn === false;
+function isOff({ object }: FetchedPod): boolean {
+  return findElectionFlag(object)?.isOn === false;
 }
 
-function turnedOff(replicas: readonly WorkloadPodWithObject[]): string {
+function turnedOff(replicas: readonly FetchedPod[]): string {
   const { name = '', object = {} } = replicas[0] ?? {};
-  const flag = printable(findLeaderElectFlagInPod(object)?.text ?? '');
+  const flag = printable(findElectionFlag(object)?.text ?? '');
   return `the election of ${workloadNameOf(name, object)} is off: the ${podsRun(replicas)} with ${flag}`;
 }
 
@@ -154,13 +150,13 @@ function restartsOf(pod: Pod): number {
 }
 
 /** Not the Ready condition, which also depends on the node and on readiness gates. */
-function isReady({ object }: WorkloadPodWithObject): boolean {
+function isReady({ object }: FetchedPod): boolean {
   const statuses = statusesOf(object);
   return statuses.length > 0 && statuses.every((status) => status.ready === true);
 }
 
 /** Zero if any container is not running. */
-function runningMs({ object }: WorkloadPodWithObject, nowMs: number): number {
+function runningMs({ object }: FetchedPod, nowMs: number): number {
   const starts = statusesOf(object).map(({ state }) => Date.parse(state?.running?.startedAt ?? ''));
   const lastMs = Math.max(...starts);
   return Number.isFinite(lastMs) ? nowMs - lastMs : 0;

@@ -1,13 +1,9 @@
 /** Finds and explains the problems and anomalies of one lock, for the lock's row in `lockwarden locks`. Pure. */
 import { flappingSentence, isFlapping } from '../../../core/flapping.ts';
 import { releasedLeaseDurationMs, type LockRecord, type LockRef } from '../../../core/lock.ts';
-import { deadHolderPodReportsOf, type DurationlessLock } from '../../../core/locks/durationless-holders.ts';
-import { formatDurationInSeconds } from '../../../core/message.ts';
-import {
-  isForeignLockInOwnNamespace,
-  isLockwardensOwnLock,
-  lockInOwnNamespaceAdvice,
-} from '../../../core/neighbours.ts';
+import { deadHolderReportsOf, type DurationlessLock } from '../../../core/locks/durationless-holders.ts';
+import { formatSeconds } from '../../../core/message.ts';
+import { isNeighbourLock, isOwnLock, neighbourLockAdvice } from '../../../core/neighbours.ts';
 import { responsiblePolicyFor, floorAndOwnSettings, type Settings } from '../../../core/settings.ts';
 import { formatTimeSpan } from '../../../core/span.ts';
 import type { MonotonicMs } from '../../../core/time.ts';
@@ -15,17 +11,17 @@ import type { LockDisplayState } from '../../../webhook/judge/lock-view.ts';
 import { mayBeElectionLock } from '../../../features/diagnosis/elections.ts';
 import { printable } from '../../../text/print/text.ts';
 import { formatRfc3339Seconds } from '../../../text/print/words.ts';
-import { apacheCamelTakeoverExplanation } from '../../locks/exception.ts';
+import { camelExplanation } from '../../locks/exception.ts';
 import type { FindingCode, LockFinding } from '../../locks/finding-codes.ts';
 import { electionRiskFindings, findingsOf } from '../../locks/lock-findings.ts';
 import type { LockHistory } from '../../locks/lock-history.ts';
 import {
-  holderClockSkewWarning,
+  clockSkewWarning,
   leaseTooShortWarning,
   leaseTooLongWarning,
-  renewalAfterExpiryWarning,
+  lateRenewalWarning,
   unreadableLockWarning,
-  missingLeaseTimingWarning,
+  untimedWarning,
 } from '../../locks/remarks.ts';
 import type { HolderPod, PodIndex } from '../pods/pod-index.ts';
 import type { LockDiagnosis } from '../snapshot.ts';
@@ -65,7 +61,7 @@ const nameMax = 253;
 const unlessWanted =
   'The lock may be deleted, unless a pod fails to take it: `lockwarden diagnose` reads the logs';
 
-export function findingsForLockRow(inputs: FindingInputs): readonly LockFinding[] {
+export function rowFindingsOf(inputs: FindingInputs): readonly LockFinding[] {
   const { view, history, settings, unguardedWhy, leaseless, policy, abandoned } = inputs;
   const unguarded = unguardedWhy && `it is not checked: ${unguardedWhy}`;
   if (electsNobody(inputs)) return findingsOf({ unguarded });
@@ -84,22 +80,19 @@ export function findingsForLockRow(inputs: FindingInputs): readonly LockFinding[
     expired: expired(inputs),
     'no-candidate': noCandidate(inputs),
     'pod-gone': leaseless === null ? podGone(inputs) : holdersGone(leaseless),
-    'needs-policy':
-      policy && `${apacheCamelTakeoverExplanation}, and lockwarden rejects that while the lease is live`,
+    'needs-policy': policy && `${camelExplanation}, and lockwarden rejects that while the lease is live`,
     restarts: inputs.diagnosed?.restarts ?? null,
     flapping: flapping(inputs),
     // The renew times of lockwarden's own Leases can look too old with a correct clock. The heartbeat's is that of the last proof, and a
     // later write to any of them, as to add a label, renews the managedFields timestamp.
-    'clock-off': isLockwardensOwnLock(view, inputs.ownNamespace)
+    'clock-off': isOwnLock(view, inputs.ownNamespace)
       ? null
-      : holderClockSkewWarning(history, ' (--watch can prove it)'),
+      : clockSkewWarning(history, ' (--watch can prove it)'),
     durations: leaseTooLongWarning(held) ?? (settings && timed && durations(timed, settings, history)),
     untimed:
-      settings !== null && leaseless === null && view.lease === 'untimed'
-        ? missingLeaseTimingWarning(held)
-        : null,
+      settings !== null && leaseless === null && view.lease === 'untimed' ? untimedWarning(held) : null,
     unreadable: unreadableLockWarning(history),
-    'own-namespace': isForeignLockInOwnNamespace(view, inputs.ownNamespace) ? lockInOwnNamespaceAdvice : null,
+    'own-namespace': isNeighbourLock(view, inputs.ownNamespace) ? neighbourLockAdvice : null,
     unguarded,
   };
   return findingsOf(messages, foreseen).map((each) => withPolicy(each, inputs));
@@ -128,12 +121,12 @@ function withPolicy(finding: LockFinding, { policy, onePodPolicy, settings }: Fi
 }
 
 /** For a ConfigMap lock without a leader annotation. */
-export function findingsForDurationlessLock(leaseless: DurationlessLock): readonly LockFinding[] {
+export function durationlessFindingsOf(leaseless: DurationlessLock): readonly LockFinding[] {
   return findingsOf({ 'pod-gone': holdersGone(leaseless) });
 }
 
 function holdersGone(leaseless: DurationlessLock): string | null {
-  const all = deadHolderPodReportsOf(leaseless);
+  const all = deadHolderReportsOf(leaseless);
   const remedies = new Set(all.map(({ remedy }) => remedy));
   return all.length === 0
     ? null
@@ -147,7 +140,7 @@ function expired({ view, diagnosed }: FindingInputs): string | null {
   if (overMs < candidateRetryMs) return null;
   const cause = diagnosed?.open.find(({ cause }) => cause !== 'Unknown' && cause !== 'NoCandidate')?.cause;
   const why = cause === undefined ? '' : ` (${cause}: see \`lockwarden diagnose\`)`;
-  return `its lease of ${formatDurationInSeconds(leaseDurationMs)} expired ${formatTimeSpan(overMs)} ago, and nobody has taken it${why}`;
+  return `its lease of ${formatSeconds(leaseDurationMs)} expired ${formatTimeSpan(overMs)} ago, and nobody has taken it${why}`;
 }
 
 function noCandidate({ view: { lease }, diagnosed }: FindingInputs): string | null {
@@ -182,14 +175,14 @@ function durations(held: LockRecord, settings: Settings, { renewals }: LockHisto
     const { min, max } = each.leaseDurationMs;
     const policy = responsiblePolicyFor(each, 'LeaseDurationOutOfBounds');
     if (min !== null && leaseMs < min)
-      return `its lease of ${formatDurationInSeconds(leaseMs)} is shorter than the ${formatDurationInSeconds(min)} that ${policy} asks for`;
+      return `its lease of ${formatSeconds(leaseMs)} is shorter than the ${formatSeconds(min)} that ${policy} asks for`;
     if (max !== null && leaseMs > max)
-      return `its lease of ${formatDurationInSeconds(leaseMs)} is longer than the ${formatDurationInSeconds(max)} that ${policy} allows`;
+      return `its lease of ${formatSeconds(leaseMs)} is longer than the ${formatSeconds(max)} that ${policy} allows`;
   }
-  return leaseTooShortWarning(held, settings.toleranceMs) ?? renewalAfterExpiryWarning(renewals, leaseMs);
+  return leaseTooShortWarning(held, settings.toleranceMs) ?? lateRenewalWarning(renewals, leaseMs);
 }
 
 /** Commands report the outage instead of such a problem. */
-export function isCausedByLockwardenOutage(code: FindingCode, lock: LockRef, ownNamespace: string): boolean {
-  return (code === 'expired' || code === 'pod-gone') && isLockwardensOwnLock(lock, ownNamespace);
+export function isDueToOwnOutage(code: FindingCode, lock: LockRef, ownNamespace: string): boolean {
+  return (code === 'expired' || code === 'pod-gone') && isOwnLock(lock, ownNamespace);
 }

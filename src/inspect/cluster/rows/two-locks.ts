@@ -1,15 +1,12 @@
 /** Finds a rollout that has renamed the lock, so that the old and the new revision each have a leader. Pure. */
 import { containersOf } from '../../../kube-client/pod-reports.ts';
 import { parseLockRef } from '../../../core/lock.ts';
-import { identityContainsNodeName, identityContainsPodName } from '../../../core/pod-names.ts';
-import {
-  wasLockRenamedByRollout,
-  type HolderPodWithEarlierHolders,
-} from '../../../features/diagnosis/renamed.ts';
+import { containsNodeName, containsPodName } from '../../../core/pod-names.ts';
+import { wasLockRenamed, type HolderSuccession } from '../../../features/diagnosis/renamed.ts';
 import { workloadNameOf, type WorkloadPod } from '../pods/workloads.ts';
-import type { WorkloadPodWithObject } from './replica-findings.ts';
+import type { FetchedPod } from './replica-findings.ts';
 
-export interface LockWithLeaderPod {
+export interface LedLock {
   readonly lock: string;
   readonly createdMs: number;
   readonly leader: WorkloadPod;
@@ -19,9 +16,9 @@ export interface LockWithLeaderPod {
 
 /** `newer` is the suspected new lock, `led` has all locks that the workload holds, and `replicas` has its pods. */
 export function describeRenamedLock(
-  newer: LockWithLeaderPod,
-  led: readonly LockWithLeaderPod[],
-  replicas: readonly WorkloadPodWithObject[],
+  newer: LedLock,
+  led: readonly LedLock[],
+  replicas: readonly FetchedPod[],
 ): string | undefined {
   const { own = [], older = [] } = Object.groupBy(led, ({ leader }) =>
     leader.name === newer.leader.name ? 'own' : 'older',
@@ -39,26 +36,21 @@ export function describeRenamedLock(
   // The new lock may belong to a new sidecar with its own election.
   const hasNewContainer = containerCount(newPod) > containerCount(oldPod);
   if (!isNew || !isOld || hasNewContainer || isOwnLock(newer, newPod)) return undefined;
-  if (!wasLockRenamedByRollout(successionOf(newPod, own), successionOf(oldPod, older))) return undefined;
+  if (!wasLockRenamed(successionOf(newPod, own), successionOf(oldPod, older))) return undefined;
   const others = older.map(({ lock }) => lock).join(' and ');
   return `${workloadNameOf(newPod.name, newPod.object)} seems to have two leaders, because a rollout has changed its lock: the new pod ${newPod.name} holds this one, and the old pod ${oldPod.name} holds ${others}`;
 }
 
-function successionOf(
-  { pod }: WorkloadPod,
-  locks: readonly LockWithLeaderPod[],
-): HolderPodWithEarlierHolders {
+function successionOf({ pod }: WorkloadPod, locks: readonly LedLock[]): HolderSuccession {
   return { pod, earlierPods: locks.flatMap(({ earlierPods }) => earlierPods) };
 }
 
-function containerCount({ object }: WorkloadPodWithObject): number {
+function containerCount({ object }: FetchedPod): number {
   return containersOf(object).length;
 }
 
 /** Some programs keep one Lease per pod or node, and those are not elections. */
-function isOwnLock({ lock }: LockWithLeaderPod, { name, object }: WorkloadPodWithObject): boolean {
+function isOwnLock({ lock }: LedLock, { name, object }: FetchedPod): boolean {
   const ofLock = parseLockRef(lock).name;
-  return (
-    identityContainsPodName(ofLock, name) || identityContainsNodeName(ofLock, object.spec?.nodeName ?? '')
-  );
+  return containsPodName(ofLock, name) || containsNodeName(ofLock, object.spec?.nodeName ?? '');
 }

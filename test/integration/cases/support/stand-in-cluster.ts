@@ -7,7 +7,7 @@ import { createKubeClient } from '../../../../src/kube-client/client.ts';
 import { loadKubeconfig } from '../../../../src/kube-client/login/kubeconfig.ts';
 import type { ViolationReason } from '../../../../src/core/reasons.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
-import { standInScopeFromPolicies } from '../../../../src/features/stand-in/scope-of-policies.ts';
+import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-policies.ts';
 import { failureOf, microTime, Namespace } from '../../../unit/kube-client/support/cluster.ts';
 import type { InProcessServer } from '../../support/in-process-server.ts';
 import { installStandIn, ownNamespace } from '../../support/stand-in.ts';
@@ -31,7 +31,7 @@ export function startStandInCluster(
 async function startStandIn(kubeconfig: string): Promise<InProcessServer> {
   const client = createKubeClient(loadKubeconfig({ file: kubeconfig }));
   const store = new PolicyStore(ownNamespace);
-  await installStandIn(client, standInScopeFromPolicies(store, ownNamespace));
+  await installStandIn(client, standInScopeOf(store, ownNamespace));
   const probes = new Namespace(client, 'default');
   await vi.waitUntil(() => isStandInActive(probes), { timeout: 30_000, interval: 100 });
   return {

@@ -5,7 +5,7 @@ import { inject, vi } from 'vitest';
 
 import {
   startControlPlane,
-  type StartControlPlaneOptions,
+  type ControlPlaneOptions,
 } from '../../../../src/commands/start/sandbox/control-plane.ts';
 import type { Plural } from '../../../unit/kube-client/support/cluster.ts';
 import { createTestNamespace } from '../../../support/identities.ts';
@@ -46,7 +46,7 @@ const lockRules = [
   { apiGroups: [''], resources: ['configmaps', 'endpoints'], verbs: ['*'] },
 ];
 
-export interface TestClusterOptions extends Pick<StartControlPlaneOptions, 'audit'> {
+export interface TestClusterOptions extends Pick<ControlPlaneOptions, 'audit'> {
   /** Starts the component under test. Default: lockwarden. */
   readonly protectWith?: (kubeconfig: string) => Promise<InProcessServer>;
   /** Creates a lock with the assertions for that component. */
@@ -56,7 +56,7 @@ export interface TestClusterOptions extends Pick<StartControlPlaneOptions, 'audi
 /** `flags` are passed to the API server. */
 export async function startTestCluster(
   prefix: string,
-  flags: StartControlPlaneOptions['apiserverFlags'] = [],
+  flags: ControlPlaneOptions['apiserverFlags'] = [],
   options: TestClusterOptions = {},
 ): Promise<TestCluster> {
   const { audit = false, protectWith = startInProcessServer } = options;

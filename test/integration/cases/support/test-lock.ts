@@ -5,7 +5,7 @@ import { expect, vi } from 'vitest';
 
 import type { SpecClauseId } from '../../../../src/core/decision.ts';
 import type { LockKind, LockRef } from '../../../../src/core/lock.ts';
-import { violationReasonDescriptions, type ViolationReason } from '../../../../src/core/reasons.ts';
+import { reasonDescriptions, type ViolationReason } from '../../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { lockRecordOf } from '../../../../src/core/stamps.ts';
 import type { ObservedLock } from '../../../../src/webhook/judge/lock-table.ts';
@@ -60,11 +60,10 @@ const shortened: Partial<Record<ViolationReason, RegExp>> = {
 function expectDescribed(message: string, reason: ViolationReason): void {
   const { length } = message.replace(/^.*? denied the request: /u, '');
   const wasLeftOut =
-    !message.includes(violationReasonDescriptions[reason]) &&
-    length + violationReasonDescriptions[reason].length + 2 > 240;
+    !message.includes(reasonDescriptions[reason]) && length + reasonDescriptions[reason].length + 2 > 240;
   if (shortened[reason] !== undefined) expect(message).toMatch(shortened[reason]);
   else if (wasLeftOut) expect(length).toBeLessThanOrEqual(240);
-  else expect(message).toContain(`: ${violationReasonDescriptions[reason]}`);
+  else expect(message).toContain(`: ${reasonDescriptions[reason]}`);
 }
 
 export class TestLock implements Place {

@@ -6,16 +6,16 @@
  * else has overwritten, and entries from before a recovery in which no call could succeed anyway.
  */
 import {
-  caBundleOfSecretState,
-  certificatesInCaSecret,
+  caBundleOfState,
+  offerInCaSecret,
   encodeCaSecretData,
   type CaSecretState,
 } from '../../../../src/certificates/authority-state.ts';
-import { isCaInEveryBundle, splitBundle } from '../../../../src/certificates/bundle.ts';
-import { carryOutRotationStep } from '../../../../src/certificates/carry-out.ts';
+import { isTrustedByAll, splitBundle } from '../../../../src/certificates/bundle.ts';
+import { carryOutStep } from '../../../../src/certificates/carry-out.ts';
 import type { LeafCertificate } from '../../../../src/certificates/certificate.ts';
-import { chooseServingCertificate } from '../../../../src/certificates/choose-leaf.ts';
-import { issueLeafWithIntermediates } from '../../../../src/certificates/leaf.ts';
+import { chooseLeaf } from '../../../../src/certificates/choose-leaf.ts';
+import { issueLeaf } from '../../../../src/certificates/leaf.ts';
 import type { CertificateLifetimes } from '../../../../src/certificates/lifetimes.ts';
 import {
   planRotation,
@@ -25,7 +25,7 @@ import {
   type RotationRequest,
 } from '../../../../src/certificates/plan.ts';
 import { parseCaSecret } from '../../../../src/certificates/read-authority.ts';
-import { whyLeafWouldBeRejected } from '../../../../src/certificates/verify.ts';
+import { leafProblem } from '../../../../src/certificates/verify.ts';
 import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import { ApiServer, type Caller } from '../../../simulation/api-server/api-server.ts';
 import { collectionPath } from '../../../simulation/api-server/resources.ts';
@@ -59,8 +59,8 @@ export type Event =
 /** What a test may replace by something worse, to see that it would be noticed. */
 export interface Parts {
   readonly plan: typeof planRotation;
-  readonly carryOut: typeof carryOutRotationStep;
-  readonly chooseLeaf: typeof chooseServingCertificate;
+  readonly carryOut: typeof carryOutStep;
+  readonly chooseLeaf: typeof chooseLeaf;
 }
 
 interface Version {
@@ -116,8 +116,8 @@ export class ClusterModel {
     this.#strict = strict;
     this.#parts = {
       plan: planRotation,
-      carryOut: carryOutRotationStep,
-      chooseLeaf: chooseServingCertificate,
+      carryOut: carryOutStep,
+      chooseLeaf: chooseLeaf,
       ...parts,
     };
     this.#replicas = ['a', 'b', 'c'].map((name) => ({
@@ -226,12 +226,9 @@ export class ClusterModel {
     }
     const { bundles, bundleSinceMs, served, secret } = replica;
     const facts = { bundles: bundles ?? [], bundleSinceMs, hosts, nowMs, replicas: [], lifetimes: quick };
-    const offer = certificatesInCaSecret(parseCaSecret(secret?.data ?? {}, nowMs), nowMs);
+    const offer = offerInCaSecret(parseCaSecret(secret?.data ?? {}, nowMs), nowMs);
     const { leaf, issuer } = this.#parts.chooseLeaf(offer, served, facts);
-    replica.served =
-      issuer === null
-        ? leaf
-        : await issueLeafWithIntermediates(issuer, offer.leaf?.intermediates ?? [], facts);
+    replica.served = issuer === null ? leaf : await issueLeaf(issuer, offer.leaf?.intermediates ?? [], facts);
   }
 
   async #lead(stale: boolean): Promise<void> {
@@ -257,7 +254,7 @@ export class ClusterModel {
     // Whoever leads registers, once there is something to call.
     const { authority } = this.#facts();
     if (this.#versions.length === 0 && authority.kind === 'state' && leader.served !== null) {
-      const bundle = caBundleOfSecretState(authority.state, this.nowMs);
+      const bundle = caBundleOfState(authority.state, this.nowMs);
       this.#configure([bundle, bundle], [true, true]);
     }
   }
@@ -328,8 +325,7 @@ export class ClusterModel {
   #settleFloor(state: CaSecretState): void {
     const bundles = this.#versions.at(-1)?.bundles;
     if (this.#floor !== Number.POSITIVE_INFINITY || bundles === undefined) return;
-    if (isCaInEveryBundle(bundles, caBundleOfSecretState(state, this.nowMs)))
-      this.#floor = this.#versions.length - 1;
+    if (isTrustedByAll(bundles, caBundleOfState(state, this.nowMs))) this.#floor = this.#versions.length - 1;
   }
 
   #changeLeader(): void {
@@ -361,7 +357,7 @@ export class ClusterModel {
   #check(): void {
     for (const { name, served, downUntilMs } of this.#replicas) {
       if (served === null || downUntilMs > this.nowMs) continue;
-      const late = whyLeafWouldBeRejected(served, null, { hosts, nowMs: this.nowMs });
+      const late = leafProblem(served, null, { hosts, nowMs: this.nowMs });
       if (late !== null) throw new Error(`${name} serves at ${this.#age()}: ${late}`);
       for (const server of this.#strict ? apiServers : []) {
         const index = this.#view(server);
@@ -384,7 +380,7 @@ export class ClusterModel {
   }
 
   #problem(served: LeafCertificate, bundlePem: string): string | null {
-    return whyLeafWouldBeRejected(served, bundlePem, { hosts, nowMs: this.nowMs });
+    return leafProblem(served, bundlePem, { hosts, nowMs: this.nowMs });
   }
 
   #age(): string {

@@ -1,14 +1,14 @@
 /** States of a rotation, and facts about them. */
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import {
-  caBundleOfSecretState,
-  certificatesInCaSecret,
+  caBundleOfState,
+  offerInCaSecret,
   type CaSecretState,
 } from '../../../../src/certificates/authority-state.ts';
-import { carryOutRotationStep } from '../../../../src/certificates/carry-out.ts';
+import { carryOutStep } from '../../../../src/certificates/carry-out.ts';
 import { defaultLifetimes } from '../../../../src/certificates/lifetimes.ts';
-import type { RotationPlanInput, CaSecretWriteAction } from '../../../../src/certificates/plan.ts';
-import type { CertificateSourceContent } from '../../../../src/certificates/source.ts';
+import type { RotationPlanInput, CaSecretAction } from '../../../../src/certificates/plan.ts';
+import type { CertificateOffer } from '../../../../src/certificates/source.ts';
 
 export const second = 1000;
 export const hour = 3600 * second;
@@ -19,12 +19,12 @@ export const lifetimes = defaultLifetimes;
 
 export function step(
   state: CaSecretState | null,
-  kind: CaSecretWriteAction['kind'],
+  kind: CaSecretAction['kind'],
   nowMs: number,
-  extra: Partial<CaSecretWriteAction & Parameters<typeof carryOutRotationStep>[2]> = {},
+  extra: Partial<CaSecretAction & Parameters<typeof carryOutStep>[2]> = {},
 ): Promise<CaSecretState> {
   const action = { writes: 'secret', kind, why: 'test', serveAtOnce: true, ...extra } as const;
-  return carryOutRotationStep(action, state, { nowMs, hosts, lifetimes, ...extra });
+  return carryOutStep(action, state, { nowMs, hosts, lifetimes, ...extra });
 }
 
 /** A new, confirmed CA. */
@@ -37,10 +37,10 @@ export async function rotated(state: CaSecretState, nowMs = t0): Promise<CaSecre
 }
 
 export const bundle = (...states: CaSecretState[]): string =>
-  states.map((each) => caBundleOfSecretState(each, t0)).join('');
+  states.map((each) => caBundleOfState(each, t0)).join('');
 
-export const offer = (state: CaSecretState, nowMs = t0): CertificateSourceContent =>
-  certificatesInCaSecret({ kind: 'state', state }, nowMs);
+export const offer = (state: CaSecretState, nowMs = t0): CertificateOffer =>
+  offerInCaSecret({ kind: 'state', state }, nowMs);
 
 /** Replicas `a`, `b` and `c` that serve the leaves of these states. */
 export function serving(...states: (CaSecretState | null)[]): Pick<RotationPlanInput, 'replicas'> {
@@ -66,7 +66,7 @@ export function factsOf(
   return {
     nowMs,
     authority: { kind: 'state', state },
-    bundles: [caBundleOfSecretState(state, nowMs), caBundleOfSecretState(state, nowMs)],
+    bundles: [caBundleOfState(state, nowMs), caBundleOfState(state, nowMs)],
     bundleSinceMs: nowMs - hour,
     hosts,
     lifetimes,

@@ -1,10 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { caBundleOfSecretState } from '../../../../src/certificates/authority-state.ts';
-import {
-  generateKeyPairForDistinguishedName,
-  signCertificate,
-} from '../../../../src/certificates/authority.ts';
-import type { InstallationCertObjects } from '../../../../src/inspect/cluster/installation.ts';
+import { caBundleOfState } from '../../../../src/certificates/authority-state.ts';
+import { generateNamedKeyPair, signCertificate } from '../../../../src/certificates/authority.ts';
+import type { CertObjects } from '../../../../src/inspect/cluster/installation.ts';
 import { day, hosts, second, t0 } from '../../certificates/support/rotation.ts';
 import {
   configurationOf,
@@ -49,7 +46,7 @@ describe('the state of certificates', () => {
       const configuration = found({ webhooks: [{ name: 'leases', clientConfig }] });
       return status({ ...nothingStored, configuration });
     };
-    expect(registeredWith(caBundleOfSecretState(state, nowMs))).toMatchObject({
+    expect(registeredWith(caBundleOfState(state, nowMs))).toMatchObject({
       state: 'Standalone',
       ok: false,
     });
@@ -57,7 +54,7 @@ describe('the state of certificates', () => {
     expect(status(nothingStored).state).toBe('NotStarted');
   });
 
-  it.each<[RegExp, Partial<InstallationCertObjects>]>([
+  it.each<[RegExp, Partial<CertObjects>]>([
     [
       /namespace `lockwarden-system` does not exist/,
       { namespaceExists: false, secret: missing, replicas: missing, lease: missing },
@@ -66,7 +63,7 @@ describe('the state of certificates', () => {
     [/does not exist or has no entries, so nothing is protected/, { configuration: missing }],
     [
       /`entry-0` trusts no authority that is valid/,
-      { configuration: configurationOf('', caBundleOfSecretState(state, nowMs)) },
+      { configuration: configurationOf('', caBundleOfState(state, nowMs)) },
     ],
     [/`secret\/lockwarden-certs` in `lockwarden-system` does not exist/, { secret: missing }],
     [/cannot be used \(/, { secret: found({ data: { 'ca.crt': 'eA==' } }) }],
@@ -128,7 +125,7 @@ describe('the state of certificates', () => {
   });
 
   it('has no findings during a rotation', () => {
-    const bundle = caBundleOfSecretState(switched, nowMs);
+    const bundle = caBundleOfState(switched, nowMs);
     const midway = status({
       secret: secretOf(switched),
       configuration: configurationOf(bundle, bundle),
@@ -140,7 +137,7 @@ describe('the state of certificates', () => {
   });
 
   it('lists a trusted certificate that has no subject', async () => {
-    const identity = await generateKeyPairForDistinguishedName('');
+    const identity = await generateNamedKeyPair('');
     const { pem } = await signCertificate(identity, identity, state.leaf!.certificate, []);
     expect(status({ configuration: configurationOf(pem) }).entries).toMatchObject([
       { trusts: [{ name: '' }] },

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { caBundleOfSecretState, type CaSecretState } from '../../../../src/certificates/authority-state.ts';
-import { installationCertsInfoOf } from '../../../../src/commands/certs/facts.ts';
+import { caBundleOfState, type CaSecretState } from '../../../../src/certificates/authority-state.ts';
+import { certsFactsOf } from '../../../../src/commands/certs/facts.ts';
 import { RotationTracker } from '../../../../src/commands/certs/rotation.ts';
 import { step } from '../../certificates/support/rotation.ts';
 import {
@@ -18,7 +18,7 @@ import {
 describe('a rotation that was asked for', () => {
   const request = { what: 'authority', token: 'T' } as const;
   const facts = (held: CaSecretState, bundles: readonly string[], serves: readonly string[]) =>
-    installationCertsInfoOf(
+    certsFactsOf(
       installation({
         secret: secretOf(held, 'authority:T'),
         configuration: configurationOf(...bundles),
@@ -30,11 +30,11 @@ describe('a rotation that was asked for', () => {
 
   it('reports each step', async () => {
     const old = leafOf(state);
-    const wide = caBundleOfSecretState(prepared, nowMs);
+    const wide = caBundleOfState(prepared, nowMs);
     const confirmed = await step(switched, 'confirm', nowMs);
     const polls = [
-      facts(state, [caBundleOfSecretState(state, nowMs)], [old, old]),
-      facts(prepared, [caBundleOfSecretState(state, nowMs)], [old, old]),
+      facts(state, [caBundleOfState(state, nowMs)], [old, old]),
+      facts(prepared, [caBundleOfState(state, nowMs)], [old, old]),
       facts(prepared, [wide], [old, old]),
       facts(switched, [wide], [leafOf(switched), old]),
       facts(confirmed, [wide], [leafOf(confirmed), leafOf(confirmed)]),
@@ -55,7 +55,7 @@ describe('a rotation that was asked for', () => {
   });
 
   it('is replaced by a later request, and says so', () => {
-    const later = installationCertsInfoOf(installation({ secret: secretOf(state, 'leaf:another') }));
+    const later = certsFactsOf(installation({ secret: secretOf(state, 'leaf:another') }));
     expect(() => new RotationTracker(request).update(later)).toThrow('another request replaced');
   });
 });

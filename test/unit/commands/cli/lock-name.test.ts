@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
-import { parseLockAndLoadKubeconfig, parseLockArgument } from '../../../../src/commands/cli/lock-name.ts';
+import { locateLock, parseLockArgument } from '../../../../src/commands/cli/lock-name.ts';
 import { kubeconfigText } from '../../kube-client/support/fake-api-server.ts';
 
 let folder: string;
@@ -31,7 +31,7 @@ describe('the lock of a command', () => {
     ['cm/x', undefined, undefined, 'ConfigMap team x'],
   ])('%s %s, with -n %s, is %s', (lock, name, namespace, expected) => {
     const options = { kubeconfig, lock, ...(name && { name }), ...(namespace && { namespace }) };
-    const { kind, namespace: found, name: own } = parseLockAndLoadKubeconfig(options).lock;
+    const { kind, namespace: found, name: own } = locateLock(options).lock;
     expect(`${kind} ${found} ${own}`).toBe(expected);
   });
 
@@ -44,9 +44,7 @@ describe('the lock of a command', () => {
     ['lease/team/orders', 'other', /is not in namespace `other`/],
     ['lease/Team/orders', undefined, /--namespace does not take `Team`/],
   ])('is not %s with -n %s', (lock, namespace, why) =>
-    expect(() => parseLockAndLoadKubeconfig({ kubeconfig, lock, ...(namespace && { namespace }) })).toThrow(
-      why,
-    ),
+    expect(() => locateLock({ kubeconfig, lock, ...(namespace && { namespace }) })).toThrow(why),
   );
 });
 

@@ -5,8 +5,8 @@ import { expect, test } from 'vitest';
 
 const signals = fileURLToPath(new URL('../../../../src/commands/cli/signals.ts', import.meta.url));
 const script = `
-  const { listenForShutdownSignals } = await import(${JSON.stringify(signals)});
-  const { first } = listenForShutdownSignals();
+  const { listenForShutdown } = await import(${JSON.stringify(signals)});
+  const { first } = listenForShutdown();
   console.log('listening');
   setInterval(() => undefined, 1_000);
   console.log(await first);

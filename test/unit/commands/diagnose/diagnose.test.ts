@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { runDiagnoseCommand, type DiagnoseOptions } from '../../../../src/commands/diagnose/diagnose.ts';
-import { separateLockNameFromLogFiles } from '../../../../src/commands/diagnose/flags.ts';
+import { separateLockArgument } from '../../../../src/commands/diagnose/flags.ts';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
 import { runReplayCommand } from '../../../../src/commands/replay/replay.ts';
-import { processIoForReviewCommand } from '../../../../src/commands/cli/review-io.ts';
+import { processReviewIo } from '../../../../src/commands/cli/review-io.ts';
 import { runReviewTimelineCommand } from '../../../../src/commands/review/timeline.ts';
-import { lockLossWithDefaults } from '../../../../src/features/diagnosis/evidence.ts';
+import { newLoss } from '../../../../src/features/diagnosis/evidence.ts';
 import type { LockLossIncident } from '../../../../src/features/diagnosis/incident.ts';
 import {
   leaseObject,
@@ -123,7 +123,7 @@ describe('lockwarden diagnose without lockwarden', () => {
 });
 
 const crash = {
-  loss: lockLossWithDefaults({
+  loss: newLoss({
     lock: 'lease/team/orders',
     ending: 'expired',
     holder: 'a\u001b[2J',
@@ -183,7 +183,7 @@ describe('an incident that replicas have recorded', () => {
     const { text } = await resultOf(({ stdout }) =>
       runReviewTimelineCommand(
         { ...options, lockwardenNamespace, output: 'json' },
-        { ...processIoForReviewCommand(), stdout },
+        { ...processReviewIo(), stdout },
       ),
     );
     expect(JSON.parse(text)).toMatchObject({
@@ -269,7 +269,7 @@ describe('a file', () => {
   it('may be one of several after the flag, with the lock behind them', () => {
     const log = [fileOf(line), fileOf(line), 'missing.log'];
     const options = { auditLog: [], allNamespaces: false, lockwardenNamespace, output: 'text' } as const;
-    expect(separateLockNameFromLogFiles({ ...options, log: [...log, 'lease/orders'] })).toMatchObject({
+    expect(separateLockArgument({ ...options, log: [...log, 'lease/orders'] })).toMatchObject({
       log,
       lock: 'lease/orders',
     });
@@ -456,7 +456,7 @@ describe('a release that bypassed lockwarden', () => {
     releasedMs: atMs + 1_000,
     next: { holder: 'b-0', atMs: atMs + 2_000 },
   } as const;
-  const observed = JSON.stringify({ loss: lockLossWithDefaults({ ...term, ...end, atMs }), facts: [] });
+  const observed = JSON.stringify({ loss: newLoss({ ...term, ...end, atMs }), facts: [] });
   const handover = JSON.stringify({ time: at('03:00:03'), msg: 'lock lost its leader', observed });
   const diagnosed = (...lines: readonly string[]) =>
     incidentsOf({ log: [fileOf(lines.join('\n'), 'own.log')] });

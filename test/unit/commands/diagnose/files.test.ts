@@ -1,7 +1,7 @@
 /** The incidents that `diagnose` finds in an audit log, and the locks that a question covers. */
 import { describe, expect, it } from 'vitest';
 import { runDiagnoseCommand, type DiagnoseOptions } from '../../../../src/commands/diagnose/diagnose.ts';
-import { lockLossWithDefaults } from '../../../../src/features/diagnosis/evidence.ts';
+import { newLoss } from '../../../../src/features/diagnosis/evidence.ts';
 import type { LockLossIncident } from '../../../../src/features/diagnosis/incident.ts';
 import { timeAt } from '../../features/diagnosis/objects.ts';
 import { temporaryFiles } from '../support/files.ts';
@@ -132,7 +132,7 @@ describe.each(['RequestResponse', 'Metadata'])('a lock in another namespace, at 
 it('covers the lock that a pod of the namespace has lost according to lockwarden’s log', async () => {
   const atMs = Date.parse(timeAt(0));
   const term = { lock: 'lease/team/app', holder: a, pod: `ops/${a}`, isPodKnown: true, isElection: true };
-  const loss = lockLossWithDefaults({
+  const loss = newLoss({
     ...term,
     ending: 'taken',
     atMs,

@@ -3,12 +3,12 @@ import { createKubeClient } from '../../../../src/kube-client/client.ts';
 import { objectPath } from '../../../../src/kube-client/paths.ts';
 import { loadKubeconfig } from '../../../../src/kube-client/login/kubeconfig.ts';
 import { systemClock } from '../../../../src/runtime/clock.ts';
-import { lockLossWithDefaults, type DiagnosisFact } from '../../../../src/features/diagnosis/evidence.ts';
-import { lockLossEventAnnotation } from '../../../../src/features/diagnosis/incident-record.ts';
+import { newLoss, type DiagnosisFact } from '../../../../src/features/diagnosis/evidence.ts';
+import { incidentAnnotation } from '../../../../src/features/diagnosis/incident-record.ts';
 import { unknownLockName } from '../../../../src/features/diagnosis/lock-names.ts';
 import { buildDiagnosisReport, type DiagnosisReport } from '../../../../src/commands/diagnose/report.ts';
-import { fencePolicyAndBindings } from '../../../../src/features/fences/objects.ts';
-import { suspensionRoleBindingPlace } from '../../../../src/webhook/judge/suspension.ts';
+import { fenceObjects } from '../../../../src/features/fences/objects.ts';
+import { suspensionPlace } from '../../../../src/webhook/judge/suspension.ts';
 import { leaderAnnotation } from '../../../../src/core/locks/annotation.ts';
 import { objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import { fence } from '../../features/fences/support/fence.ts';
@@ -138,7 +138,7 @@ it('checks the early release against the lock, the policies and the suspension o
   const spec = { deadHolder: { action: 'Release' } };
   cluster.lists.set(policies, [{ metadata: { namespace: 'team', name: 'p', resourceVersion: '1' }, spec }]);
   expect(await remedy()).toContain('covers this lock already');
-  cluster.objects.set(objectPath(suspensionRoleBindingPlace('lockwarden-system')), {});
+  cluster.objects.set(objectPath(suspensionPlace('lockwarden-system')), {});
   expect(await remedy()).toContain('not released early: lockwarden is suspended');
   cluster.forbidden.add(policies);
   expect(await remedy()).toContain('because the policies were not read');
@@ -150,7 +150,7 @@ it('gives the same advice with and without a fence, as `review timeline` knows o
   cluster.lists.set(pods, [podObject('a', { ended: { at: -108, exitCode: 1 } })]);
   const advice = (await report()).incidents[0]?.advice;
   expect(advice).toContain('renew deadline');
-  for (const object of fencePolicyAndBindings({ ...fence, lock: 'orders', enforcement: 'Deny' }))
+  for (const object of fenceObjects({ ...fence, lock: 'orders', enforcement: 'Deny' }))
     cluster.lists.set(admissionCollectionPathOf(object), [object]);
   setImpersonation(cluster, 'may not');
   expect((await report()).incidents[0]?.advice).toBe(advice);
@@ -166,7 +166,7 @@ describe('a lock whose last pod is gone', () => {
     const term = { lock: 'lease/team/orders', holder: `${a}_1`, pod: `team/${a}`, isPodKnown: true };
     const end = { ending: 'expired', atMs, vacantMs, isLastRenewal: true, isElection: true } as const;
     const annotations = {
-      [lockLossEventAnnotation]: JSON.stringify({ loss: lockLossWithDefaults({ ...term, ...end }), facts }),
+      [incidentAnnotation]: JSON.stringify({ loss: newLoss({ ...term, ...end }), facts }),
     };
     const metadata = { namespace: 'team', name: 'lost', uid: 'lost', resourceVersion: '1', annotations };
     cluster.lists.set('/api/v1/namespaces/team/events', [{ metadata, involvedObject: orders }]);

@@ -4,8 +4,8 @@ import { createKubeClient } from '../../../../src/kube-client/client.ts';
 import { loadKubeconfig } from '../../../../src/kube-client/login/kubeconfig.ts';
 import { buildDiagnosisReport } from '../../../../src/commands/diagnose/report.ts';
 import { objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
-import { lockLossWithDefaults } from '../../../../src/features/diagnosis/evidence.ts';
-import { lockLossEventAnnotation } from '../../../../src/features/diagnosis/incident-record.ts';
+import { newLoss } from '../../../../src/features/diagnosis/evidence.ts';
+import { incidentAnnotation } from '../../../../src/features/diagnosis/incident-record.ts';
 import { unknownLockName } from '../../../../src/features/diagnosis/lock-names.ts';
 import { systemClock } from '../../../../src/runtime/clock.ts';
 import { leaseObject, podObject, timeAt } from '../../features/diagnosis/objects.ts';
@@ -40,14 +40,14 @@ it.each([
     isPodKnown: true,
     isElection: true,
   };
-  const loss = lockLossWithDefaults({
+  const loss = newLoss({
     ...term,
     ending: 'expired',
     atMs: lostMs,
     isLastRenewal: true,
     next: { holder: `${c}_1`, atMs: takenMs },
   });
-  const annotations = { [lockLossEventAnnotation]: JSON.stringify({ loss, facts: [] }) };
+  const annotations = { [incidentAnnotation]: JSON.stringify({ loss, facts: [] }) };
   const metadata = { namespace: 'team', name: 'lost', uid: 'lost', resourceVersion: '1', annotations };
   cluster.lists.set('/api/v1/namespaces/team/events', [{ metadata, involvedObject: orders }]);
   cluster.lists.set('/apis/coordination.k8s.io/v1/namespaces/team/leases', [

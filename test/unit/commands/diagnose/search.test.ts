@@ -1,14 +1,11 @@
 /** `diagnose` searches the logs of pods for programs that have no lock. */
 import { describe, expect, it } from 'vitest';
 import { runDiagnoseCommand, type DiagnoseOptions } from '../../../../src/commands/diagnose/diagnose.ts';
-import {
-  likelyCandidatesFirst,
-  summarizePodForLogSearch,
-} from '../../../../src/commands/diagnose/likely-pods.ts';
+import { likelyCandidatesFirst, sketchPod } from '../../../../src/commands/diagnose/likely-pods.ts';
 import { PodLogSearch } from '../../../../src/commands/diagnose/pod-logs.ts';
-import { emptyDiagnosisEvidence } from '../../../../src/features/diagnosis/evidence.ts';
+import { emptyEvidence } from '../../../../src/features/diagnosis/evidence.ts';
 import { lifecycleFactsOfPod } from '../../../../src/features/diagnosis/pod-facts.ts';
-import { findLeaderElectFlagInPod } from '../../../../src/features/diagnosis/remedy/election-flags.ts';
+import { findElectionFlag } from '../../../../src/features/diagnosis/remedy/election-flags.ts';
 import { leaseObject, timeAt } from '../../features/diagnosis/objects.ts';
 import { orders, t0 } from '../../inspect/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
@@ -129,12 +126,12 @@ it('reads the flags, logs and crashes of a sidecar, but not of another init cont
       ],
     },
   };
-  expect(summarizePodForLogSearch(withSidecar)).toMatchObject({
+  expect(sketchPod(withSidecar)).toMatchObject({
     hasElectionSetting: true,
     isUnwell: true,
     runs: [{ container: 'main' }, { container: 'elector', isPrevious: true }, { container: 'elector' }],
   });
-  expect(findLeaderElectFlagInPod(withSidecar)).toEqual({ isOn: true, text: '--leader-elect' });
+  expect(findElectionFlag(withSidecar)).toEqual({ isOn: true, text: '--leader-elect' });
   expect(lifecycleFactsOfPod(withSidecar, t0)).toMatchObject([
     { kind: 'ended', container: 'elector', exitCode: 2, isOnly: false },
     { kind: 'running', fromMs: t0 - 50_000 },
@@ -145,15 +142,12 @@ const noLocks = { losers: [], holders: [], lockNamespaces: [], unclearNamespaces
 
 it('stops when its time is up, and keeps what it has read', async () => {
   logs.set('stock', forbidden).set('endless', null);
-  const evidence = emptyDiagnosisEvidence();
+  const evidence = emptyEvidence();
   const reader = new PodLogSearch(
     { client: cluster.server.client, namespace: null, sinceAgoMs: 3_600_000 },
     evidence,
   );
-  const pods = likelyCandidatesFirst(
-    [pod('shop', 'endless'), pod('shop', 'stock')].map(summarizePodForLogSearch),
-    noLocks,
-  );
+  const pods = likelyCandidatesFirst([pod('shop', 'endless'), pod('shop', 'stock')].map(sketchPod), noLocks);
   await reader.search(pods, t0, { pods: 200, ms: 1_500 });
   expect(evidence.losses).toMatchObject([{ pod: 'shop/stock', ending: 'blocked' }]);
   expect(reader.progress).toBe('the logs of 1 of 2 pods');
@@ -174,11 +168,6 @@ it('reads the likely pods first, and one of each workload before a second', () =
   ];
   const known = { ...noLocks, losers: ['team/lost-1'], holders: ['team/leads-1'], lockNamespaces: ['near'] };
   const second = pod('team', 'flagged-1', elects);
-  const found = likelyCandidatesFirst(
-    [...expected.toReversed(), second].map(summarizePodForLogSearch),
-    known,
-  );
-  expect(found.map(({ key }) => key)).toEqual(
-    [...expected, second].map((each) => summarizePodForLogSearch(each).key),
-  );
+  const found = likelyCandidatesFirst([...expected.toReversed(), second].map(sketchPod), known);
+  expect(found.map(({ key }) => key)).toEqual([...expected, second].map((each) => sketchPod(each).key));
 });

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { runDiagnoseCommand, type DiagnoseOptions } from '../../../../src/commands/diagnose/diagnose.ts';
 import { fenceRejectionSuffix } from '../../../../src/features/fences/expressions.ts';
 import type { LockLossIncident } from '../../../../src/features/diagnosis/incident.ts';
-import type { ConcurrentPodWritesReport } from '../../../../src/features/diagnosis/work/concurrent-work.ts';
+import type { OverlapReport } from '../../../../src/features/diagnosis/work/concurrent-work.ts';
 import { timeAt } from '../../features/diagnosis/objects.ts';
 import { temporaryFiles } from '../support/files.ts';
 import { resultOf } from '../support/io.ts';
@@ -13,7 +13,7 @@ const { fileOf } = temporaryFiles();
 interface Printed {
   readonly incidents: readonly LockLossIncident[];
   readonly abandoned: readonly { readonly lock: string; readonly reason: string }[];
-  readonly work: { readonly concurrent: readonly ConcurrentPodWritesReport[]; readonly writes: number };
+  readonly work: { readonly concurrent: readonly OverlapReport[]; readonly writes: number };
   readonly limits: readonly string[];
 }
 
@@ -47,7 +47,7 @@ const renamed: Play = (scene) =>
 describe.each(['RequestResponse', 'Metadata'])('with Leases at the level %s', (level) => {
   const played = (play: Play) => diagnosed(play(new Scene(level)));
 
-  it.each<[string, ConcurrentPodWritesReport['cause'], RegExp, Play]>([
+  it.each<[string, OverlapReport['cause'], RegExp, Play]>([
     ['an old leader that goes on', 'FormerLeader', /fence/, (s) => frozen(s).works(a, [38.5, 100])],
     ['work from the end of the lease on', 'FormerLeader', /fence/, (s) => frozen(s).works(a, [35.5, 50])],
     [
@@ -125,7 +125,7 @@ describe.each(['RequestResponse', 'Metadata'])('with Leases at the level %s', (l
     expect(text).not.toMatch(/No incident|To survive it|longer lease|deadHolder/);
   });
 
-  it.each<[string, ConcurrentPodWritesReport['cause'], Play]>([
+  it.each<[string, OverlapReport['cause'], Play]>([
     ['a standby that works', 'StandbyWorks', (s) => s.runs(a, [0, 60]).works(b, [10.5, 60])],
     [
       'replicas that all write, through a failover',

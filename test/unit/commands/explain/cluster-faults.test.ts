@@ -3,8 +3,8 @@ import { expect, it } from 'vitest';
 import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
 import type { LockExplanation } from '../../../../src/commands/explain/explanation.ts';
 import type { LockFence } from '../../../../src/features/fences/api.ts';
-import { fencePolicyAndBindings } from '../../../../src/features/fences/objects.ts';
-import { fenceOverQuotaCondition } from '../../../../src/features/fences/status.ts';
+import { fenceObjects } from '../../../../src/features/fences/objects.ts';
+import { overQuotaCondition } from '../../../../src/features/fences/status.ts';
 import { fence, manifestWith } from '../../features/fences/support/fence.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { setImpersonation } from '../../inspect/support/impersonation.ts';
@@ -31,7 +31,7 @@ function hold(holderIdentity: string): void {
 }
 
 function install(changes: Partial<LockFence> = {}): void {
-  for (const object of fencePolicyAndBindings({ ...fence, ...changes }))
+  for (const object of fenceObjects({ ...fence, ...changes }))
     cluster.lists.set(admissionCollectionPathOf(object), [object]);
 }
 
@@ -98,7 +98,7 @@ it.each([
 });
 
 it('names a LockFence of this lock that is over the limit', async () => {
-  const status = { conditions: [{ type: 'Ready', ...fenceOverQuotaCondition('team', 'too many') }] };
+  const status = { conditions: [{ type: 'Ready', ...overQuotaCondition('team', 'too many') }] };
   const fences = [{}, { name: 'other', lock: 'other' }].map((each) => ({ ...manifestWith(each), status }));
   cluster.lists.set('/apis/lockwarden.dev/v1alpha1/namespaces/team/lockfences', fences);
   const { faults } = JSON.parse(await explained('json')) as LockExplanation;

@@ -5,14 +5,11 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
 import { runFenceProveCommand } from '../../../../src/commands/fence/prove.ts';
-import { admissionPolicyRejection } from '../../../../src/inspect/admission/admission-policy.ts';
+import { celRejectionOf } from '../../../../src/inspect/admission/admission-policy.ts';
 import { jsonValueAt, objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
-import { leaseWatchAnchorObjects } from '../../../../src/webhook/registration/anchors.ts';
+import { anchorObjects } from '../../../../src/webhook/registration/anchors.ts';
 import type { LockFence } from '../../../../src/features/fences/api.ts';
-import {
-  fencePolicyAndBindings,
-  fenceObjectsWithExpiredRenewTime,
-} from '../../../../src/features/fences/objects.ts';
+import { fenceObjects, fenceObjectsWithExpiry } from '../../../../src/features/fences/objects.ts';
 import { failure, kubeconfigText, type Asked } from '../../kube-client/support/fake-api-server.ts';
 import { startCluster, type Cluster } from '../../features/fences/support/cluster.ts';
 import { fence, manifestWith } from '../../features/fences/support/fence.ts';
@@ -45,7 +42,7 @@ beforeEach(async () => {
   cluster.objects.set('/api/v1', {
     resources: [{ name: 'configmaps', namespaced: true, verbs: ['list', 'patch'] }],
   });
-  apply([...leaseWatchAnchorObjects('Validating'), ...fencePolicyAndBindings(fence)]);
+  apply([...anchorObjects('Validating'), ...fenceObjects(fence)]);
   cluster.intercept = judge;
 });
 
@@ -73,7 +70,7 @@ function apply(objects: readonly JsonObject[]): void {
 function judge(asked: Asked): boolean {
   const { method, url, headers } = asked;
   if (method !== 'PATCH' || !url.pathname.endsWith('/orders')) return false;
-  const [policy = {}, binding] = fencePolicyAndBindings(fence).map((each) =>
+  const [policy = {}, binding] = fenceObjects(fence).map((each) =>
     cluster.objects.get(admissionObjectPathOf(each)),
   );
   const pod = headers['impersonate-extra-authentication.kubernetes.io%2fpod-name'];
@@ -83,7 +80,7 @@ function judge(asked: Asked): boolean {
   };
   const object = { metadata: { managedFields: [{ time: microTimeOf(nowMs).replace(/\.\d+/, '') }] } };
   const params = view === undefined ? objectAt(cluster.objects.get(`${leases}/operator`)) : view;
-  const rejection = admissionPolicyRejection(policy, {
+  const rejection = celRejectionOf(policy, {
     request: { userInfo },
     object,
     oldObject: {},
@@ -136,7 +133,7 @@ it.each<[string, string, () => void]>([
     'it rejects nobody, because lease/operator has expired',
     () => {
       hold('operator', leader, longAgoMs);
-      apply(fenceObjectsWithExpiredRenewTime(fence, microTimeOf(longAgoMs)));
+      apply(fenceObjectsWithExpiry(fence, microTimeOf(longAgoMs)));
     },
   ],
   [
@@ -165,7 +162,7 @@ it('a Lease that the workload has left behind is no second lock', async () => {
 });
 
 it('`prove` says where the warnings of a fence are', async () => {
-  apply(fencePolicyAndBindings({ ...fence, enforcement: 'Warn' }));
+  apply(fenceObjects({ ...fence, enforcement: 'Warn' }));
   const { text, exitCode } = await prove(undefined, { enforcement: 'Warn' });
   expect(text).toContain('--field-selector spec.serviceAccountName=operator');
   expect(text).toMatch(/kubectl logs -n team \$pod .*--previous/);
@@ -174,7 +171,7 @@ it('`prove` says where the warnings of a fence are', async () => {
 });
 
 it('`prove` does not advise Deny for a file that has it', async () => {
-  apply(fencePolicyAndBindings({ ...fence, enforcement: 'Warn' }));
+  apply(fenceObjects({ ...fence, enforcement: 'Warn' }));
   const { text } = await prove();
   expect(text).toContain('the file says Deny, but the fence in the cluster still warns');
   expect(text).toMatch(/no +warned +no\n.*Next: apply the file.*wait ten seconds/s);
@@ -183,8 +180,8 @@ it('`prove` does not advise Deny for a file that has it', async () => {
 it('`prove` and `explain` report a namespace until it exists', async () => {
   const changes = { writes: [{ resources: ['configmaps'], namespaces: ['team', 'shop'] }] };
   const gap = 'the namespace `shop`, which does not exist at present';
-  for (const object of fencePolicyAndBindings(fence)) cluster.objects.delete(admissionObjectPathOf(object));
-  apply(fencePolicyAndBindings({ ...fence, ...changes }));
+  for (const object of fenceObjects(fence)) cluster.objects.delete(admissionObjectPathOf(object));
+  apply(fenceObjects({ ...fence, ...changes }));
   expect((await prove(undefined, changes)).text).toMatch(new RegExp(`is not proven:.*${gap}`, 's'));
   expect(await explained()).toContain(gap);
   cluster.objects.set('/api/v1/namespaces/shop', {});
@@ -203,8 +200,7 @@ it('`prove` names the lock that the pods hold instead of a mistyped one, on its 
 });
 
 it('`prove` names a missing anchor', async () => {
-  for (const object of leaseWatchAnchorObjects('Validating'))
-    cluster.objects.delete(admissionObjectPathOf(object));
+  for (const object of anchorObjects('Validating')) cluster.objects.delete(admissionObjectPathOf(object));
   expect((await prove()).text).toContain('the cluster has no anchor');
 });
 
@@ -219,7 +215,7 @@ describe('a frozen view of Leases', () => {
   ])('is found if it shows %s', async (_, frozen) => {
     view = frozen;
     for (const enforcement of ['Deny', 'Warn'] as const) {
-      apply(fencePolicyAndBindings({ ...fence, enforcement }));
+      apply(fenceObjects({ ...fence, enforcement }));
       expect(await prove()).toMatchObject({ exitCode: 3, text: expect.stringContaining(repair) as string });
     }
   });
@@ -247,7 +243,7 @@ describe('a frozen view of Leases', () => {
     ['has another lock', { lock: 'other' }],
   ])('is not blamed if the fence in the cluster %s', async (_, changes) => {
     view = null;
-    apply(fencePolicyAndBindings({ ...fence, ...changes }));
+    apply(fenceObjects({ ...fence, ...changes }));
     expect((await prove()).text).toContain('Next: no write was rejected');
   });
 });

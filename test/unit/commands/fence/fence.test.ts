@@ -1,12 +1,8 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import {
-  leaseWatchAnchorPolicyName,
-  leaseWatchAnchorObjects,
-  fenceCommandAnchorPolicyName,
-} from '../../../../src/webhook/registration/anchors.ts';
+import { anchorName, anchorObjects, fenceAnchorName } from '../../../../src/webhook/registration/anchors.ts';
 import { runFenceCommand } from '../../../../src/commands/fence/fence.ts';
-import { fencePolicyAndBindings } from '../../../../src/features/fences/objects.ts';
+import { fenceObjects } from '../../../../src/features/fences/objects.ts';
 import { fence as operator, manifestWith } from '../../features/fences/support/fence.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { testIo } from '../support/io.ts';
@@ -33,10 +29,7 @@ async function run(standardInput: string, output = 'yaml'): Promise<string> {
 
 describe('lockwarden fence', () => {
   it('prints the objects for kubectl, the anchor first', async () => {
-    const expected = [
-      ...leaseWatchAnchorObjects('Validating', fenceCommandAnchorPolicyName),
-      ...fencePolicyAndBindings(operator),
-    ];
+    const expected = [...anchorObjects('Validating', fenceAnchorName), ...fenceObjects(operator)];
     const documents = parseAllDocuments(await run(file('operator')));
     expect(documents.map((document) => document.toJS() as unknown)).toEqual(expected);
     expect(JSON.parse(await run(file('operator'), 'json'))).toMatchObject({ kind: 'List', items: expected });
@@ -66,7 +59,7 @@ describe('the anchor', () => {
   afterEach(() => vi.unstubAllEnvs());
 
   function install(name: string, objects = 2): void {
-    for (const object of leaseWatchAnchorObjects('Validating', name).slice(0, objects))
+    for (const object of anchorObjects('Validating', name).slice(0, objects))
       cluster.lists.set(admissionCollectionPathOf(object), [object]);
   }
 
@@ -74,25 +67,22 @@ describe('the anchor', () => {
     const io = testIo({ input: file('operator') });
     expect(await runFenceCommand({ files: ['-'], output: 'yaml', ...flags }, io, isPiped)).toBe(0);
     expect(io.text).toContain('lockwarden-fence-team.operator');
-    return io.text.includes(leaseWatchAnchorPolicyName);
+    return io.text.includes(anchorName);
   }
 
-  it.each([leaseWatchAnchorPolicyName, fenceCommandAnchorPolicyName])(
-    'is left out of a pipe if the cluster has %s',
-    async (name) => {
-      install(name);
-      expect(await isPrinted(true)).toBe(false);
-    },
-  );
+  it.each([anchorName, fenceAnchorName])('is left out of a pipe if the cluster has %s', async (name) => {
+    install(name);
+    expect(await isPrinted(true)).toBe(false);
+  });
 
   it('is printed into a pipe if the cluster has none, or only its policy', async () => {
     expect(await isPrinted(true)).toBe(true);
-    install(leaseWatchAnchorPolicyName, 1);
+    install(anchorName, 1);
     expect(await isPrinted(true)).toBe(true);
   });
 
   it('is printed into a file, whatever the cluster has', async () => {
-    install(leaseWatchAnchorPolicyName);
+    install(anchorName);
     expect(await isPrinted(false)).toBe(true);
   });
 

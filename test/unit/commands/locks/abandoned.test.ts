@@ -2,10 +2,10 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
-import { processIoForReviewCommand } from '../../../../src/commands/cli/review-io.ts';
+import { processReviewIo } from '../../../../src/commands/cli/review-io.ts';
 import { runStatusCommand } from '../../../../src/commands/status/status.ts';
 import { renderLockDetailPage, renderLockListPage } from '../../../../src/commands/ui/page.ts';
-import { LiveUiDataSource } from '../../../../src/commands/ui/live-locks.ts';
+import { LiveLocks } from '../../../../src/commands/ui/live-locks.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
 import { formatRfc3339Seconds } from '../../../../src/text/print/words.ts';
 import { t0, type Written } from '../../inspect/support/leases.ts';
@@ -105,8 +105,8 @@ describe.each([
   it('is no problem on the page', async () => {
     setUp(old, c);
     const options = { ...connection, files: [], sinceMs: 0, cluster: false, previous: false };
-    const live = await LiveUiDataSource.start(options, {
-      ...processIoForReviewCommand(),
+    const live = await LiveLocks.start(options, {
+      ...processReviewIo(),
       clock,
       onCaveat: () => undefined,
     });

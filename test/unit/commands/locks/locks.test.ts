@@ -5,11 +5,11 @@ import { runLocksCommand, type LocksCommandOptions } from '../../../../src/comma
 import { buildCommandTree } from '../../../../src/commands/program.ts';
 import { describeUnreadData } from '../../../../src/inspect/cluster/limits.ts';
 import { readClusterSnapshot } from '../../../../src/inspect/cluster/read-cluster.ts';
-import { unreadDataOfSnapshot } from '../../../../src/inspect/cluster/snapshot.ts';
+import { unreadDataOf } from '../../../../src/inspect/cluster/snapshot.ts';
 import { WatchedCluster } from '../../../../src/inspect/cluster/watched-cluster.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { fencePolicyAndBindings } from '../../../../src/features/fences/objects.ts';
+import { fenceObjects } from '../../../../src/features/fences/objects.ts';
 import { patience } from '../../../support/patience.ts';
 import { lease, orders } from '../../inspect/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
@@ -88,7 +88,7 @@ describe('lockwarden locks', () => {
     const [name, namespace] = ['orders', 'team'];
     const fence = { name, namespace, lock: name, candidates: { serviceAccount: name } };
     const writes = [{ resources: ['pods'], namespaces: ['a'] }, { resources: ['secrets'] }];
-    const bindings = fencePolicyAndBindings({ ...fence, writes }).slice(1);
+    const bindings = fenceObjects({ ...fence, writes }).slice(1);
     cluster.lists.set('/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings', bindings);
     const { text } = await run({ output: 'wide' });
     expect(text).toMatch(/STATE +EVIDENCE +EVERY +CLOCK +CLIENT +IF HOLDER DIES +FENCES +FINDINGS/);
@@ -362,7 +362,7 @@ describe('lockwarden locks --watch', () => {
       wrote: () => undefined,
     });
     nowMs += 10_000;
-    const limits = unreadDataOfSnapshot(await watched.next().finally(() => watched.stop()));
+    const limits = unreadDataOf(await watched.next().finally(() => watched.stop()));
     expect(limits.map(describeUnreadData)).toContainEqual(
       expect.stringMatching(/^whether pods run is not known: /),
     );

@@ -1,9 +1,9 @@
 /** What `locks`, `status` and the page make of the Event that replicas keep for a shared identity. */
 import { expect, it, onTestFinished } from 'vitest';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
-import { processIoForReviewCommand } from '../../../../src/commands/cli/review-io.ts';
+import { processReviewIo } from '../../../../src/commands/cli/review-io.ts';
 import { renderLockDetailPage } from '../../../../src/commands/ui/page.ts';
-import { LiveUiDataSource } from '../../../../src/commands/ui/live-locks.ts';
+import { LiveLocks } from '../../../../src/commands/ui/live-locks.ts';
 import { runStatusCommand } from '../../../../src/commands/status/status.ts';
 import { formatMicroTime } from '../../../../src/core/locks/recorded-time.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
@@ -79,8 +79,8 @@ it('the page shows it with the cure and the policy', async () => {
     cluster: false,
     previous: false,
   };
-  const live = await LiveUiDataSource.start(options, {
-    ...processIoForReviewCommand(),
+  const live = await LiveLocks.start(options, {
+    ...processReviewIo(),
     clock,
     onCaveat: () => undefined,
   });

@@ -8,7 +8,7 @@ import { runPreflightCommand } from '../../../../src/commands/preflight/prefligh
 import { runReleaseCommand } from '../../../../src/commands/release/release.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
 import { messageOf } from '../../../../src/runtime/errors.ts';
-import { suspensionRoleBindingPlace } from '../../../../src/webhook/judge/suspension.ts';
+import { suspensionPlace } from '../../../../src/webhook/judge/suspension.ts';
 import { enforcementLabel } from '../../../../src/policy/built-in.ts';
 import { failure } from '../../kube-client/support/fake-api-server.ts';
 import { t0 } from '../../inspect/support/leases.ts';
@@ -73,8 +73,7 @@ const states: Readonly<Record<string, () => unknown>> = {
       metadata: { ...metadataOf(ownNamespace), labels: { [enforcementLabel]: 'Audit' } },
     }),
   enforcing: () => undefined,
-  suspended: () =>
-    cluster.objects.set(objectPath(suspensionRoleBindingPlace(ownNamespace)), { metadata: {} }),
+  suspended: () => cluster.objects.set(objectPath(suspensionPlace(ownNamespace)), { metadata: {} }),
   down: () => {
     cluster.objects.set(heartbeat, proof(60));
     cluster.lists.set(`/apis/coordination.k8s.io/v1/namespaces/${ownNamespace}/leases`, [proof(60)]);

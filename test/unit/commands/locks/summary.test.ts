@@ -1,8 +1,5 @@
 import { expect, it } from 'vitest';
-import {
-  whyLocksCanBeStolenLines,
-  nextStepAdviceForLocks,
-} from '../../../../src/commands/locks/locks-summary.ts';
+import { theftLines, locksNextStep } from '../../../../src/commands/locks/locks-summary.ts';
 import type { LockRow } from '../../../../src/inspect/cluster/rows/lock-rows.ts';
 import { orders } from '../../inspect/support/leases.ts';
 
@@ -20,8 +17,8 @@ it.each([
     findings: [],
   };
   const rows = [known as LockRow];
-  expect(whyLocksCanBeStolenLines(rows, ({ name }) => name).join()).toContain(`orders can be stolen: ${why}`);
-  expect(
-    nextStepAdviceForLocks({ rows, state: 'Running', cause: null, lockedOut: [], namespace: null }),
-  ).toContain(next);
+  expect(theftLines(rows, ({ name }) => name).join()).toContain(`orders can be stolen: ${why}`);
+  expect(locksNextStep({ rows, state: 'Running', cause: null, lockedOut: [], namespace: null })).toContain(
+    next,
+  );
 });

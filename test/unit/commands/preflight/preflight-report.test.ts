@@ -1,7 +1,7 @@
 /** Preflight reports about the writes of real clients, with and without thefts. */
 import { describe, expect, it } from 'vitest';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import type { PreflightLockReport } from '../../../../src/commands/preflight/lock-report.ts';
+import type { PreflightLock } from '../../../../src/commands/preflight/lock-report.ts';
 import type { PreflightReport } from '../../../../src/commands/preflight/preflight-report.ts';
 import { lint } from '../../../../src/features/lint/lint.ts';
 import { recordings, writesOf, type RecordedWrite } from '../../../support/recordings.ts';
@@ -22,7 +22,7 @@ function bothReports(writes: readonly RecordedWrite[], yaml = ''): [PreflightRep
   return [auditReport(writes.map(eventOf), newHistory(yaml)), watchReport(writes, newHistory(yaml))];
 }
 
-function onlyLock({ locks }: PreflightReport): PreflightLockReport {
+function onlyLock({ locks }: PreflightReport): PreflightLock {
   expect(locks).toHaveLength(1);
   return locks[0]!;
 }

@@ -3,7 +3,7 @@ import { parseAllDocuments } from 'yaml';
 import { runRenderCommand, type RenderCommandOptions } from '../../../../src/commands/render/render.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 import { noOpStandInObjects, standInObjects } from '../../../../src/features/stand-in/policies.ts';
-import { standInScopeFromPolicies } from '../../../../src/features/stand-in/scope-of-policies.ts';
+import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-policies.ts';
 import { folder, policy, put, removeSuiteFiles } from '../test/suites.ts';
 import { testIo, type Output } from '../support/io.ts';
 
@@ -28,7 +28,7 @@ describe('lockwarden render', () => {
     const output = await run(policy('{ tolerance: 5s }'), { namespace: 'own', serviceAccount: 'guard' });
     expect(objectsIn(output)).toEqual(
       standInObjects({
-        scope: standInScopeFromPolicies(store, ownNamespace),
+        scope: standInScopeOf(store, ownNamespace),
         ownNamespace,
         username: 'system:serviceaccount:own:guard',
       }),

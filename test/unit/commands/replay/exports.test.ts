@@ -3,7 +3,7 @@ import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { runPreflightCommand } from '../../../../src/commands/preflight/preflight.ts';
 import { runReplayCommand, type ReplayOptions } from '../../../../src/commands/replay/replay.ts';
-import { lockWriteAndPodDeletionFilter } from '../../../../src/inspect/audit-logs/audit-filters.ts';
+import { lockEventFilter } from '../../../../src/inspect/audit-logs/audit-filters.ts';
 import { readAuditLogs } from '../../../../src/inspect/audit-logs/audit-log.ts';
 import type { ReplayReport } from '../../../../src/commands/replay/replay-report.ts';
 import { jsonValueAt, isObject, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
@@ -188,10 +188,8 @@ describe('the same events', () => {
     const forbidden = { ...first, verb: 'get', level: 'Metadata', responseStatus: { code: '403' } };
     const seen: AuditEvent[] = [];
     const input = linesOf([...events.slice(1).toReversed(), forbidden]);
-    await readAuditLogs(
-      { files: ['-'], stdin: testIo({ input }).stdin },
-      lockWriteAndPodDeletionFilter,
-      (event) => seen.push(event),
+    await readAuditLogs({ files: ['-'], stdin: testIo({ input }).stdin }, lockEventFilter, (event) =>
+      seen.push(event),
     );
     expect(seen.map((event) => event.auditID)).toEqual(events.map((event) => event['auditID']));
     expect(seen[0]).toMatchObject({ verb: 'get', responseStatus: { code: 403 } });

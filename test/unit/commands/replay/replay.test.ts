@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { logLineOrObjectBytesMax } from '../../../../src/text/input/log-pieces.ts';
+import { pieceBytesMax } from '../../../../src/text/input/log-pieces.ts';
 import { runReplayCommand, type ReplayOptions } from '../../../../src/commands/replay/replay.ts';
 import { runReviewCommand } from '../../../../src/commands/review/review.ts';
 import { rejectionRecordSchema } from '../../../../src/webhook/log/record-schema.ts';
@@ -141,7 +141,7 @@ describe('logs', () => {
   });
 
   it('may have garbage, a line that is far too long, and an end that is missing', async () => {
-    const huge = Buffer.concat([Buffer.alloc(logLineOrObjectBytesMax + 1, 'x'), Buffer.from('\n')]);
+    const huge = Buffer.concat([Buffer.alloc(pieceBytesMax + 1, 'x'), Buffer.from('\n')]);
     const cut = honest.slice(0, 300);
     const content = Buffer.concat([Buffer.from('# a comment\n\n'), huge, Buffer.from(stolen + cut)]);
     const { text } = await run({ files: [fileOf(content)], output: 'json' });

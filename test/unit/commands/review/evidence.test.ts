@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { runReviewCommand, type ReviewCommandOptions } from '../../../../src/commands/review/review.ts';
 import { findRejectionByUid } from '../../../../src/commands/review/find-rejection.ts';
-import type { reportTimeCoverageAsJson } from '../../../../src/features/summary/coverage.ts';
+import type { coverageAsJson } from '../../../../src/features/summary/coverage.ts';
 import type { RejectionRecord } from '../../../../src/webhook/log/record-schema.ts';
 import { fakeIo, sources, tempFile } from './support/commands.ts';
 import {
@@ -23,7 +23,7 @@ import { bypassLine, changeLine } from '../../inspect/support/log-lines.ts';
 
 interface Report {
   readonly rejections: readonly RejectionRecord[];
-  readonly coverage: ReturnType<typeof reportTimeCoverageAsJson>;
+  readonly coverage: ReturnType<typeof coverageAsJson>;
   readonly answer: string;
   readonly policies: string;
 }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ruleSpecificationTextsById } from '../../../../src/commands/review/clauses.ts';
+import { clauseTexts } from '../../../../src/commands/review/clauses.ts';
 import type { RejectionExplanation } from '../../../../src/commands/review/story.ts';
 import { runReviewShowCommand, type ReviewShowOptions } from '../../../../src/commands/review/show.ts';
 import { read } from '../../../project/style/tree.ts';
@@ -109,13 +109,10 @@ describe('lockwarden review show', () => {
     [{ namespace: 'other' }, 'the logs have no rejection'],
   ])('fails with %o', (options, message) => expect(show(night, options)).rejects.toThrow(message));
 
-  it.each(Object.entries(ruleSpecificationTextsById))(
-    'quotes %s as docs/semantics.md words it',
-    (clause, text) => {
-      const page = read('docs/semantics.md').replaceAll(/\s+/g, ' ');
-      const tableRow = `**${clause}** | ${text.replace(': ', ' | ')}`;
-      expect(text.length).toBeGreaterThan(10);
-      expect(page.includes(text) || page.includes(tableRow), text).toBe(true);
-    },
-  );
+  it.each(Object.entries(clauseTexts))('quotes %s as docs/semantics.md words it', (clause, text) => {
+    const page = read('docs/semantics.md').replaceAll(/\s+/g, ' ');
+    const tableRow = `**${clause}** | ${text.replace(': ', ' | ')}`;
+    expect(text.length).toBeGreaterThan(10);
+    expect(page.includes(text) || page.includes(tableRow), text).toBe(true);
+  });
 });

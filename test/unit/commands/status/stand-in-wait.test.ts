@@ -1,13 +1,10 @@
 import { expect, it } from 'vitest';
+import { standInWaitOf, isStandInUnverified } from '../../../../src/commands/status/stand-in-wait.ts';
+import { toObjectRead } from '../../../../src/inspect/cluster/installation.ts';
 import {
-  reasonToWaitForStandIn,
-  isStandInUnverified,
-} from '../../../../src/commands/status/stand-in-wait.ts';
-import { toObjectReadResult } from '../../../../src/inspect/cluster/installation.ts';
-import {
-  cachedHeartbeatQueryValidation,
-  unlessLeaseViewFrozenCel,
-  withFrozenLeaseViewsAnnotation,
+  heartbeatAnswerCel,
+  unlessFrozenCel,
+  withFrozenViews,
 } from '../../../../src/webhook/heartbeat/frozen-view.ts';
 
 const nowMs = Date.parse('2026-01-01T12:00:00Z');
@@ -23,19 +20,13 @@ function installation({
   noted = [] as (string | null)[],
   ignored = [] as string[],
 }) {
-  const matchConditions = unlessLeaseViewFrozenCel(ignored).map((expression) => ({ expression }));
-  const spec = isInert
-    ? {}
-    : { matchConditions, validations: [cachedHeartbeatQueryValidation('own').validation] };
+  const matchConditions = unlessFrozenCel(ignored).map((expression) => ({ expression }));
+  const spec = isInert ? {} : { matchConditions, validations: [heartbeatAnswerCel('own').validation] };
   return {
     nowMs,
-    configuration: toObjectReadResult({ metadata: written(agoS) }),
-    standIn: [
-      toObjectReadResult({ kind: 'ValidatingAdmissionPolicy' as const, metadata: written(agoS), spec }),
-    ],
-    heartbeat: toObjectReadResult(
-      withFrozenLeaseViewsAnnotation({ spec: { holderIdentity, renewTime: fresh } }, noted),
-    ),
+    configuration: toObjectRead({ metadata: written(agoS) }),
+    standIn: [toObjectRead({ kind: 'ValidatingAdmissionPolicy' as const, metadata: written(agoS), spec })],
+    heartbeat: toObjectRead(withFrozenViews({ spec: { holderIdentity, renewTime: fresh } }, noted)),
   };
 }
 
@@ -55,9 +46,7 @@ it.each([
   ['no answer about a new stand-in', undefined, { agoS: 0 }, 'proof that'],
   ['no answer after the leader has had its time', undefined, { agoS: 30 }, null],
 ])('status --wait with %s', (_, seen, state, awaited) => {
-  expect(reasonToWaitForStandIn(seen, installation(state))).toEqual(
-    awaited && expect.stringContaining(awaited),
-  );
+  expect(standInWaitOf(seen, installation(state))).toEqual(awaited && expect.stringContaining(awaited));
 });
 
 it.each([

@@ -3,23 +3,17 @@ import { describe, expect, it } from 'vitest';
 import { objectPath } from '../../../../src/kube-client/paths.ts';
 import { textAt } from '../../../../src/core/locks/json.ts';
 import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
-import { clusterRoleBindingApiLocation } from '../../../../src/inspect/cluster/own-namespace.ts';
-import { suspensionRoleBindingPlace } from '../../../../src/webhook/judge/suspension.ts';
+import { ownBindingLocation } from '../../../../src/inspect/cluster/own-namespace.ts';
+import { suspensionPlace } from '../../../../src/webhook/judge/suspension.ts';
 import { webhooksForPolicies } from '../../../../src/inspect/admission/webhooks.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
-import {
-  withFrozenLeaseViewsAnnotation,
-  type CachedHeartbeatRenewTime,
-} from '../../../../src/webhook/heartbeat/frozen-view.ts';
+import { withFrozenViews, type SeenHeartbeat } from '../../../../src/webhook/heartbeat/frozen-view.ts';
 import { standInObjects } from '../../../../src/features/stand-in/policies.ts';
-import { standInScopeFromPolicies } from '../../../../src/features/stand-in/scope-of-policies.ts';
+import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-policies.ts';
 import { runStatusCommand, type StatusOptions } from '../../../../src/commands/status/status.ts';
 import type { ClusterStatus } from '../../../../src/commands/status/report.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
-import {
-  withApiServerReport,
-  type ApiServerHealthReport,
-} from '../../../../src/webhook/heartbeat/server-report.ts';
+import { withServerReport, type ApiServerReport } from '../../../../src/webhook/heartbeat/server-report.ts';
 import { ManualTime } from '../../kube-client/support/manual-time.ts';
 import { t0 } from '../../inspect/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
@@ -54,11 +48,11 @@ function proof(agoSeconds: number, holderIdentity = 'replica-a'): JsonObject {
 }
 
 function installStandIn(
-  frozenViews: readonly CachedHeartbeatRenewTime[] = [],
+  frozenViews: readonly SeenHeartbeat[] = [],
   managedFields: readonly JsonObject[] = [],
 ): void {
   const ownNamespace = 'lockwarden-system';
-  const scope = standInScopeFromPolicies(new PolicyStore(ownNamespace), ownNamespace);
+  const scope = standInScopeOf(new PolicyStore(ownNamespace), ownNamespace);
   for (const object of standInObjects({ scope, ownNamespace, username: 'lockwarden', frozenViews }))
     objects.set(admissionObjectPathOf(object), {
       ...object,
@@ -188,7 +182,7 @@ describe('a task that fails at a replica', () => {
       objects.set(configuration, {
         webhooks: [{ name: 'leases', clientConfig, rules: [{ resources: ['leases'] }] }],
       });
-      objects.set(objectPath(clusterRoleBindingApiLocation), {
+      objects.set(objectPath(ownBindingLocation), {
         subjects: [{ kind: 'ServiceAccount', name: 'lockwarden', namespace: 'second' }],
       });
       cluster.onWrite = (asked) => asked.reply(201, { status: { allowed } });
@@ -251,7 +245,7 @@ describe('a second installation', () => {
     objects.set(configuration, {
       webhooks: webhooksForPolicies(new PolicyStore('lockwarden-system'), 'lockwarden-system'),
     });
-    objects.set(objectPath(clusterRoleBindingApiLocation), {
+    objects.set(objectPath(ownBindingLocation), {
       subjects: namespaces.map((namespace) => ({ kind: 'ServiceAccount', namespace })),
     });
     cluster.onWrite = (asked) => asked.reply(201, { status: { allowed: false } });
@@ -371,7 +365,7 @@ describe('lockwarden status', () => {
   });
 
   it('counts no states for somebody who may not read the suspension', async () => {
-    cluster.forbidden.add(objectPath(suspensionRoleBindingPlace('lockwarden-system')));
+    cluster.forbidden.add(objectPath(suspensionPlace('lockwarden-system')));
     cluster.leases('team', { orders: {} });
     expect((await run()).text).toMatch(
       /^Protection is not known: .*^Locks +\d+, whose protection is not known$/ms,
@@ -430,21 +424,21 @@ describe('lockwarden status', () => {
 });
 
 describe('lockwarden status with several API servers', () => {
-  const well: ApiServerHealthReport = {
+  const well: ApiServerReport = {
     count: 3,
     proven: 3,
     uncalled: [],
     clockSkewMs: null,
     isViewStale: false,
   };
-  const note = (report: Partial<ApiServerHealthReport>, ageMs = 0, lease = proof(2)): unknown =>
+  const note = (report: Partial<ApiServerReport>, ageMs = 0, lease = proof(2)): unknown =>
     objects.set(
       heartbeat,
-      withApiServerReport(lease, { ...well, ...report, by: 'replica-a', atMs: t0 - ageMs }),
+      withServerReport(lease, { ...well, ...report, by: 'replica-a', atMs: t0 - ageMs }),
     );
   const cut = { proven: 2, uncalled: [{ name: '10.0.0.2:6443', cause: 'timeout' as const }] };
 
-  it.each<[Partial<ApiServerHealthReport>, RegExp, number, number]>([
+  it.each<[Partial<ApiServerReport>, RegExp, number, number]>([
     [{}, /^Protected: .*^API servers +3 of 3 proven/ms, 0, 0],
     [{ proven: 2 }, /^Protection is not known: only 2 of 3 API servers are proven/, 0, 1],
     [{ isViewStale: true }, /^Protection is not known: a replica’s view is stale/, 0, 1],
@@ -498,7 +492,7 @@ describe('under a frozen view of Leases', () => {
     ['an old heartbeat that a rendered or earlier stand-in goes by', [old], [], 'Stuck'],
   ])('with %s, it says what is lost, and exits with 0', async (_, noted, ignored, state) => {
     installStandIn(ignored);
-    objects.set(heartbeat, withFrozenLeaseViewsAnnotation(proof(2), noted));
+    objects.set(heartbeat, withFrozenViews(proof(2), noted));
     const { text, exitCode } = await run();
     expect(exitCode).toBe(0);
     expect(text).toMatch(/frozen view[^]*fences/);

@@ -1,7 +1,7 @@
 /** The text of the commands about an installation, in each of its states. Read every change of a file in `texts/` as an operator would. */
 import { describe, expect, it } from 'vitest';
 import { collectionPath, objectPath } from '../../../../src/kube-client/paths.ts';
-import { caBundleOfSecretState, encodeCaSecretData } from '../../../../src/certificates/authority-state.ts';
+import { caBundleOfState, encodeCaSecretData } from '../../../../src/certificates/authority-state.ts';
 import { caSecretName } from '../../../../src/certificates/secret-store.ts';
 import { runCertsStatusCommand } from '../../../../src/commands/certs/status.ts';
 import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
@@ -16,14 +16,11 @@ import { objectAt } from '../../../../src/core/locks/json.ts';
 import { formatMicroTime } from '../../../../src/core/locks/recorded-time.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
 import { desiredWebhookConfiguration } from '../../../../src/webhook/registration/webhook-configuration.ts';
-import {
-  suspensionRoleBinding,
-  suspensionRoleBindingPlace,
-} from '../../../../src/webhook/judge/suspension.ts';
+import { suspensionRoleBinding, suspensionPlace } from '../../../../src/webhook/judge/suspension.ts';
 import { heartbeatLeaseName } from '../../../../src/webhook/heartbeat/heartbeat-record.ts';
 import { noOpStandInObjects, standInObjects } from '../../../../src/features/stand-in/policies.ts';
-import { withApiServerReport } from '../../../../src/webhook/heartbeat/server-report.ts';
-import { standInScopeFromPolicies } from '../../../../src/features/stand-in/scope-of-policies.ts';
+import { withServerReport } from '../../../../src/webhook/heartbeat/server-report.ts';
+import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-policies.ts';
 import { enforcementLabel } from '../../../../src/policy/built-in.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 import { messageOf } from '../../../../src/runtime/errors.ts';
@@ -42,7 +39,7 @@ import { ownWebhookConfigurationApiPath, admissionObjectPathOf } from '../../../
 const namespace = 'lockwarden-system';
 const own = `/api/v1/namespaces/${namespace}`;
 const leases = `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`;
-const suspension = suspensionRoleBindingPlace(namespace);
+const suspension = suspensionPlace(namespace);
 const secret = `${own}/secrets/${caSecretName}`;
 const authority = await stable(t0 - day);
 
@@ -109,9 +106,9 @@ function run(agoMs = 2_000): void {
   const address = { kind: 'service', namespace, name: 'lockwarden', port: 443, path: '/' } as const;
   const options = { address, leases: classes, records: classes, ownNamespace: namespace, notLocks: [] };
   objects.set(ownWebhookConfigurationApiPath, {
-    ...desiredWebhookConfiguration({ ...options, caBundle: caBundleOfSecretState(authority, t0) }),
+    ...desiredWebhookConfiguration({ ...options, caBundle: caBundleOfState(authority, t0) }),
   });
-  const scope = standInScopeFromPolicies(new PolicyStore(namespace), namespace);
+  const scope = standInScopeOf(new PolicyStore(namespace), namespace);
   for (const object of standInObjects({ scope, ownNamespace: namespace, username: 'lockwarden' }))
     objects.set(admissionObjectPathOf(object), object);
   const spec = {
@@ -120,7 +117,7 @@ function run(agoMs = 2_000): void {
     renewTime: formatMicroTime(t0 - agoMs),
   };
   const servers = { count: 1, proven: 1, uncalled: [], clockSkewMs: null, isViewStale: false };
-  const heartbeat = withApiServerReport({ spec }, { ...servers, by: 'lockwarden-0', atMs: t0 - agoMs });
+  const heartbeat = withServerReport({ spec }, { ...servers, by: 'lockwarden-0', atMs: t0 - agoMs });
   objects
     .set(`${leases}/${heartbeatLeaseName}`, heartbeat)
     .set(`${leases}/${ownElectionLeaseName}`, { spec });

@@ -4,9 +4,9 @@ import { textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import type { SuiteResult } from '../../../../src/commands/test/result.ts';
 import { KubeError } from '../../../../src/kube-client/errors.ts';
 import { LiveActors } from '../../../../src/commands/test/live/actors.ts';
-import { CreatedObjectTracker } from '../../../../src/commands/test/live/created.ts';
+import { CreatedObjects } from '../../../../src/commands/test/live/created.ts';
 import { LiveSuiteRunner } from '../../../../src/commands/test/live/run.ts';
-import { TestClusterConnection } from '../../../../src/commands/test/live/session.ts';
+import { TestSession } from '../../../../src/commands/test/live/session.ts';
 import {
   configFor,
   failure,
@@ -47,7 +47,7 @@ async function answer(...statuses: readonly number[]): Promise<readonly unknown[
 }
 
 function run(...texts: readonly string[]): Promise<readonly SuiteResult[]> {
-  const session = new TestClusterConnection(configFor(server.url), clock, new AbortController().signal);
+  const session = new TestSession(configFor(server.url), clock, new AbortController().signal);
   vi.spyOn(session, 'measureTime').mockResolvedValue();
   vi.spyOn(session, 'sleep').mockResolvedValue();
   vi.spyOn(session, 'nowMs').mockReturnValue(Date.parse(now));
@@ -171,7 +171,7 @@ tests: [{ name: t, steps: [{ actor: frozen, action: freeze }, { actor: leader, a
 });
 
 it('deletes only what it may have created, the newest first, and reports leftovers', async () => {
-  const created = new CreatedObjectTracker(server.client);
+  const created = new CreatedObjects(server.client);
   const taken = new KubeError('already-exists', 'it exists', { status: 409 });
   const rejected = new KubeError('forbidden', 'no', { status: 403 });
   const lost = new KubeError('unreachable', 'the connection was reset');

@@ -3,7 +3,7 @@ import {
   allowedVerdict,
   describeVerdict,
   meetsExpectation,
-  stepOutcomeOfResponse,
+  stepOutcomeOf,
   type StepVerdict,
 } from '../../../../src/commands/test/outcome.ts';
 
@@ -24,12 +24,12 @@ it.each([
   ],
   ['a conflict', { status: 409, message: ours }, 'failed'],
 ])('classifies %s', (_, answer, verdict) => {
-  expect(describeVerdict(stepOutcomeOfResponse({ status: 200, ...answer }))).toBe(verdict);
+  expect(describeVerdict(stepOutcomeOf({ status: 200, ...answer }))).toBe(verdict);
 });
 
 it('removes the prefixes that client and API server add to a rejection', () => {
   const message = `rejected: admission webhook "leases.lockwarden.dev" denied the request: ${ours}`;
-  expect(stepOutcomeOfResponse({ status: 403, message })).toMatchObject({ kind: 'deny', message: ours });
+  expect(stepOutcomeOf({ status: 403, message })).toMatchObject({ kind: 'deny', message: ours });
 });
 
 it.each<StepVerdict>([
@@ -46,7 +46,7 @@ it('looks for the expected text in the warning of the expected reason', () => {
   const warnings = [ours, 'lease/locktest/x: it is odd [lockwarden W1 RenewTimeSkewed]'];
   const has = (says: string): boolean =>
     meetsExpectation(
-      stepOutcomeOfResponse({ status: 200, warnings }),
+      stepOutcomeOf({ status: 200, warnings }),
       { kind: 'warn', reasons: ['RenewTimeSkewed'], says },
       false,
     );

@@ -1,6 +1,6 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { OfflineCluster } from '../../../../src/commands/test/offline/cluster.ts';
-import { smallestPassingTimeScale } from '../../../../src/commands/test/offline/run.ts';
+import { smallestScaleOf } from '../../../../src/commands/test/offline/run.ts';
 import { TestStepRunner } from '../../../../src/commands/test/play.ts';
 import { premature, suiteOf, timeline, removeSuiteFiles } from './suites.ts';
 
@@ -37,7 +37,7 @@ it.each([
   ['is 1 if the policy’s own durations matter', [late], '{ leaseDuration: { min: 15s } }', 0.2, [1, 1]],
 ])('the fitting scale %s', async (_, steps, spec, requested, [min, max]) => {
   const suite = suiteOf(timeline(steps, { spec }));
-  const scale = await smallestPassingTimeScale(suite.tests[0]!, suite, requested);
+  const scale = await smallestScaleOf(suite.tests[0]!, suite, requested);
   expect(scale).toBeGreaterThanOrEqual(min!);
   expect(scale).toBeLessThanOrEqual(max!);
 });

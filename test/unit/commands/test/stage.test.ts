@@ -6,7 +6,7 @@ import { stageOf, type Stage } from '../../../../src/commands/test/live/stage.ts
 import { runSuiteOffline } from '../../../../src/commands/test/offline/run.ts';
 import { offlineOwnNamespace, readSuite, type Suite } from '../../../../src/commands/test/suite.ts';
 import type { Test } from '../../../../src/commands/test/test-case.ts';
-import { standInScopeFromPolicies } from '../../../../src/features/stand-in/scope-of-policies.ts';
+import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-policies.ts';
 import type { PolicyStore } from '../../../../src/policy/store.ts';
 import { files, read, root } from '../../../project/style/tree.ts';
 import { clock, policy, removeSuiteFiles, suiteOf, timeline } from './suites.ts';
@@ -107,10 +107,10 @@ describe('in a cluster with a policy of its own', () => {
 
   it('a test of kube-system does not take the stand-in from real namespaces', () => {
     const { store, lock } = cluster('kube-system', { match: { namespaces: ['other'] } });
-    standInScopeFromPolicies(store, offlineOwnNamespace);
+    standInScopeOf(store, offlineOwnNamespace);
     store.putNamespace(lock.namespace, { ...store.labelsOf(lock.namespace), changed: 'yes' });
     store.putNamespace('shop', {});
-    const { unguarded } = standInScopeFromPolicies(store, offlineOwnNamespace);
+    const { unguarded } = standInScopeOf(store, offlineOwnNamespace);
     expect([unguarded.includes(lock.namespace), unguarded.includes('shop')]).toEqual([true, false]);
   });
 });

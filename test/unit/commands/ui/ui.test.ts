@@ -7,16 +7,16 @@ import { setTimeout } from 'node:timers/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { processIoForReviewCommand } from '../../../../src/commands/cli/review-io.ts';
+import { processReviewIo } from '../../../../src/commands/cli/review-io.ts';
 import { renderLockDetailPage, renderLockListPage } from '../../../../src/commands/ui/page.ts';
-import { describeWatch, periodToDraw, lockTimelineForPeriod } from '../../../../src/commands/ui/period.ts';
+import { describeWatch, periodToDraw, timelineToDraw } from '../../../../src/commands/ui/period.ts';
 import { serveUi, type RunningUiServer } from '../../../../src/commands/ui/server.ts';
 import { kubeconfigText } from '../../kube-client/support/fake-api-server.ts';
 import { lease, t0 } from '../../inspect/support/leases.ts';
 import { fakeIo } from '../review/support/commands.ts';
 import { changeLine, rejectionLine } from '../../inspect/support/log-lines.ts';
 import { Cluster } from '../../inspect/support/cluster.ts';
-import { violationLogMessageByEnforcement } from '../../../../src/webhook/log/record.ts';
+import { violationLogMessages } from '../../../../src/webhook/log/record.ts';
 import { patience } from '../../../support/patience.ts';
 
 const leases = '/apis/coordination.k8s.io/v1/leases';
@@ -52,7 +52,7 @@ beforeAll(async () => {
       ...rejection,
       time: minutesAgo(19),
       reviewUid: 'review-3',
-      msg: violationLogMessageByEnforcement.Audit,
+      msg: violationLogMessages.Audit,
     }),
   ];
   await writeFile(join(folder, 'log'), `${log.join('\n')}\n`);
@@ -67,7 +67,7 @@ afterAll(async () => {
   await rm(folder, { recursive: true });
 });
 
-function serve(files = [join(folder, 'log')], io = processIoForReviewCommand()): Promise<RunningUiServer> {
+function serve(files = [join(folder, 'log')], io = processReviewIo()): Promise<RunningUiServer> {
   const options = { kubeconfig: join(folder, 'kubeconfig'), lockwardenNamespace: 'lockwarden-system' };
   return serveUi({ ...options, files, port: '0' }, io);
 }
@@ -162,7 +162,7 @@ describe('lockwarden ui', () => {
     const lock = { lockKind: 'Lease', namespace: 'team', name: 'old', row: null, entries: [], now };
     const watched = [{ fromMs: t0 - 100_000, toMs: t0 - 40_000 }];
     const content = { nowMs: t0, seen: [], watched };
-    const { spans } = lockTimelineForPeriod(lock, periodToDraw([lock], '1h', content), content);
+    const { spans } = timelineToDraw(lock, periodToDraw([lock], '1h', content), content);
     expect(spans).toMatchObject([{ holder: 'a-0', ...watched[0] }, { kind: 'unknown' }]);
     const fitted = periodToDraw([lock], 'auto', content);
     expect(fitted.toMs - fitted.fromMs).toBe(120_000);
@@ -205,7 +205,7 @@ describe('lockwarden ui', () => {
     const content = { nowMs: t0, seen: [{ fromMs: 0, toMs: Infinity }] };
     const fitted = periodToDraw([lock], 'auto', content);
     expect(fitted.toMs - fitted.fromMs).toBe(150_000);
-    const { fromMs, spans } = lockTimelineForPeriod(lock, periodToDraw([lock], '1h', content), content);
+    const { fromMs, spans } = timelineToDraw(lock, periodToDraw([lock], '1h', content), content);
     expect(t0 - fromMs).toBeGreaterThan(3_590_000);
     expect(spans).toMatchObject([{ holder: 'a-0', fromMs: createdMs }]);
   });

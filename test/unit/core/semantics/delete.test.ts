@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../../src/core/decide.ts';
 import type { KnownHolderPods } from '../../../../src/core/facts.ts';
-import { compatibleEnforcementProfile } from '../../../../src/core/reasons.ts';
+import { compatibleProfile } from '../../../../src/core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../../../src/core/settings.ts';
 import { judge } from '../../../support/decisions.ts';
 import {
@@ -80,7 +80,7 @@ describe('D2: cleanup by the control plane', () => {
   it('D2: no policy field can reject it', () => {
     const never = { name: 'never', message: 'nothing is allowed', holds: () => false };
     const failing = { ...never, holds: () => null };
-    const everyRule = Object.keys(compatibleEnforcementProfile).map((reason) => [reason, 'Deny'] as const);
+    const everyRule = Object.keys(compatibleProfile).map((reason) => [reason, 'Deny'] as const);
     const strictest: Settings = {
       policy: 'strictest',
       toleranceMs: 0,

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../../src/core/decide.ts';
-import { expiryOf, serverTimeBoundsOfWrite } from '../../../../src/core/expiry.ts';
+import { expiryOf, writeTimeOf } from '../../../../src/core/expiry.ts';
 import type { DecisionFacts } from '../../../../src/core/facts.ts';
 import type { LockState } from '../../../../src/core/lock.ts';
-import { compatibleEnforcementProfile, strictEnforcementProfile } from '../../../../src/core/reasons.ts';
+import { compatibleProfile, strictProfile } from '../../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { serverMs } from '../../../../src/core/time.ts';
 import { clausesOf } from '../../../support/decisions.ts';
@@ -24,7 +24,7 @@ import {
 
 const tolerance = 1000;
 const now = (ms: number) => ({ min: t0 + ms, max: t0 + ms });
-const stampedNow = (ms: number) => serverTimeBoundsOfWrite(serverMs(t0 + ms), null);
+const stampedNow = (ms: number) => writeTimeOf(serverMs(t0 + ms), null);
 
 describe('E1: an observed age is checked exactly', () => {
   const verdict = (ageMs: number) => expiryOf(untracked, observedFor(ageMs), null, tolerance).verdict;
@@ -127,28 +127,28 @@ describe('E3: the record alone proves nothing', () =>
 
 describe('E4: the API server’s time of a write', () => {
   it('E4: is the second of its stamp', () =>
-    expect(serverTimeBoundsOfWrite(serverMs(t0), null)).toEqual({ min: t0, max: t0 + 1000 }));
+    expect(writeTimeOf(serverMs(t0), null)).toEqual({ min: t0, max: t0 + 1000 }));
 
   it('E4: is narrowed by the replica’s estimate', () =>
-    expect(serverTimeBoundsOfWrite(serverMs(t0), { min: t0 + 200, max: t0 + 300 })).toEqual({
+    expect(writeTimeOf(serverMs(t0), { min: t0 + 200, max: t0 + 300 })).toEqual({
       min: t0,
       max: t0 + 300,
     }));
 
   it('E4: is widened if the two disagree', () => {
-    expect(serverTimeBoundsOfWrite(serverMs(t0), { min: t0 + 5000, max: t0 + 5100 })).toEqual({
+    expect(writeTimeOf(serverMs(t0), { min: t0 + 5000, max: t0 + 5100 })).toEqual({
       min: t0,
       max: t0 + 5100,
     });
-    expect(serverTimeBoundsOfWrite(serverMs(t0), { min: t0 - 5000, max: t0 - 4900 })).toEqual({
+    expect(writeTimeOf(serverMs(t0), { min: t0 - 5000, max: t0 - 4900 })).toEqual({
       min: t0 - 5000,
       max: t0 + 1000,
     });
   });
 
   it('E4: is the estimate if the write has no stamp, and null without either', () => {
-    expect(serverTimeBoundsOfWrite(null, { min: 1, max: 2 })).toEqual({ min: 1, max: 2 });
-    expect(serverTimeBoundsOfWrite(null, null)).toBeNull();
+    expect(writeTimeOf(null, { min: 1, max: 2 })).toEqual({ min: 1, max: 2 });
+    expect(writeTimeOf(null, null)).toBeNull();
   });
 });
 
@@ -266,7 +266,7 @@ describe('S: a stale renew time', () => {
 
   it('S1: a lock is restored from a backup of three days ago, with a warning, whatever the profile', () => {
     const backup = create(stored(record({ holder: 'a', renewed: t0 - 3 * 86_400_000 }), t0, 'restorer'));
-    for (const enforcement of [compatibleEnforcementProfile, strictEnforcementProfile]) {
+    for (const enforcement of [compatibleProfile, strictProfile]) {
       const decision = decide(backup, facts(), { ...builtInDefaults, enforcement });
       expect(clausesOf(decision)).toEqual(['S1 Warn', 'W1 Warn']);
     }

@@ -7,8 +7,8 @@ import {
   type CompiledPolicyCondition,
   type Settings,
 } from '../../../../src/core/settings.ts';
-import { strictEnforcementProfile } from '../../../../src/core/reasons.ts';
-import type { LockWriteForCel } from '../../../../src/core/view.ts';
+import { strictProfile } from '../../../../src/core/reasons.ts';
+import type { CelWrite } from '../../../../src/core/view.ts';
 import { reasonsOf } from '../../../support/decisions.ts';
 import {
   at,
@@ -54,7 +54,7 @@ function judged(write: LockWrite, under: Settings, known: DecisionFacts = expire
   return reasonsOf(decide(write, known, under));
 }
 
-function condition(holds: (view: LockWriteForCel) => boolean | null): CompiledPolicyCondition {
+function condition(holds: (view: CelWrite) => boolean | null): CompiledPolicyCondition {
   return { name: 'lockpolicy/team/p: test', message: 'that must be so', holds };
 }
 
@@ -184,7 +184,7 @@ describe('P4: conditions', () => {
   });
 
   it('P4: a condition’s input contains no nulls', () => {
-    let seen: LockWriteForCel | null = null;
+    let seen: CelWrite | null = null;
     const capture = condition((view) => {
       seen = view;
       return true;
@@ -217,7 +217,7 @@ describe('P4: conditions', () => {
 
 describe('the profile Strict', () =>
   it('rejects what client-go never writes, and nothing that it writes', () => {
-    const strictly = settings({ enforcement: strictEnforcementProfile });
+    const strictly = settings({ enforcement: strictProfile });
     expect(judged(taken({ transitions: 0 }), strictly)).toEqual(['W3 TransitionsOdd Deny']);
     expect(judged(taken(), strictly)).toEqual([]);
     expect(judged(renewal, strictly, live)).toEqual([]);

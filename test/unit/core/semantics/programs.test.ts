@@ -1,14 +1,10 @@
 /** The clauses for programs that use Leases in their own way. test/unit/core/thefts/allowances.test.ts tries to abuse them. */
 import { describe, expect, it } from 'vitest';
-import { canaryLeasePolicySettings } from '../../../../src/core/canary.ts';
-import {
-  decide,
-  holderProcessLookupFor,
-  processLookupForEarlyTakeover,
-} from '../../../../src/core/decide.ts';
+import { canarySettings } from '../../../../src/core/canary.ts';
+import { decide, processLookupFor, takeoverLookupFor } from '../../../../src/core/decide.ts';
 import type { KnownHolderPods, DecisionFacts } from '../../../../src/core/facts.ts';
 import type { LockKind, LockState, LockWrite, Requester } from '../../../../src/core/lock.ts';
-import { compatibleEnforcementProfile, strictEnforcementProfile } from '../../../../src/core/reasons.ts';
+import { compatibleProfile, strictProfile } from '../../../../src/core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../../../src/core/settings.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
 import { LockMemories } from '../../../../src/webhook/judge/lock-memories.ts';
@@ -78,15 +74,12 @@ describe('U20: a pod that keeps the lock for others', () => {
   );
 
   it('U20: is rejected as in U15 if a policy denies handing on, and on the canary', () => {
-    for (const settings of [
-      enforcing({ ...compatibleEnforcementProfile, HandedOn: 'Deny' }),
-      canaryLeasePolicySettings,
-    ])
+    for (const settings of [enforcing({ ...compatibleProfile, HandedOn: 'Deny' }), canarySettings])
       expect(clausesOf(decide(handOn('one', 'two'), storedBy('keeper-0'), settings))).toEqual(['U15 Deny']);
   });
 
   it('U20: is checked no more strictly than any early takeover', () => {
-    const settings = enforcing({ ...compatibleEnforcementProfile, PrematureTakeover: 'Audit' });
+    const settings = enforcing({ ...compatibleProfile, PrematureTakeover: 'Audit' });
     expect(clausesOf(decide(handOn('one', 'two'), storedBy('keeper-0'), settings))).toEqual(['U20 Audit']);
   });
 });
@@ -107,21 +100,15 @@ describe('U21: a holder whose process has ended', () => {
 
   it('U21: the end of one pod says nothing about a name that pods share', () => {
     expect(clausesOf(judge(takeFrom('storage-plugin'), ended))).toEqual(['U15 Deny']);
-    expect(
-      processLookupForEarlyTakeover(takeFrom('storage-plugin'), storedBy('a'), builtInDefaults),
-    ).toBeNull();
+    expect(takeoverLookupFor(takeFrom('storage-plugin'), storedBy('a'), builtInDefaults)).toBeNull();
   });
 
   it('U21: Strict rejects it, without a lookup', () => {
-    expect(reasonsOf(decide(takeFrom('a'), ended, enforcing(strictEnforcementProfile)))).toEqual([
+    expect(reasonsOf(decide(takeFrom('a'), ended, enforcing(strictProfile)))).toEqual([
       'U15 PrematureTakeover Deny',
     ]);
-    expect(
-      processLookupForEarlyTakeover(takeFrom('a'), storedBy('a'), enforcing(strictEnforcementProfile)),
-    ).toBeNull();
-    expect(processLookupForEarlyTakeover(takeFrom('a'), storedBy('a'), builtInDefaults)?.pod).toEqual(
-      ref('a'),
-    );
+    expect(takeoverLookupFor(takeFrom('a'), storedBy('a'), enforcing(strictProfile))).toBeNull();
+    expect(takeoverLookupFor(takeFrom('a'), storedBy('a'), builtInDefaults)?.pod).toEqual(ref('a'));
   });
 });
 
@@ -170,9 +157,9 @@ describe('U11: names inside identities', () => {
 it('U11: a label that somebody sets after the pod has gone does not pass for a renewal by another pod', () => {
   const held = stored(record({ holder: uuid }), t0);
   const labelled = withEntries(held, [...held.stamps.entries, entry('kubectl', t0 + 2000)]);
-  expect(holderProcessLookupFor(ref('a'), held)?.mayBeCarriedOn).toBe(true);
-  expect(holderProcessLookupFor(ref('a'), labelled)?.mayBeCarriedOn).toBeUndefined();
-  expect(holderProcessLookupFor(ref('a'), heldByA)?.mayBeCarriedOn).toBeUndefined();
+  expect(processLookupFor(ref('a'), held)?.mayBeCarriedOn).toBe(true);
+  expect(processLookupFor(ref('a'), labelled)?.mayBeCarriedOn).toBeUndefined();
+  expect(processLookupFor(ref('a'), heldByA)?.mayBeCarriedOn).toBeUndefined();
 });
 
 describe('Longhorn', () => {

@@ -5,7 +5,7 @@ import type { KnownHolderPods } from '../../../../src/core/facts.ts';
 import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../../../src/core/lock-memory.ts';
 import type { LockState, Requester } from '../../../../src/core/lock.ts';
 import { holderProcessStateOf, type PodProcessStatus } from '../../../../src/core/process.ts';
-import { decisionFactsFromLockMemory } from '../../../../src/core/recall.ts';
+import { recallFacts } from '../../../../src/core/recall.ts';
 import { builtInDefaults, type Settings } from '../../../../src/core/settings.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
 import { suspendedSettings } from '../../../../src/webhook/judge/suspension.ts';
@@ -39,10 +39,7 @@ class Lock {
     this.#settings = settings;
     this.#state = { ...stored(record(this.#fields), t0), version: 1 };
     const write = create(this.#state, first);
-    this.#store(
-      decide(write, decisionFactsFromLockMemory(this.#memory, write, monotonicMs(0), at(t0), null), settings),
-      0,
-    );
+    this.#store(decide(write, recallFacts(this.#memory, write, monotonicMs(0), at(t0), null), settings), 0);
   }
 
   get assertions(): number {
@@ -59,7 +56,7 @@ class Lock {
     const fields = { ...this.#fields, renewed: t0 + ms, ...changes };
     const after = { ...stored(record(fields), t0 + ms, 'client', this.#state), version: ms };
     const write = update(this.#state, after, by);
-    const facts = decisionFactsFromLockMemory(this.#memory, write, monotonicMs(ms), at(t0 + ms), null);
+    const facts = recallFacts(this.#memory, write, monotonicMs(ms), at(t0 + ms), null);
     const asked = decide(write, facts, this.#settings);
     const bindings = { ...facts.bindings, holderProcess: 'running', ...found } as const;
     const decision = asked.question === null ? asked : decide(write, { ...facts, bindings }, this.#settings);
@@ -189,7 +186,7 @@ describe('P5', () => {
     const before = { ...stored(record({ holder: 'node' }), t0, null), version: 1 };
     const renewed = record({ holder: 'node', acquired: t0, renewed: t0 + 1_000 });
     const write = update(before, stored(renewed, t0, null, before), second);
-    const facts = decisionFactsFromLockMemory(emptyLockMemory, write, monotonicMs(0), at(t0), null);
+    const facts = recallFacts(emptyLockMemory, write, monotonicMs(0), at(t0), null);
     const holderPod = { namespace: 'team', name: 'first', uid: 'first' };
     const bindings = { ...facts.bindings, holderPod, holderProcess: 'running' } as const;
     const decision = decide(write, { ...facts, bindings }, onePod);

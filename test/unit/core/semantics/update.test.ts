@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../../src/core/decide.ts';
 import type { KnownHolderPods } from '../../../../src/core/facts.ts';
-import { forcedReleaseUserGroup } from '../../../../src/core/identity.ts';
+import { releasersGroup } from '../../../../src/core/identity.ts';
 import type { LockState } from '../../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { judge, reasonsOf } from '../../../support/decisions.ts';
@@ -371,7 +371,7 @@ describe('U9 to U11: release', () => {
 
   it('U11: members of the releasers group may release with a warning, but not take over', () => {
     const known = liveWhile('running');
-    const releaser = user('jane', [forcedReleaseUserGroup]);
+    const releaser = user('jane', [releasersGroup]);
     expect(reasonsOf(judge(update(heldByA, released, releaser), known))).toEqual(['U11 ForeignRelease Warn']);
     const taken = then(heldByA, 2000, { holder: 'b' });
     expect(reasonsOf(judge(update(heldByA, taken, releaser), known))).toEqual(['U15 PrematureTakeover Deny']);

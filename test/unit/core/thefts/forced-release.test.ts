@@ -1,11 +1,11 @@
 /** A forced release ends a lockout on every replica, and nobody else can imitate it. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { forcedReleaseUserGroup } from '../../../../src/core/identity.ts';
+import { releasersGroup } from '../../../../src/core/identity.ts';
 import type { RecordOptions } from '../../../support/locks.ts';
 import { pod, t0, user } from '../../../support/locks.ts';
 import { World } from '../../../support/world.ts';
 
-const releaser = user('jane', [forcedReleaseUserGroup]);
+const releaser = user('jane', [releasersGroup]);
 const stranger = pod('b');
 const released = { holder: null, durationS: 1 };
 

@@ -3,7 +3,7 @@
  * That must not cause the rejection of a well-behaved client.
  */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { Judge, resolvedHolderProcessLookup } from '../../../../src/webhook/judge/judge.ts';
+import { Judge, resolvedLookup } from '../../../../src/webhook/judge/judge.ts';
 import { LockMemories } from '../../../../src/webhook/judge/lock-memories.ts';
 import type { LockState, LockWrite } from '../../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
@@ -21,7 +21,7 @@ beforeEach(() => {
     memories,
     monotonicNow: () => monotonicMs(nowMs),
     settingsFor: () => builtInDefaults,
-    processOf: () => resolvedHolderProcessLookup('running'),
+    processOf: () => resolvedLookup('running'),
   });
 });
 
@@ -69,7 +69,7 @@ describe('forged reviews', () => {
       memories: small,
       monotonicNow: () => monotonicMs(0),
       settingsFor: () => builtInDefaults,
-      processOf: () => resolvedHolderProcessLookup('ended'),
+      processOf: () => resolvedLookup('ended'),
     });
     for (let i = 0; i < 1000; i++)
       await filling.judge({ ...create(heldByA), lock: { ...lock, name: String(i) } });

@@ -1,17 +1,14 @@
 /** Each known program is excused only for the locks that it treats in its own way. */
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../../src/core/decide.ts';
-import {
-  knownRuleBreakingPrograms,
-  type KnownRuleBreakingProgram,
-} from '../../../../src/core/known-programs.ts';
+import { exceptedPrograms, type ExceptedProgram } from '../../../../src/core/known-programs.ts';
 import { builtInSettings } from '../../../../src/policy/built-in.ts';
 import { candidate, identityForms, type Candidate } from '../../../support/identity-forms.ts';
 import { facts, lock, observedFor, record, stored, t0, update } from '../../../support/locks.ts';
 
 /** Whether a pod of the program is rejected an early takeover, outside the program's usual namespace. */
 function isRejected(
-  program: KnownRuleBreakingProgram,
+  program: ExceptedProgram,
   name: string,
   holders: readonly [string, string],
   first?: Candidate,
@@ -28,7 +25,7 @@ function isRejected(
   return settings !== null && decide(write, known, settings).outcome === 'Deny';
 }
 
-describe.each(Object.entries<KnownRuleBreakingProgram>(knownRuleBreakingPrograms))('%s', (_, program) => {
+describe.each(Object.entries<ExceptedProgram>(exceptedPrograms))('%s', (_, program) => {
   it('has its sources, and names some of its elections', () => {
     expect(program.sources.length).toBeGreaterThan(0);
     expect(program.elections.length).toBeGreaterThan(0);

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { HolderProcessChecker } from '../../../../src/kube-client/holder-processes.ts';
 import type { KubeClient } from '../../../../src/kube-client/client.ts';
-import { decide, processLookupForEarlyTakeover } from '../../../../src/core/decide.ts';
+import { decide, takeoverLookupFor } from '../../../../src/core/decide.ts';
 import type { LockWrite, Requester } from '../../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { entry, facts, lock, observedFor, record, stored, t0, update, user } from '../../../support/locks.ts';
@@ -169,9 +169,7 @@ describe.each([a.pod.name, identityForms[1][1](a), identityForms[5][1](a)])(
       const write = update(before, stored(record({ holder: 'next', renewed: t0 + 6000 }), t0 + 6000), b);
       const holderPod = { namespace: lock.namespace, name: a.pod.name, uid: a.pod.uid };
       const known = facts({ bindings: { holderPod, takenBy: holderPod } });
-      return new HolderProcessChecker(client).lookUp(
-        processLookupForEarlyTakeover(write, known, builtInDefaults)!,
-      ).soon;
+      return new HolderProcessChecker(client).lookUp(takeoverLookupFor(write, known, builtInDefaults)!).soon;
     }
 
     const deleted = { deletionTimestamp: time(4000) };

@@ -3,7 +3,7 @@
  * Either one of the steps is rejected, or they gain nothing.
  */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { forcedReleaseUserGroup } from '../../../../src/core/identity.ts';
+import { releasersGroup } from '../../../../src/core/identity.ts';
 import { lockRecordOf } from '../../../../src/core/stamps.ts';
 import { ruleOf } from '../../../support/decisions.ts';
 import { entry, pod, record, stored, t0, user, withEntries } from '../../../support/locks.ts';
@@ -331,7 +331,7 @@ describe('well-behaved clients', () => {
 
   it('a manually released lock is taken, although the pod lookup was late', async () => {
     const world = await heldWorld({ slow: true });
-    await world.write(user('jane', [forcedReleaseUserGroup]), { holder: null, durationS: 1 });
+    await world.write(user('jane', [releasersGroup]), { holder: null, durationS: 1 });
     await world.answer();
     expect((await world.write(thief, { holder: 'b', transitions: 1 })).decision.violations).toEqual([]);
   });

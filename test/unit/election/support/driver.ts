@@ -3,15 +3,15 @@ import { monotonicMs } from '../../../../src/core/time.ts';
 import { stepElection } from '../../../../src/election/machine.ts';
 import { leaseSpecFromRecord } from '../../../../src/election/record.ts';
 import {
-  guaranteedLeadershipLeftMs,
+  certainLeftMs,
   initialElectionState,
   type StateMachineEffect,
   type StateMachineEvent,
-  type MonotonicAndWallTime,
+  type ClockReading,
   type ElectionState,
 } from '../../../../src/election/state.ts';
 import {
-  deriveStateMachineConfig,
+  machineConfigOf,
   defaultElectionTiming,
   type StateMachineConfig,
 } from '../../../../src/election/timing.ts';
@@ -44,12 +44,12 @@ export class Driver {
   constructor(lease = new MemoryLease(), rules: Partial<StateMachineConfig> = {}) {
     this.lease = lease;
     this.rules = {
-      ...deriveStateMachineConfig(defaultElectionTiming, { identity: 'baz', releases: true }),
+      ...machineConfigOf(defaultElectionTiming, { identity: 'baz', releases: true }),
       ...rules,
     };
   }
 
-  get at(): MonotonicAndWallTime {
+  get at(): ClockReading {
     const wallMs = wallStartMs + this.nowMs - 1_000_000 + this.wallOffsetMs;
     return { monotonicMs: monotonicMs(this.nowMs), wallMs };
   }
@@ -59,7 +59,7 @@ export class Driver {
   }
 
   get certainMs(): number {
-    return guaranteedLeadershipLeftMs(this.rules, this.state, this.at);
+    return certainLeftMs(this.rules, this.state, this.at);
   }
 
   dispatch(event: BareEvent): this {

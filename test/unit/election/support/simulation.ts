@@ -6,14 +6,14 @@ import { monotonicMs } from '../../../../src/core/time.ts';
 import { stepElection } from '../../../../src/election/machine.ts';
 import { isSameLeaseRecord, type LeaseRecord, type StoredLease } from '../../../../src/election/record.ts';
 import {
-  guaranteedLeadershipLeftMs,
+  certainLeftMs,
   initialElectionState,
   type StateMachineEffect,
-  type MonotonicAndWallTime,
+  type ClockReading,
   type ElectionState,
 } from '../../../../src/election/state.ts';
 import {
-  deriveStateMachineConfig,
+  machineConfigOf,
   type StateMachineConfig,
   type ElectionTiming,
 } from '../../../../src/election/timing.ts';
@@ -126,7 +126,7 @@ export class Simulation {
     return {
       identity,
       index,
-      rules: deriveStateMachineConfig(timing, { identity, releases: true }),
+      rules: machineConfigOf(timing, { identity, releases: true }),
       state: initialElectionState,
       incarnation,
       rate: 1 + (ratesPermille[index] ?? 0) / 1_000,
@@ -161,7 +161,7 @@ export class Simulation {
     return this.#randomState / 2 ** 32;
   }
 
-  #instant(each: Candidate): MonotonicAndWallTime {
+  #instant(each: Candidate): ClockReading {
     const wallMs = wallStartMs + this.#nowMs * each.rate + each.wallOffsetMs;
     const ranMs = 1_000_000 * (each.index + 1) + this.#nowMs * each.rate - each.sleptMs;
     const usesWallClock = this.#scenario.defect === 'trusts-the-wall-clock';
@@ -169,10 +169,7 @@ export class Simulation {
   }
 
   #acts(each: Candidate): boolean {
-    return (
-      this.#nowMs >= each.hangsUntilMs &&
-      guaranteedLeadershipLeftMs(each.rules, each.state, this.#instant(each)) > 0
-    );
+    return this.#nowMs >= each.hangsUntilMs && certainLeftMs(each.rules, each.state, this.#instant(each)) > 0;
   }
 
   /** INVARIANT: at most one candidate acts at a time. */

@@ -1,15 +1,12 @@
 import { expect, test } from 'vitest';
-import {
-  WebhookBypassListComparer,
-  webhookBypassCheckIntervalMs,
-} from '../../../../src/features/bypasses/bypass-lists.ts';
+import { BypassLists, bypassIntervalMs } from '../../../../src/features/bypasses/bypass-lists.ts';
 
 const atMs = 1_800_000_000_000;
 const bypass = { lock: 'lease/shop/orders', change: 'takeover', holder: 'a', newHolder: 'b', atMs } as const;
 
 /** The reports of one replica about a write, after the other has allowed `keys` and has then died. */
 function reportsAfter(keys: readonly string[], isTheft: boolean) {
-  const [own, other] = [new WebhookBypassListComparer('own'), new WebhookBypassListComparer('other')];
+  const [own, other] = [new BypassLists('own'), new BypassLists('other')];
   for (const key of keys) other.allowed(key, atMs, true);
   const entries = new Map([['other', other.entry(atMs, 0)!]]);
   own.stored({
@@ -22,7 +19,7 @@ function reportsAfter(keys: readonly string[], isTheft: boolean) {
     judges: () => ['own', 'other'],
   });
   return Array.from({ length: 10 }).flatMap((_, round) => {
-    own.entry(atMs + round * webhookBypassCheckIntervalMs, round * webhookBypassCheckIntervalMs);
+    own.entry(atMs + round * bypassIntervalMs, round * bypassIntervalMs);
     return own.compare(entries).map((each) => each.bypass);
   });
 }

@@ -1,11 +1,11 @@
 /** A bypass that ends a term is an incident, also if nothing else tells of that loss. */
 import { expect, test } from 'vitest';
 import {
-  lockLossWithDefaults,
+  newLoss,
   type DiagnosisFactOfKind,
   type LockLoss,
 } from '../../../../src/features/diagnosis/evidence.ts';
-import { lockLossIncidentsInEvidence } from '../../../../src/features/diagnosis/incident.ts';
+import { incidentsIn } from '../../../../src/features/diagnosis/incident.ts';
 import { t0 } from '../../../support/locks.ts';
 
 type Bypass = DiagnosisFactOfKind<'bypass'>;
@@ -17,7 +17,7 @@ function bypass(change: Bypass['change'], second: number, newHolder: string | nu
 }
 
 const incidentsOf = (facts: Bypass[], losses: LockLoss[] = []) =>
-  lockLossIncidentsInEvidence({ facts, losses, acquisitions: [] });
+  incidentsIn({ facts, losses, acquisitions: [] });
 const theft = (second = 0) => [bypass('delete', second), bypass('create', second + 2, 'b')];
 
 test('a deletion and a creation are one incident, although the log and an Event both have them', () => {
@@ -37,7 +37,7 @@ test.for<[string, Bypass[], string[]]>([
 
 test('a loss that a replica has reported is not repeated', () => {
   const next = { holder: 'b', atMs: t0 + 2_000 };
-  const loss = lockLossWithDefaults({
+  const loss = newLoss({
     ...term,
     ending: 'taken',
     releaser: 'deleter',

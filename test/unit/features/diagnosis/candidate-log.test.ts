@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { CandidateLogReader } from '../../../../src/features/diagnosis/logs/candidate-log.ts';
-import { emptyDiagnosisEvidence } from '../../../../src/features/diagnosis/evidence.ts';
-import { lockLossIncidentsInEvidence } from '../../../../src/features/diagnosis/incident.ts';
-import { parseElectionLogLine } from '../../../../src/features/diagnosis/logs/remarks.ts';
+import { emptyEvidence } from '../../../../src/features/diagnosis/evidence.ts';
+import { incidentsIn } from '../../../../src/features/diagnosis/incident.ts';
+import { parseRemark } from '../../../../src/features/diagnosis/logs/remarks.ts';
 
 const nowMs = Date.parse('2026-03-02T00:00:00Z');
 const time = (second: number): string => `2026-03-01T03:00:${String(second).padStart(2, '0')}.000Z`;
@@ -12,11 +12,11 @@ const klog = (second: number, text: string): string =>
 type Lines = readonly (readonly [second: number, text: string])[];
 
 function incidentsOf(lines: Lines, format = klog) {
-  const evidence = emptyDiagnosisEvidence();
+  const evidence = emptyEvidence();
   const log = new CandidateLogReader(evidence, { file: 'a.log', pod: null, nowMs });
   for (const [second, text] of lines) log.read(format(second, text));
   log.end();
-  return lockLossIncidentsInEvidence(evidence);
+  return incidentsIn(evidence);
 }
 
 // The wording of client-go up to v0.33. The recordings have that of later versions.
@@ -31,7 +31,7 @@ it.each(['create', 'update'])(
   'a failure to %s an object that is named like "lock" is no failed request',
   (verb) => {
     const text = `"Error syncing endpoint slices" err="failed to ${verb} lockwarden-x2b4k EndpointSlice for Service a/lockwarden: not found"`;
-    expect(parseElectionLogLine(text)).toBeNull();
+    expect(parseRemark(text)).toBeNull();
   },
 );
 

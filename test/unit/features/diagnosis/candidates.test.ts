@@ -1,24 +1,21 @@
 /** Who wants a lock, and what follows from that. Times are seconds after three o'clock, and the evidence ends at 1,000. */
 import { describe, expect, it } from 'vitest';
-import {
-  factThatWorkloadHoldsLock,
-  workloadKeyFromPodName,
-} from '../../../../src/features/diagnosis/abandoned.ts';
+import { holdsFact, guessWorkloadKey } from '../../../../src/features/diagnosis/abandoned.ts';
 import {
   findCandidatesByLock,
-  isLockWantedByCandidate,
-  podWithWorkloadAndState,
-  type PodWithWorkloadAndState,
+  isLockWanted,
+  listedPodOf,
+  type ListedPod,
 } from '../../../../src/features/diagnosis/candidates.ts';
 import {
-  lockLossWithDefaults,
+  newLoss,
   type LockAcquisition,
   type DiagnosisEvidence,
   type DiagnosisFact,
   type LockLoss,
 } from '../../../../src/features/diagnosis/evidence.ts';
 import { diagnoseLockLosses } from '../../../../src/features/diagnosis/incident.ts';
-import { describeCompetingWorkloads } from '../../../../src/features/diagnosis/rivals.ts';
+import { describeRivals } from '../../../../src/features/diagnosis/rivals.ts';
 import { startMs } from './support.ts';
 
 const at = (second: number): number => startMs + second * 1_000;
@@ -41,9 +38,9 @@ function evidenceOf(items: readonly Item[], lock = orders): DiagnosisEvidence {
   };
 }
 
-const listed = (pod: string, more?: Partial<PodWithWorkloadAndState>): PodWithWorkloadAndState => ({
+const listed = (pod: string, more?: Partial<ListedPod>): ListedPod => ({
   pod,
-  workload: workloadKeyFromPodName(pod) ?? `Pod/${pod}`,
+  workload: guessWorkloadKey(pod) ?? `Pod/${pod}`,
   state: 'runs',
   node: 'node-1',
   ...more,
@@ -60,7 +57,7 @@ const leads = (pod: string | null, holder = `${pod?.split('/')[1] ?? ''}_1`): Lo
   isLogged: false,
 });
 const lost = (pod: string, more?: Partial<LockLoss>): LockLoss =>
-  lockLossWithDefaults({
+  newLoss({
     lock: orders,
     pod,
     isPodKnown: true,
@@ -113,13 +110,9 @@ const gone: DiagnosisFact = {
   isScaledDown: false,
 };
 const holdsOther = (pod: string, second: number) =>
-  factThatWorkloadHoldsLock(pod, { lock: 'lease/team/other', atMs: at(second), earlierPods: null });
+  holdsFact(pod, { lock: 'lease/team/other', atMs: at(second), earlierPods: null });
 
-function candidatesOf(
-  items: readonly Item[],
-  pods: readonly (string | PodWithWorkloadAndState)[] = [],
-  lock = orders,
-) {
+function candidatesOf(items: readonly Item[], pods: readonly (string | ListedPod)[] = [], lock = orders) {
   const list = pods.map((each) => (typeof each === 'string' ? listed(each) : each));
   return findCandidatesByLock(evidenceOf(items, lock), list).get(lock) ?? [];
 }
@@ -141,8 +134,7 @@ describe('the candidates of a lock', () => {
   });
 
   it('want it only with a recent attempt of a pod that is not gone', () => {
-    const wanted = (item: Item, pods: readonly string[]) =>
-      isLockWantedByCandidate(candidatesOf([item], pods), at(400));
+    const wanted = (item: Item, pods: readonly string[]) => isLockWanted(candidatesOf([item], pods), at(400));
     expect([wanted(waits(blue, 500), [blue]), wanted(fails(blue, 500), [])]).toEqual([true, true]);
     expect([
       wanted(waits(blue, 300), [blue]),
@@ -160,15 +152,15 @@ describe('the candidates of a lock', () => {
   ])('put the pod %s of a %s into its workload', (name, kind, owner, workload) => {
     const ownerReferences = [{ apiVersion: 'v1', uid: '1', kind, name: owner, controller: true }];
     const metadata = { namespace: 'team', name, ownerReferences };
-    expect(podWithWorkloadAndState({ metadata })).toMatchObject({ workload, state: 'runs' });
-    expect(podWithWorkloadAndState({ metadata, status: { phase: 'Succeeded' } }).state).toBe('gone');
+    expect(listedPodOf({ metadata })).toMatchObject({ workload, state: 'runs' });
+    expect(listedPodOf({ metadata, status: { phase: 'Succeeded' } }).state).toBe('gone');
   });
 });
 
 describe('two workloads', () => {
-  type Case = [string, readonly Item[], readonly (string | PodWithWorkloadAndState)[], string?];
+  type Case = [string, readonly Item[], readonly (string | ListedPod)[], string?];
   const messageOf = (...[, items, pods, lock = orders]: Case) =>
-    describeCompetingWorkloads(lock, candidatesOf(items, pods, lock));
+    describeRivals(lock, candidatesOf(items, pods, lock));
   const [agent, other] = ['team/agent-bbbbb', 'team/other-ccccc'];
   const laptop = leads(null, 'laptop_1');
 
@@ -259,7 +251,7 @@ describe('two workloads', () => {
 
 describe('a candidate that fails', () => {
   const blocked = (pod: string, second: number): readonly Item[] => [
-    lockLossWithDefaults({
+    newLoss({
       lock: orders,
       ending: 'blocked',
       pod,

@@ -1,25 +1,19 @@
 /** The causes that need Events, lockwarden's records or an audit log. */
 import { describe, expect, it } from 'vitest';
-import { AuditLogEvidenceCollector } from '../../../../src/features/diagnosis/audited-locks.ts';
-import { addEvidenceFromKubernetesEvent } from '../../../../src/features/diagnosis/event-facts.ts';
+import { AuditEvidenceCollector } from '../../../../src/features/diagnosis/audited-locks.ts';
+import { addEventEvidence } from '../../../../src/features/diagnosis/event-facts.ts';
 import {
-  lockLossWithDefaults,
-  emptyDiagnosisEvidence,
+  newLoss,
+  emptyEvidence,
   type DiagnosisEvidence,
   type DiagnosisFactOfKind,
 } from '../../../../src/features/diagnosis/evidence.ts';
+import { diagnoseLockLosses, incidentsIn } from '../../../../src/features/diagnosis/incident.ts';
 import {
-  diagnoseLockLosses,
-  lockLossIncidentsInEvidence,
-} from '../../../../src/features/diagnosis/incident.ts';
-import {
-  addEvidenceFromHolderChange,
-  addEvidenceFromViolation,
+  addChangeEvidence,
+  addViolationEvidence,
 } from '../../../../src/features/diagnosis/checked-writes.ts';
-import {
-  applyWriteToLeadershipHistory,
-  emptyLeadershipHistory,
-} from '../../../../src/features/history/history.ts';
+import { nextHistory, emptyHistory } from '../../../../src/features/history/history.ts';
 import { lockRecordOf } from '../../../../src/core/stamps.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
 import { leaseObject } from './objects.ts';
@@ -27,7 +21,7 @@ import { startMs, time } from './support.ts';
 
 const ms = (second: number): number => startMs + second * 1_000;
 const causesOf = (evidence: DiagnosisEvidence): readonly string[] =>
-  lockLossIncidentsInEvidence(evidence).map(({ cause }) => cause);
+  incidentsIn(evidence).map(({ cause }) => cause);
 const orders = { kind: 'Lease', namespace: 'team', name: 'orders' } as const;
 
 describe('Events', () => {
@@ -56,16 +50,16 @@ describe('Events', () => {
       false,
     ],
   ])('give %s for a stopped container', (cause, killing, isGone) => {
-    const evidence = emptyDiagnosisEvidence();
+    const evidence = emptyEvidence();
     evidence.losses.push(
-      lockLossWithDefaults({
+      newLoss({
         ...known,
         ending: 'expired',
         atMs: ms(99),
         next: { holder: 'b', atMs: ms(116) },
       }),
     );
-    addEvidenceFromKubernetesEvent(evidence, killing, () => isGone);
+    addEventEvidence(evidence, killing, () => isGone);
     expect(causesOf(evidence)).toEqual([cause]);
   });
 
@@ -76,10 +70,10 @@ describe('Events', () => {
   ])(
     'give %s if the leader renewed every %d ms, and the next one comes at second %d',
     (cause, everyMs, second) => {
-      const evidence = emptyDiagnosisEvidence();
+      const evidence = emptyEvidence();
       const unseen = { ending: 'replaced', isLastRenewal: false, atMs: ms(90), heldMs: ms(90) } as const;
       evidence.losses.push(
-        lockLossWithDefaults({
+        newLoss({
           ...known,
           ...unseen,
           leaseMs: 15_000,
@@ -87,7 +81,7 @@ describe('Events', () => {
           next: { holder: 'b', atMs: ms(second) },
         }),
       );
-      addEvidenceFromKubernetesEvent(evidence, stopping, () => true);
+      addEventEvidence(evidence, stopping, () => true);
       expect(causesOf(evidence)).toEqual([cause]);
     },
   );
@@ -96,11 +90,11 @@ describe('Events', () => {
     ['Released', 102],
     ['PodDeleted', 118],
   ])('give %s for a rollout that only they show', (cause, second) => {
-    const evidence = emptyDiagnosisEvidence();
+    const evidence = emptyEvidence();
     const led = (at: number, holder: string) =>
       event(at, 'Lease', 'orders', 'LeaderElection', `${holder} became leader`);
     for (const each of [led(0, 'a_1'), stopping, led(second, 'b_1')])
-      addEvidenceFromKubernetesEvent(evidence, each, () => true);
+      addEventEvidence(evidence, each, () => true);
     expect(causesOf(evidence)).toEqual([cause]);
   });
 });
@@ -110,10 +104,10 @@ it.each([
   ['Unknown', 100],
   ['Unknown', 103],
 ])('gives %s for an outage from second 101 on, if the successor came at %i', (cause, second) => {
-  const evidence = emptyDiagnosisEvidence();
+  const evidence = emptyEvidence();
   const known = { lock: 'lease/team/orders', holder: 'a', isElection: true, leaseMs: 15_000 };
   evidence.losses.push(
-    lockLossWithDefaults({
+    newLoss({
       ...known,
       ending: 'replaced',
       atMs: ms(99),
@@ -125,11 +119,11 @@ it.each([
 });
 
 it('does not count the last timeout of a robbed leader against its successor', () => {
-  const evidence = emptyDiagnosisEvidence();
+  const evidence = emptyEvidence();
   const term = { lock: 'lease/team/orders', isElection: true, isLastRenewal: true, leaseMs: 15_000 };
   const robbed = { pod: 'team/a', process: 'log of a' };
   evidence.losses.push(
-    lockLossWithDefaults({
+    newLoss({
       ...term,
       ...robbed,
       holder: 'a',
@@ -138,7 +132,7 @@ it('does not count the last timeout of a robbed leader against its successor', (
       gaveUpMs: ms(111),
       next: { holder: 'me', atMs: ms(100) },
     }),
-    lockLossWithDefaults({
+    newLoss({
       ...term,
       holder: 'me',
       ending: 'expired',
@@ -177,10 +171,10 @@ describe('the end of the leader’s process', () => {
   ])(
     'gives %s %i s after a renewal, with the exit code %i and a rhythm of %s ms',
     (cause, seconds, code, everyMs) => {
-      const evidence = emptyDiagnosisEvidence();
+      const evidence = emptyEvidence();
       const term = { atMs: ms(100), isLastRenewal: true, leaseMs: 15_000, everyMs };
       evidence.losses.push(
-        lockLossWithDefaults({ ...known, ...term, ending: 'expired', next: { holder: 'b', atMs: ms(115) } }),
+        newLoss({ ...known, ...term, ending: 'expired', next: { holder: 'b', atMs: ms(115) } }),
       );
       evidence.facts.push(endedAt(100 + seconds, code));
       expect(causesOf(evidence)).toEqual([cause]);
@@ -190,10 +184,10 @@ describe('the end of the leader’s process', () => {
   it.each([109, 108])(
     'gives PodDeleted if a leader of unknown rhythm was killed with its pod, at %i by its node',
     (second) => {
-      const evidence = emptyDiagnosisEvidence();
+      const evidence = emptyEvidence();
       const term = { atMs: ms(100), isLastRenewal: true, leaseMs: 15_000 };
       evidence.losses.push(
-        lockLossWithDefaults({ ...known, ...term, ending: 'expired', next: { holder: 'b', atMs: ms(115) } }),
+        newLoss({ ...known, ...term, ending: 'expired', next: { holder: 'b', atMs: ms(115) } }),
       );
       evidence.facts.push(endedAt(second, 137), {
         kind: 'deleted',
@@ -210,10 +204,10 @@ describe('the end of the leader’s process', () => {
     ['Unknown', 110],
     ['Crashed', 112],
   ])('gives %s for a kill at 107 by its node, and a deletion at %i by the API server', (cause, second) => {
-    const evidence = emptyDiagnosisEvidence();
+    const evidence = emptyEvidence();
     const term = { atMs: ms(100), isLastRenewal: true, leaseMs: 15_000 };
     evidence.losses.push(
-      lockLossWithDefaults({ ...known, ...term, ending: 'expired', next: { holder: 'b', atMs: ms(115) } }),
+      newLoss({ ...known, ...term, ending: 'expired', next: { holder: 'b', atMs: ms(115) } }),
     );
     const period = { fromMs: ms(second), toMs: ms(second) };
     evidence.facts.push(endedAt(107, 137), { kind: 'deleted', pod: 'team/a', ...period, reason: '' });
@@ -226,10 +220,10 @@ describe('the end of the leader’s process', () => {
   ])(
     'gives %s for an unseen end of a term whose pod was deleted at 115, if its process ended at %i',
     (cause, second) => {
-      const evidence = emptyDiagnosisEvidence();
+      const evidence = emptyEvidence();
       const times = { leaseMs: 15_000, atMs: ms(70), heldMs: ms(70) };
       evidence.losses.push(
-        lockLossWithDefaults({
+        newLoss({
           ...known,
           ...times,
           ending: 'replaced',
@@ -253,10 +247,10 @@ describe('the end of the leader’s process', () => {
   ])(
     'gives %s for a leader that ends with %i during an outage, before its next renewal',
     (cause, exitCode) => {
-      const evidence = emptyDiagnosisEvidence();
+      const evidence = emptyEvidence();
       const times = { leaseMs: 6_000, everyMs: 1_000, atMs: ms(103), heldMs: ms(103), isLastRenewal: true };
       evidence.losses.push(
-        lockLossWithDefaults({ ...known, ...times, ending: 'expired', next: { holder: 'b', atMs: ms(110) } }),
+        newLoss({ ...known, ...times, ending: 'expired', next: { holder: 'b', atMs: ms(110) } }),
       );
       evidence.facts.push(
         { kind: 'outage', isAudited: false, fromMs: ms(101), toMs: ms(107) },
@@ -280,7 +274,7 @@ describe('lockwarden’s records', () => {
     leaseDurationMs: 15_000,
   };
   const withSuccessor = (evidence: DiagnosisEvidence, newHolder: string): DiagnosisEvidence => {
-    addEvidenceFromHolderChange(
+    addChangeEvidence(
       evidence,
       { ...usual, transition: 'acquire', holder: null, newHolder, pod: newHolder },
       ms(101),
@@ -296,20 +290,16 @@ describe('lockwarden’s records', () => {
     ['Unknown', 'lockwarden', a, { pod: 'lockwarden-0', requester: 'system:serviceaccount:x:lockwarden' }],
     ['TakenEarly', '`release --force`', a, { pod: null, releaseReason: 'it hangs' }],
   ])('give %s if the lock is emptied by %s', (cause, _, holder, by) => {
-    const evidence = emptyDiagnosisEvidence();
-    addEvidenceFromHolderChange(
-      evidence,
-      { ...usual, transition: 'release', holder, newHolder: null, ...by },
-      ms(100),
-    );
+    const evidence = emptyEvidence();
+    addChangeEvidence(evidence, { ...usual, transition: 'release', holder, newHolder: null, ...by }, ms(100));
     evidence.losses.push(...evidence.losses.map((loss) => ({ ...loss, isElection: true })));
     expect(causesOf(withSuccessor(evidence, b))).toEqual([cause]);
   });
 
   it('give LockDeleted if a live lock is deleted and another creates it, and nothing for a cleanup', () => {
-    const evidence = emptyDiagnosisEvidence();
+    const evidence = emptyEvidence();
     const seen = { firstSeen: time(100), lastSeen: time(100), dryRun: false };
-    addEvidenceFromViolation(evidence, {
+    addViolationEvidence(evidence, {
       ...lock,
       ...seen,
       holder: a,
@@ -327,16 +317,16 @@ describe('lockwarden’s records', () => {
   ])(
     'say %s to LockDeleted if %s recreates a lock that was just taken and deleted',
     (isTheft, _, creator) => {
-      const evidence = emptyDiagnosisEvidence();
+      const evidence = emptyEvidence();
       const take = (transition: string, newHolder: string, second: number) =>
-        addEvidenceFromHolderChange(
+        addChangeEvidence(
           evidence,
           { ...usual, transition, holder: null, newHolder, pod: newHolder },
           ms(second),
         );
       take('acquire', a, 98);
       const deletion = { holder: a, wouldBeHolder: null, enforcement: 'Audit', reason: 'LiveLockDeleted' };
-      addEvidenceFromViolation(evidence, {
+      addViolationEvidence(evidence, {
         ...lock,
         ...deletion,
         firstSeen: time(100),
@@ -356,9 +346,9 @@ describe('an audit log', () => {
   const renewals = (from: number, to: number, pod: string, holder: string | null, step = 2): Write[] =>
     Array.from({ length: (to - from) / step + 1 }, (_, index) => [from + step * index, pod, holder]);
 
-  function audited(writes: readonly Write[], deletedAt?: number): AuditLogEvidenceCollector {
-    const locks = new AuditLogEvidenceCollector('own');
-    let history = emptyLeadershipHistory;
+  function audited(writes: readonly Write[], deletedAt?: number): AuditEvidenceCollector {
+    const locks = new AuditEvidenceCollector('own');
+    let history = emptyHistory;
     for (const [second, pod, holder] of writes) {
       const record = lockRecordOf(
         readLock('Lease', leaseObject(orders, { holder: holder ?? '', renewed: second })),
@@ -372,7 +362,7 @@ describe('an audit log', () => {
       };
       const seen = { atMs: ms(second), isNext: true, client, pod: holder === null ? `team/${pod}` : null };
       const write = { did, record: did === 'stored' ? record : null, ...seen } as const;
-      history = applyWriteToLeadershipHistory(history, write);
+      history = nextHistory(history, write);
       locks.stored({
         arrivedMs: ms(second),
         doneMs: ms(second),

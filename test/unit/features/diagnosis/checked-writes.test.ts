@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { failedRequestsFromRejection } from '../../../../src/features/diagnosis/checked-writes.ts';
+import { failuresFromRejection } from '../../../../src/features/diagnosis/checked-writes.ts';
 import { record } from '../../webhook/log/support/records.ts';
 
 const [leader, sibling] = ['orders-7d4b9c6f5d-x2b4k', 'orders-7d4b9c6f5d-q8w2z'];
@@ -13,7 +13,7 @@ it.each([
 ] as const)(
   'a rejection that keeps the holder is a failed renewal only if it may be the holder’s: %s',
   (_, reason, pod, isHolder) => {
-    const facts = failedRequestsFromRejection({ ...record(), holder, wouldBeHolder: holder, reason, pod });
+    const facts = failuresFromRejection({ ...record(), holder, wouldBeHolder: holder, reason, pod });
     expect(facts.map((each) => each.isHolder)).toEqual(isHolder);
   },
 );

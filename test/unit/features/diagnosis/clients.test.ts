@@ -1,6 +1,6 @@
 /** One log for each client in src/features/diagnosis/logs/wordings.ts. Each line follows two seconds after the one before. */
 import { expect, it } from 'vitest';
-import { logPatternsOfElectionLibraries } from '../../../../src/features/diagnosis/logs/wordings.ts';
+import { libraryWordings } from '../../../../src/features/diagnosis/logs/wordings.ts';
 import { diagnosed, time } from './support.ts';
 
 const denied =
@@ -98,7 +98,7 @@ const logs: Readonly<Record<string, readonly [lock: string, cause: string, ...li
   ],
 };
 
-it.each(logPatternsOfElectionLibraries.map(({ name }) => name))('the log of %s is understood', (name) => {
+it.each(libraryWordings.map(({ name }) => name))('the log of %s is understood', (name) => {
   const [lock, cause, ...lines] = logs[name] ?? [];
   expect(lines).not.toEqual([]);
   const { incidents } = diagnosed([lines.map((line, index) => `${time(2 * index)} ${line}`)]);

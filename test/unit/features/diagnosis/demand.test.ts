@@ -2,18 +2,18 @@
 import { expect, it } from 'vitest';
 import { isHeir } from '../../../../src/features/diagnosis/heirs.ts';
 import {
-  lockLossWithDefaults,
+  newLoss,
   type DiagnosisEvidence,
   type DiagnosisFact,
   type LockLoss,
 } from '../../../../src/features/diagnosis/evidence.ts';
 import { diagnoseLockLosses } from '../../../../src/features/diagnosis/incident.ts';
-import { dropElectionsOfOtherClusters } from '../../../../src/features/diagnosis/other-clusters.ts';
+import { dropOtherClusters } from '../../../../src/features/diagnosis/other-clusters.ts';
 import { t0 } from '../../inspect/support/leases.ts';
 
 const [lock, pod, dayMs] = ['lease/team/app', 'team/app-7d4b9c8f6d-bbbbb', 86_400_000];
 const vacant = (known: Partial<LockLoss> = {}) =>
-  lockLossWithDefaults({
+  newLoss({
     lock,
     pod,
     holder: 'a',
@@ -98,7 +98,7 @@ it.each([
   'what another namespace logs against the holder %s leaves these acquisitions and facts: %j',
   (holder, expected) => {
     const evidence = claimed(holder, 'tenant/cluster-0');
-    dropElectionsOfOtherClusters(evidence);
+    dropOtherClusters(evidence);
     expect([evidence.acquisitions.length, evidence.facts.length]).toEqual(expected);
   },
 );

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { Container } from '../../../../src/kube-client/objects.ts';
-import { findLeaderElectFlagInPod } from '../../../../src/features/diagnosis/remedy/election-flags.ts';
+import { findElectionFlag } from '../../../../src/features/diagnosis/remedy/election-flags.ts';
 
 const withArgs = (...args: string[]): Container => ({ args });
 const withVariable = (name: string, value: string): Container => ({ env: [{ name, value }] });
@@ -23,5 +23,5 @@ it.each<[boolean | undefined, ...Container[]]>([
   [undefined, withVariable('DISABLE_LEADER_ELECTION', '')],
   [undefined, withArgs('--leader-election-release-on-cancel=false')],
 ])('the election is on: %s, with %j', (isOn, ...containers) => {
-  expect(findLeaderElectFlagInPod({ spec: { containers } })?.isOn).toBe(isOn);
+  expect(findElectionFlag({ spec: { containers } })?.isOn).toBe(isOn);
 });

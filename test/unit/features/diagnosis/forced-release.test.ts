@@ -1,10 +1,10 @@
 /** `lockwarden release` leaves an Event and a log line, each with the user and the reason. */
 import { expect, it } from 'vitest';
-import { addEvidenceFromHolderChange } from '../../../../src/features/diagnosis/checked-writes.ts';
-import { addEvidenceFromKubernetesEvent } from '../../../../src/features/diagnosis/event-facts.ts';
+import { addChangeEvidence } from '../../../../src/features/diagnosis/checked-writes.ts';
+import { addEventEvidence } from '../../../../src/features/diagnosis/event-facts.ts';
 import {
-  emptyDiagnosisEvidence,
-  lockLossWithDefaults,
+  emptyEvidence,
+  newLoss,
   type DiagnosisEvidence,
 } from '../../../../src/features/diagnosis/evidence.ts';
 import { diagnoseLockLosses } from '../../../../src/features/diagnosis/incident.ts';
@@ -17,7 +17,7 @@ const note = 'jane freed it by hand: ticket 7';
 const eventIn =
   (namespace: string): Source =>
   (evidence, second) =>
-    addEvidenceFromKubernetesEvent(evidence, {
+    addEventEvidence(evidence, {
       metadata: { namespace },
       involvedObject: { kind: 'Lease', namespace: 'team', name: 'orders' },
       reason: 'LockReleased',
@@ -26,7 +26,7 @@ const eventIn =
     });
 
 const logLine: Source = (evidence, second) =>
-  addEvidenceFromHolderChange(
+  addChangeEvidence(
     evidence,
     {
       lockKind: 'Lease',
@@ -48,7 +48,7 @@ const logLine: Source = (evidence, second) =>
 
 /** A replica has watched lockwarden free the lock that many seconds after its last renewal. */
 function incidentsAfter(second: number, source: Source) {
-  const evidence = emptyDiagnosisEvidence();
+  const evidence = emptyEvidence();
   const releasedMs = startMs + 1_000 * second;
   const term = { holder: 'a', atMs: startMs, isLastRenewal: true, leaseMs: 15_000, isElection: true };
   const end = {
@@ -56,7 +56,7 @@ function incidentsAfter(second: number, source: Source) {
     releaser: 'lockwarden',
     next: { holder: 'b', atMs: releasedMs + 2_000 },
   } as const;
-  evidence.losses.push(lockLossWithDefaults({ lock: 'lease/team/orders', ending: 'freed', ...term, ...end }));
+  evidence.losses.push(newLoss({ lock: 'lease/team/orders', ending: 'freed', ...term, ...end }));
   source(evidence, second);
   return diagnoseLockLosses(evidence).incidents.map(({ cause, evidence: sentences }) => ({
     cause,

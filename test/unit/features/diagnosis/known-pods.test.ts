@@ -1,17 +1,13 @@
 import { expect, it } from 'vitest';
-import {
-  lockLossWithDefaults,
-  emptyDiagnosisEvidence,
-  type LockLoss,
-} from '../../../../src/features/diagnosis/evidence.ts';
-import { lockLossIncidentsInEvidence } from '../../../../src/features/diagnosis/incident.ts';
+import { newLoss, emptyEvidence, type LockLoss } from '../../../../src/features/diagnosis/evidence.ts';
+import { incidentsIn } from '../../../../src/features/diagnosis/incident.ts';
 import { t0 } from '../../inspect/support/leases.ts';
 
 const [ofAddOn, ofTeam] = ['lease/kube-system/issuer', 'lease/team/orders'];
 const web = 'web-7d4b9c6f5d-x2b4k';
 const usual = { lock: ofAddOn, leaseMs: 15_000, isElection: true };
 const recorded = (known: Partial<LockLoss>): LockLoss =>
-  lockLossWithDefaults({
+  newLoss({
     ...usual,
     ending: 'expired',
     atMs: t0,
@@ -20,7 +16,7 @@ const recorded = (known: Partial<LockLoss>): LockLoss =>
     ...known,
   });
 const logged = (pod: string, process: string): LockLoss =>
-  lockLossWithDefaults({
+  newLoss({
     ...usual,
     ending: 'gaveUp',
     atMs: t0 + 12_000,
@@ -63,7 +59,5 @@ it.each<[string, string | null, LockLoss[]]>([
     [recorded({ holder: web, pod: `certs/${web}` }), logged(`kube-system/${web}`, 'a.log')],
   ],
 ])('for %s, there is one incident with the pod %s', (_, pod, losses) => {
-  expect(
-    lockLossIncidentsInEvidence({ ...emptyDiagnosisEvidence(), losses }).map((each) => each.pod),
-  ).toEqual([pod]);
+  expect(incidentsIn({ ...emptyEvidence(), losses }).map((each) => each.pod)).toEqual([pod]);
 });

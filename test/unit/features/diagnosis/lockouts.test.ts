@@ -4,9 +4,9 @@ import { readLogAsEvidence } from '../../../../src/inspect/logs/log-evidence.ts'
 import { decide } from '../../../../src/core/decide.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { lockoutEndMessage, lockoutMessage } from '../../../../src/features/lockouts/lockout.ts';
-import { emptyDiagnosisEvidence } from '../../../../src/features/diagnosis/evidence.ts';
-import { lockLossIncidentsInEvidence } from '../../../../src/features/diagnosis/incident.ts';
-import { incidentsForLockedOutCandidates } from '../../../../src/features/diagnosis/lockouts.ts';
+import { emptyEvidence } from '../../../../src/features/diagnosis/evidence.ts';
+import { incidentsIn } from '../../../../src/features/diagnosis/incident.ts';
+import { lockoutIncidents } from '../../../../src/features/diagnosis/lockouts.ts';
 import { at, facts, record, stored, t0, update } from '../../../support/locks.ts';
 
 const time = (seconds: number): string => new Date(t0 + 1_000 * seconds).toISOString();
@@ -35,11 +35,11 @@ async function incidentsOf(
   renewedMs: number | null = null,
   pod: string | null = null,
 ) {
-  const evidence = emptyDiagnosisEvidence();
+  const evidence = emptyEvidence();
   const chunks = Readable.from([Buffer.from(`${lines.join('\n')}\n`)]);
   await readLogAsEvidence(evidence, chunks, { file: 'log', pod, nowMs: t0 + 3_600_000 });
-  const known = lockLossIncidentsInEvidence(evidence);
-  return [...known, ...incidentsForLockedOutCandidates(evidence, known, () => renewedMs)];
+  const known = incidentsIn(evidence);
+  return [...known, ...lockoutIncidents(evidence, known, () => renewedMs)];
 }
 
 const advice: unknown = expect.stringMatching(/lockwarden release lease\/election -n team .*--force/);

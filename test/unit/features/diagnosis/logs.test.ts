@@ -1,6 +1,6 @@
 /** The same incident in the ways that people save it, and the evidence around it in one file. */
 import { describe, expect, it } from 'vitest';
-import { formatLockLossesByCause } from '../../../../src/commands/output/incident-text.ts';
+import { formatIncidents } from '../../../../src/commands/output/incident-text.ts';
 import { causesIn, diagnosed, klog, startMs, time } from './support.ts';
 
 type Line = readonly [second: number, text: string];
@@ -198,7 +198,7 @@ it('reads a flapping leader, and prints a summary', () => {
   ).flat();
   const { incidents } = diagnosed([lines]);
   expect(incidents).toHaveLength(1_000);
-  expect(formatLockLossesByCause(incidents, false).join('\n').split('\n').length).toBeLessThan(30);
+  expect(formatIncidents(incidents, false).join('\n').split('\n').length).toBeLessThan(30);
 });
 
 describe('the lock of an incident', () => {

@@ -1,13 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import {
-  managedFieldsStampsForRenewalAt,
-  type LockRecord,
-  type LockState,
-} from '../../../../src/core/lock.ts';
+import { renewalStampsAt, type LockRecord, type LockState } from '../../../../src/core/lock.ts';
 import { serverMs } from '../../../../src/core/time.ts';
 import {
   SharedIdentityDetector,
-  sharedIdentityEvidenceMaxAgeMs,
+  sharingAgeMaxMs,
 } from '../../../../src/features/diagnosis/shared-identity.ts';
 import { randomFrom, renewalsOf, type Renewal, type Renewer } from '../../webhook/log/support/renewers.ts';
 
@@ -19,7 +15,7 @@ function stateAt(ms: number, changed: Partial<LockRecord> = {}): LockState {
     uid: 'uid',
     version: null,
     reading,
-    stamps: managedFieldsStampsForRenewalAt(null),
+    stamps: renewalStampsAt(null),
     createdAt: null,
     terminating: false,
   };
@@ -58,7 +54,7 @@ describe.each([2_000, 5_000])('processes that renew every %d ms', (periodMs) => 
   const isFound = (...renewers: readonly Renewer[]): boolean => {
     const startMs = Math.max(...renewers.map((each) => each.startMs));
     const signs = [...signsOf(renewers, startMs + 300_000), startMs + 300_000];
-    const lasts = signs.every((ms, index) => ms - (signs[index - 1] ?? ms) < sharedIdentityEvidenceMaxAgeMs);
+    const lasts = signs.every((ms, index) => ms - (signs[index - 1] ?? ms) < sharingAgeMaxMs);
     return lasts && signs[0]! < startMs + 120_000;
   };
 

@@ -1,5 +1,5 @@
 /** Diagnoses logs that a test writes. Times are seconds after three o'clock. */
-import { emptyDiagnosisEvidence } from '../../../../src/features/diagnosis/evidence.ts';
+import { emptyEvidence } from '../../../../src/features/diagnosis/evidence.ts';
 import { diagnoseLockLosses, type LockLossDiagnosis } from '../../../../src/features/diagnosis/incident.ts';
 import { CandidateLogReader } from '../../../../src/features/diagnosis/logs/candidate-log.ts';
 
@@ -11,7 +11,7 @@ export const klog = (second: number, text: string): string =>
 /** Each file is a list of lines. `evidence` may have that of other sources. */
 export function diagnosed(
   files: readonly (readonly string[])[],
-  evidence = emptyDiagnosisEvidence(),
+  evidence = emptyEvidence(),
 ): LockLossDiagnosis {
   for (const [index, lines] of files.entries()) {
     const log = new CandidateLogReader(evidence, {

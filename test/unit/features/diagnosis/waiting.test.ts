@@ -1,7 +1,7 @@
 /** What the log of a pod that never leads shows: for whom it waits, or why it cannot stand. */
 import { expect, it } from 'vitest';
-import { emptyDiagnosisEvidence } from '../../../../src/features/diagnosis/evidence.ts';
-import { findCandidatesWaitingForLocks } from '../../../../src/features/diagnosis/waiting.ts';
+import { emptyEvidence } from '../../../../src/features/diagnosis/evidence.ts';
+import { findWaitingCandidates } from '../../../../src/features/diagnosis/waiting.ts';
 import { diagnosed, klog } from './support.ts';
 
 const standing = 'attempting to acquire leader lease team/orders...';
@@ -22,9 +22,9 @@ it.each<[readonly string[], readonly (string | null)[]]>([
   [[standing, failed('leases.coordination.k8s.io is forbidden: User "a" cannot create')], []],
   [['new leader elected: broker-2'], []],
 ])('after %j, waits for %j', (lines, holders) => {
-  const evidence = emptyDiagnosisEvidence();
+  const evidence = emptyEvidence();
   diagnosed([timed(lines)], evidence);
-  expect(findCandidatesWaitingForLocks(evidence, 0)).toMatchObject(
+  expect(findWaitingCandidates(evidence, 0)).toMatchObject(
     holders.map((waitsFor) => ({ lock: 'lease/team/orders', waitsFor })),
   );
 });

@@ -4,21 +4,18 @@ import type { PodProcessStatus } from '../../../../src/core/process.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
 import {
   describeFailoverForecast,
-  forecastFailoverIfHolderDies,
+  forecastFailover,
   type FailoverForecastInput,
 } from '../../../../src/features/failover/outlook.ts';
-import { EarlyReleaseRateLimiter } from '../../../../src/features/failover/release-limit.ts';
+import { ReleaseLimiter } from '../../../../src/features/failover/release-limit.ts';
+import { wasWronglyDeclaredDead, type LaterWrite } from '../../../../src/features/failover/self-check.ts';
 import {
-  wasHolderWronglyDeclaredDead,
-  type WriteAfterDeclaredDeath,
-} from '../../../../src/features/failover/self-check.ts';
-import {
-  intervalsAfterRenewal,
-  missedRenewalDeadlinesOf,
+  nextRhythm,
+  renewalDeadlinesOf,
   renewsRarely,
-  holderPodWatchStartsAt,
+  podWatchStartsAt,
   type WatchedRenewal,
-  type RecentRenewalIntervals,
+  type RenewalRhythm,
 } from '../../../../src/features/failover/rhythm.ts';
 import { record, stored, t0, wholeSecond, type RecordOptions } from '../../../support/locks.ts';
 
@@ -43,9 +40,9 @@ describe('a rhythm', () => {
     stampedAt: wholeSecond(atMs),
     writtenAt: atMs,
   });
-  const rhythmOf = (renewals: readonly WatchedRenewal[]): RecentRenewalIntervals =>
-    renewals.reduce<RecentRenewalIntervals | null>(intervalsAfterRenewal, null)!;
-  const after = (...times: readonly number[]): RecentRenewalIntervals => rhythmOf(times.map(renewal));
+  const rhythmOf = (renewals: readonly WatchedRenewal[]): RenewalRhythm =>
+    renewals.reduce<RenewalRhythm | null>(nextRhythm, null)!;
+  const after = (...times: readonly number[]): RenewalRhythm => rhythmOf(times.map(renewal));
 
   it.each([
     ['every two seconds, as client-go does', [0, 2_000, 4_000], 15_000, 6_800],
@@ -54,12 +51,12 @@ describe('a rhythm', () => {
     ['once late: the longer pause counts', [0, 2_000, 7_000, 9_000], 15_000, 15_550],
     ['every 26 seconds: at once', [0, 26_000, 52_000], 137_000, 52_000],
   ])('says when to look at the pod of a lock that was renewed %s', (_, times, leaseMs, atMs) =>
-    expect(holderPodWatchStartsAt(after(...times), leaseMs)).toBe(atMs),
+    expect(podWatchStartsAt(after(...times), leaseMs)).toBe(atMs),
   );
 
   it.each([[[0]], [[0, 10, 2_010, 4_010]], [[0, 300, 600, 900, 1_200]], [[0, 10, 20, 30, 9_000]]])(
     'is unknown after renewals at %j',
-    (times) => expect(missedRenewalDeadlinesOf(after(...times), 15_000)).toBeNull(),
+    (times) => expect(renewalDeadlinesOf(after(...times), 15_000)).toBeNull(),
   );
 
   it.each([
@@ -69,7 +66,7 @@ describe('a rhythm', () => {
   ])('of two seconds gives a silence after %s', (_, count, leaseMs, silentMs) => {
     const rhythm = after(...Array.from({ length: count }, (_, i) => i * 2_000));
     const { shownAt } = rhythm.last;
-    expect(missedRenewalDeadlinesOf(rhythm, leaseMs)).toEqual({
+    expect(renewalDeadlinesOf(rhythm, leaseMs)).toEqual({
       periodMs: 2_800,
       lateAt: shownAt + 2_800,
       silentAt: shownAt + silentMs,
@@ -163,7 +160,7 @@ describe('if the holder died now', () => {
       `${never} its pod has no container manger; and it has no fence.`,
     ],
   ])('%j: %s', (change, sentence) =>
-    expect(describeFailoverForecast(forecastFailoverIfHolderDies({ ...held, ...change })!)).toBe(
+    expect(describeFailoverForecast(forecastFailover({ ...held, ...change })!)).toBe(
       `If its holder died now, ${sentence}`,
     ),
   );
@@ -171,7 +168,7 @@ describe('if the holder died now', () => {
 
 describe('the limit', () =>
   it('allows three releases of a lock in ten minutes', () => {
-    const limit = new EarlyReleaseRateLimiter();
+    const limit = new ReleaseLimiter();
     for (const minute of [0, 1, 2]) {
       expect(limit.allows('lease/team/a', monotonicMs(minute * 60_000))).toBe(true);
       limit.released('lease/team/a', monotonicMs(minute * 60_000));
@@ -190,7 +187,7 @@ describe('a declaration of death', () => {
   const taken = { acquiredAt: 10_000, renewedAt: 29_000 };
   const unique = { holder: `op-0_${uuid}`, ...taken };
   const byName = { holder: 'op-0', ...taken };
-  const later = (tenancy: typeof unique, podUid: string | null, version = 8): WriteAfterDeclaredDeath => ({
+  const later = (tenancy: typeof unique, podUid: string | null, version = 8): LaterWrite => ({
     tenancy: { ...tenancy, acquiredAt: 40_000, renewedAt: 40_000 },
     podUid,
     version,
@@ -243,6 +240,6 @@ describe('a declaration of death', () => {
       true,
     ],
   ])('when %s', (_, tenancy, proof, write, isWrong) =>
-    expect(wasHolderWronglyDeclaredDead({ tenancy, version: 7, report: proof }, write)).toBe(isWrong),
+    expect(wasWronglyDeclaredDead({ tenancy, version: 7, report: proof }, write)).toBe(isWrong),
   );
 });

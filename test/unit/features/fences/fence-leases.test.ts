@@ -6,10 +6,10 @@ import type { PodRef } from '../../../../src/core/facts.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import type { FenceNamespaceLeases } from '../../../../src/features/fences/lease-facts.ts';
+import type { FenceLeases } from '../../../../src/features/fences/lease-facts.ts';
 import { LockMemories } from '../../../../src/webhook/judge/lock-memories.ts';
 import { systemClock } from '../../../../src/runtime/clock.ts';
-import { FenceLeaseStateReader } from '../../../../src/features/fences/fence-leases.ts';
+import { FenceLeaseReader } from '../../../../src/features/fences/fence-leases.ts';
 import { fence } from './support/fence.ts';
 import { leaseOf, microTimeOf } from './support/lease.ts';
 
@@ -21,7 +21,7 @@ const legacy = { volumes: [{ secret: { secretName: 'token' } }] };
 const projected = { projected: { sources: [{ serviceAccountToken: {} }] } };
 
 let memories: LockMemories<never>;
-let leases: FenceLeaseStateReader;
+let leases: FenceLeaseReader;
 let elapsedMs: number;
 let podSpec: JsonObject | KubeError;
 let requests: number;
@@ -40,7 +40,7 @@ beforeEach(() => {
     close: () => undefined,
   };
   const clock = { ...systemClock(), monotonicMs: () => monotonicMs(elapsedMs) };
-  leases = new FenceLeaseStateReader({ client, clock, memories }, () => [...memories.locks()]);
+  leases = new FenceLeaseReader({ client, clock, memories }, () => [...memories.locks()]);
 });
 
 function renew(name = 'operator', appointer?: string): void {
@@ -48,7 +48,7 @@ function renew(name = 'operator', appointer?: string): void {
   memories.stored(lockOf(name), state, monotonicMs(elapsedMs), true);
 }
 
-function facts(): Promise<FenceNamespaceLeases> {
+function facts(): Promise<FenceLeases> {
   const at = monotonicMs(elapsedMs);
   memories.addClockSample({ sentAt: at, receivedAt: at, dateMs: startMs + elapsedMs });
   return leases.of(fence, new AbortController().signal);

@@ -1,10 +1,10 @@
 /** Each way in which a fence lets late writes pass is found, and a fence that works has no gap. */
 import { describe, expect, it } from 'vitest';
 import { isBinding, isAdmissionPolicy } from '../../../../src/webhook/registration/admission-paths.ts';
-import type { FencedResourceRule, LockFence } from '../../../../src/features/fences/api.ts';
-import { findFenceProtectionGaps, type ClusterStateForFence } from '../../../../src/features/fences/gaps.ts';
+import type { FenceEntry, LockFence } from '../../../../src/features/fences/api.ts';
+import { findFenceGaps, type FenceFacts } from '../../../../src/features/fences/gaps.ts';
 import { installedFences, fenceWouldRejectPod } from '../../../../src/features/fences/installed.ts';
-import { fencePolicyAndBindings } from '../../../../src/features/fences/objects.ts';
+import { fenceObjects } from '../../../../src/features/fences/objects.ts';
 import { builtInResources } from '../../../../src/features/fences/resources.ts';
 import { readyConditionOf } from '../../../../src/features/fences/status.ts';
 import { fence } from './support/fence.ts';
@@ -14,14 +14,14 @@ const holder = { identity: `${pod}_1`, username: 'system:serviceaccount:team:ope
 const own = { name: 'operator', identity: holder.identity };
 const backup = { name: 'backup', identity: 'operator-7d4b9c8f6d-b5n6m_1' };
 const served = new Map(builtInResources).set('gone.example.com', new Map());
-const writing = (entry: FencedResourceRule): LockFence => ({ ...fence, writes: [entry] });
+const writing = (entry: FenceEntry): LockFence => ({ ...fence, writes: [entry] });
 const named = (length: number): LockFence => ({
   ...fence,
   candidates: { serviceAccount: 'operator', workload: 'w'.repeat(length) },
 });
 const labelled = { objects: { app: 'shop' } };
 
-it.each<[string, LockFence, Partial<ClusterStateForFence>, string, string]>([
+it.each<[string, LockFence, Partial<FenceFacts>, string, string]>([
   ['a fence that works', fence, {}, 'True InForce', 'the API server enforces the fence'],
   ['a fence that warns', { ...fence, enforcement: 'Warn' }, {}, 'True InForce', 'rejects none'],
   [
@@ -162,7 +162,7 @@ it('the condition says that a fence rejects nobody while its lock is free or mis
 
 describe('a fence that is read back from its admission policy', () => {
   const install = (of: LockFence) => {
-    const objects = fencePolicyAndBindings(of);
+    const objects = fenceObjects(of);
     return installedFences(objects.filter(isAdmissionPolicy), objects.filter(isBinding));
   };
   const candidate = { name: pod, serviceAccount: 'operator', identity: holder.identity };
@@ -174,13 +174,13 @@ describe('a fence that is read back from its admission policy', () => {
     ];
     const candidates = { serviceAccount: 'operator', workload: 'operator.v1' };
     for (const of of [fence, named(50), { ...fence, candidates, writes, enforcement: 'Warn' as const }])
-      expect(install(of).flatMap(fencePolicyAndBindings)).toEqual(fencePolicyAndBindings(of));
+      expect(install(of).flatMap(fenceObjects)).toEqual(fenceObjects(of));
   });
 
   it('does not exist without its policy or its binding', () => {
     const [policies, bindings] = [
-      fencePolicyAndBindings(fence).filter(isAdmissionPolicy),
-      fencePolicyAndBindings(fence).filter(isBinding),
+      fenceObjects(fence).filter(isAdmissionPolicy),
+      fenceObjects(fence).filter(isBinding),
     ];
     expect([installedFences(policies, []), installedFences([], bindings)]).toEqual([[], []]);
   });
@@ -200,7 +200,7 @@ describe('a fence that is read back from its admission policy', () => {
     const identity = `${'w'.repeat(50)}-7d4b9c8x2x4z`;
     const facts = { served, holder: { identity, username: null } };
     const earlier = { ...named(50), identities: `^${'w'.repeat(50)}-[4-9bcdf]{6,10}-` };
-    expect(findFenceProtectionGaps(named(50), facts)).toEqual([]);
-    expect(findFenceProtectionGaps(earlier, facts)[0]?.suggestion).toContain('apply it again');
+    expect(findFenceGaps(named(50), facts)).toEqual([]);
+    expect(findFenceGaps(earlier, facts)[0]?.suggestion).toContain('apply it again');
   });
 });

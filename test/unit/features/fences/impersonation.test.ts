@@ -2,19 +2,19 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { textAt } from '../../../../src/core/locks/json.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { ImpersonationPermissionCache } from '../../../../src/features/fences/impersonation.ts';
+import { ImpersonationCache } from '../../../../src/features/fences/impersonation.ts';
 import { failure } from '../../kube-client/support/fake-api-server.ts';
 import { startCluster, type Cluster } from './support/cluster.ts';
 import { fence } from './support/fence.ts';
 
 let cluster: Cluster;
-let reviews: ImpersonationPermissionCache;
+let reviews: ImpersonationCache;
 let nowMs: number;
 
 beforeEach(async () => {
   cluster = await startCluster();
   const clock = { monotonicMs: () => monotonicMs(nowMs) };
-  reviews = new ImpersonationPermissionCache({ client: cluster.server.client, clock });
+  reviews = new ImpersonationCache({ client: cluster.server.client, clock });
 });
 
 afterEach(() => cluster.server.close());

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { FencedResourceRule } from '../../../../src/features/fences/api.ts';
+import type { FenceEntry } from '../../../../src/features/fences/api.ts';
 import { FenceQuota } from '../../../../src/features/fences/limits.ts';
 import { builtInResources } from '../../../../src/features/fences/resources.ts';
 import { fence } from './support/fence.ts';
@@ -7,12 +7,12 @@ import { fence } from './support/fence.ts';
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index);
 
 /** How many of a hundred fences of one namespace are accepted. */
-function accepted(writesOf: (index: number) => FencedResourceRule[]): number {
+function accepted(writesOf: (index: number) => FenceEntry[]): number {
   const allowance = new FenceQuota(builtInResources);
   return range(100).filter((index) => allowance.add({ ...fence, writes: writesOf(index) }) === null).length;
 }
 
-it.each<[string, number, (index: number) => FencedResourceRule[]]>([
+it.each<[string, number, (index: number) => FenceEntry[]]>([
   ['stay in their namespace', 64, () => [{ resources: ['configmaps'], namespaces: ['team'] }]],
   ['each name another namespace', 64, (index) => [{ resources: ['configmaps'], namespaces: [`n${index}`] }]],
   ['each have their own API group', 64, (index) => [{ apiGroups: [`g${index}.io`], resources: ['*'] }]],

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { listAt, objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import { metadataNameOf } from '../../../../src/webhook/registration/admission-paths.ts';
-import { leaseWatchAnchorObjects } from '../../../../src/webhook/registration/anchors.ts';
-import type { FencedResourceRule, LockFence } from '../../../../src/features/fences/api.ts';
-import { fencePolicyAndBindings } from '../../../../src/features/fences/objects.ts';
+import { anchorObjects } from '../../../../src/webhook/registration/anchors.ts';
+import type { FenceEntry, LockFence } from '../../../../src/features/fences/api.ts';
+import { fenceObjects } from '../../../../src/features/fences/objects.ts';
 import { fence } from './support/fence.ts';
 import { admissionObjectPathOf } from '../../../support/paths.ts';
 
-const fenceOf = (...writes: FencedResourceRule[]): LockFence => ({ ...fence, writes });
+const fenceOf = (...writes: FenceEntry[]): LockFence => ({ ...fence, writes });
 const specOf = (object: JsonObject | undefined): JsonObject => objectAt(object, 'spec');
 
 const plain = fenceOf({ resources: ['configmaps'] }, { apiGroups: ['apps'], resources: ['*'] });
@@ -17,10 +17,10 @@ const narrow = fenceOf(
 );
 
 it.each([
-  ['a fence', fencePolicyAndBindings(plain)],
-  ['a fence with selectors', fencePolicyAndBindings(narrow)],
-  ['the validating anchor', leaseWatchAnchorObjects('Validating')],
-  ['the mutating anchor', leaseWatchAnchorObjects('Mutating')],
+  ['a fence', fenceObjects(plain)],
+  ['a fence with selectors', fenceObjects(narrow)],
+  ['the validating anchor', anchorObjects('Validating')],
+  ['the mutating anchor', anchorObjects('Mutating')],
 ])('%s is bound to a Lease, and fails open', (_, [policy = {}, ...bindings]) => {
   const paramKind = { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease' };
   const paramRef = { parameterNotFoundAction: 'Allow' };
@@ -33,13 +33,13 @@ it.each([
 it.each(['Validating', 'Mutating'] as const)('the %s anchor has two objects', (type) => {
   const start = `/apis/admissionregistration.k8s.io/v1/${type.toLowerCase()}admission`;
   const paths = [`${start}policies/lockwarden-anchor`, `${start}policybindings/lockwarden-anchor`];
-  expect(leaseWatchAnchorObjects(type).map(admissionObjectPathOf)).toEqual(paths);
+  expect(anchorObjects(type).map(admissionObjectPathOf)).toEqual(paths);
 });
 
 describe('a fence', () => {
   it('protects resources with their subresources, and never Leases and Events', () => {
     const { resourceRules, excludeResourceRules } = objectAt(
-      specOf(fencePolicyAndBindings(plain)[0]),
+      specOf(fenceObjects(plain)[0]),
       'matchConstraints',
     );
     expect(resourceRules).toMatchObject([
@@ -54,8 +54,8 @@ describe('a fence', () => {
   });
 
   it('has one binding, or one for each entry if any has selectors', () => {
-    expect(fencePolicyAndBindings(plain)).toHaveLength(2);
-    const [, first, second] = fencePolicyAndBindings(narrow);
+    expect(fenceObjects(plain)).toHaveLength(2);
+    const [, first, second] = fenceObjects(narrow);
     expect(specOf(first)['matchResources']).toMatchObject({
       resourceRules: [{ resources: ['configmaps', 'configmaps/*'] }],
       namespaceSelector: {
@@ -72,7 +72,7 @@ describe('a fence', () => {
     ['Warn', ['Warn', 'Audit']],
     ['Audit', ['Audit']],
   ] as const)('with enforcement %s has the actions %j', (enforcement, actions) => {
-    const [, binding] = fencePolicyAndBindings({
+    const [, binding] = fenceObjects({
       ...plain,
       ...(enforcement !== undefined && { enforcement }),
     });
@@ -87,7 +87,7 @@ it.each([
     ['pods', 'pods/*'],
   ],
 ])('the resources %j become a rule that the API server accepts', (resources, expected) =>
-  expect(specOf(fencePolicyAndBindings(fenceOf({ resources }))[0])).toMatchObject({
+  expect(specOf(fenceObjects(fenceOf({ resources }))[0])).toMatchObject({
     matchConstraints: { resourceRules: [{ resources: expected }] },
   }),
 );

@@ -4,10 +4,10 @@ import { untilAborted } from '../../../../src/runtime/ports.ts';
 import { objectAt } from '../../../../src/core/locks/json.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
 import type { LockFence } from '../../../../src/features/fences/api.ts';
-import { expiredRenewTimeInFencePolicy } from '../../../../src/features/fences/expressions.ts';
+import { expiredRenewalOf } from '../../../../src/features/fences/expressions.ts';
 import { FenceReconciler } from '../../../../src/features/fences/reconciler.ts';
-import type { FenceNamespaceLeases } from '../../../../src/features/fences/lease-facts.ts';
-import { fencePolicyAndBindings } from '../../../../src/features/fences/objects.ts';
+import type { FenceLeases } from '../../../../src/features/fences/lease-facts.ts';
+import { fenceObjects } from '../../../../src/features/fences/objects.ts';
 import { failure } from '../../kube-client/support/fake-api-server.ts';
 import { RecordingLogger } from '../../kube-client/support/recorder.ts';
 import { conditionsOf, startCluster, type Cluster } from './support/cluster.ts';
@@ -16,14 +16,14 @@ import { admissionObjectPathOf } from '../../../support/paths.ts';
 
 const fence = { ...plain, writes: [...plain.writes, { resources: ['secrets'], namespaces: ['team'] }] };
 const path = '/apis/lockwarden.dev/v1alpha1/namespaces/team/lockfences/operator';
-const paths = fencePolicyAndBindings(fence).map(admissionObjectPathOf);
+const paths = fenceObjects(fence).map(admissionObjectPathOf);
 
 let cluster: Cluster;
 let logger: RecordingLogger;
 let ending: AbortController;
 let running: Promise<void>;
 let unlimited: string[];
-let leases: FenceNamespaceLeases;
+let leases: FenceLeases;
 /** The keeper's pause between two passes, which only `pass` ends. */
 let pause: { readonly begun: PromiseWithResolvers<void>; end?: () => void };
 
@@ -74,7 +74,7 @@ function put({ name, namespace, ...spec }: LockFence, generation = 1): void {
   cluster.objects.set(path.replace('operator', name), { metadata, spec });
 }
 
-function heldBy(identity: string, expiredRenewal?: string): FenceNamespaceLeases {
+function heldBy(identity: string, expiredRenewal?: string): FenceLeases {
   return { holder: { identity, username: null, expiredRenewal } };
 }
 
@@ -143,7 +143,7 @@ it('says which fence the API server rejects, and writes the others', async () =>
 });
 
 it('removes the bindings before the policy, and nothing that users have applied', async () => {
-  const byHand = fencePolicyAndBindings({ ...fence, name: 'by-hand' });
+  const byHand = fenceObjects({ ...fence, name: 'by-hand' });
   for (const each of byHand) cluster.objects.set(admissionObjectPathOf(each), each);
   cluster.objects.delete(path);
   await pass();
@@ -156,10 +156,10 @@ it('removes the bindings before the policy, and nothing that users have applied'
 const hasReason = (name: string, reason: string): boolean =>
   JSON.stringify(conditionsOf(cluster.objects.get(path.replace('operator', name)))).includes(`"${reason}"`);
 const isStored = (of: LockFence): boolean =>
-  fencePolicyAndBindings(of).some((each) => cluster.objects.has(admissionObjectPathOf(each)));
+  fenceObjects(of).some((each) => cluster.objects.has(admissionObjectPathOf(each)));
 
 it('neither changes nor deletes a fence of the same name that was applied by hand', async () => {
-  const byHand = fencePolicyAndBindings({ ...fence, name: 'by-hand' });
+  const byHand = fenceObjects({ ...fence, name: 'by-hand' });
   for (const each of byHand) cluster.objects.set(admissionObjectPathOf(each), each);
   put({ ...fence, name: 'by-hand', enforcement: 'Audit' });
   await pass();
@@ -203,8 +203,7 @@ it('writes a fence that is costly for other namespaces only while an administrat
 
 describe('when the lock has expired', () => {
   const [renewal, later] = ['2026-01-01T00:00:10.500000Z', '2026-01-01T00:05:00.000000Z'];
-  const openedFor = (): string | undefined =>
-    expiredRenewTimeInFencePolicy(cluster.objects.get(paths[0] ?? '') ?? {});
+  const openedFor = (): string | undefined => expiredRenewalOf(cluster.objects.get(paths[0] ?? '') ?? {});
 
   it('opens the fence for that renewal in its next pass, and says so', async () => {
     for (const each of [renewal, later]) {

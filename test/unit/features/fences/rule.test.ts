@@ -2,10 +2,10 @@
 import { describe, expect, it } from 'vitest';
 import { isAdmissionPolicy } from '../../../../src/webhook/registration/admission-paths.ts';
 import type { LockFence } from '../../../../src/features/fences/api.ts';
-import { renewTimeInRejectionMessage } from '../../../../src/features/fences/expressions.ts';
-import { fenceObjectsWithExpiredRenewTime } from '../../../../src/features/fences/objects.ts';
+import { quotedRenewTime } from '../../../../src/features/fences/expressions.ts';
+import { fenceObjectsWithExpiry } from '../../../../src/features/fences/objects.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
-import { admissionPolicyRejection } from '../../../../src/inspect/admission/admission-policy.ts';
+import { celRejectionOf } from '../../../../src/inspect/admission/admission-policy.ts';
 import { fence } from './support/fence.ts';
 
 const [leader, other] = ['operator-7d4b9c8f6d-x2x4z', 'operator-7d4b9c8f6d-b5n6m'];
@@ -47,15 +47,12 @@ function rejection({
   const extra = pod === null ? {} : { 'authentication.kubernetes.io/pod-name': [pod] };
   const { object = written(1, 12), oldObject = written(1) } = objects;
   const userInfo = { username: `system:serviceaccount:team:${username}`, extra };
-  return admissionPolicyRejection(
-    fenceObjectsWithExpiredRenewTime(of, expiredRenewal).find(isAdmissionPolicy) ?? {},
-    {
-      request: { userInfo },
-      object,
-      oldObject,
-      params: lock,
-    },
-  );
+  return celRejectionOf(fenceObjectsWithExpiry(of, expiredRenewal).find(isAdmissionPolicy) ?? {}, {
+    request: { userInfo },
+    object,
+    oldObject,
+    params: lock,
+  });
 }
 
 describe('a fence', () => {
@@ -103,7 +100,7 @@ describe('a fence', () => {
 
   it('shows in its rejection which renewal it has seen, whatever the holder calls itself', () => {
     const lock = lease({ holderIdentity: `${leader}_; last renewed at 1999; if x` });
-    expect(renewTimeInRejectionMessage(rejection({ lock }) ?? '')).toBe(`${time(10)}.500000Z`);
+    expect(quotedRenewTime(rejection({ lock }) ?? '')).toBe(`${time(10)}.500000Z`);
   });
 
   it.each<[string, Write]>([

@@ -1,11 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { FencedResourceRule } from '../../../../src/features/fences/api.ts';
+import type { FenceEntry } from '../../../../src/features/fences/api.ts';
 import { lintFences } from '../../../../src/features/fences/lint.ts';
-import {
-  suggestFenceFromObservedWrites,
-  type CandidatePodWrite,
-} from '../../../../src/features/fences/suggest.ts';
-import { suggestFenceForResources } from '../../../../src/features/fences/suggested-entries.ts';
+import { fenceForWrites, type CandidatePodWrite } from '../../../../src/features/fences/suggest.ts';
+import { fenceForResources } from '../../../../src/features/fences/suggested-entries.ts';
 import { manifestWith } from './support/fence.ts';
 
 const write = (
@@ -22,11 +19,11 @@ const write = (
   ...more,
 });
 
-const findingsOf = (writes: readonly FencedResourceRule[]): readonly unknown[] =>
+const findingsOf = (writes: readonly FenceEntry[]): readonly unknown[] =>
   lintFences([{ name: 'fence.json', text: JSON.stringify(manifestWith({ writes: [...writes] })) }]).findings;
 
 it('narrows only the built-in resources that the leader writes in its own namespace alone, and says so', () => {
-  const { writes, notes } = suggestFenceFromObservedWrites('team', [
+  const { writes, notes } = fenceForWrites('team', [
     write('example.com', 'orders'),
     write('example.com', 'customers', { place: 'other namespace' }),
     write('gateway.networking.k8s.io', 'httproutes'),
@@ -55,25 +52,20 @@ it.each([
   ['admissionregistration.k8s.io', 'validatingwebhookconfigurations'],
   ['apiextensions.k8s.io', 'customresourcedefinitions'],
 ])('warns that standbys may renew certificates in the group `%s`, in %s', (apiGroup, resource) => {
-  const { writes, notes } = suggestFenceFromObservedWrites('team', [write(apiGroup, resource)]);
+  const { writes, notes } = fenceForWrites('team', [write(apiGroup, resource)]);
   expect(writes).toMatchObject([{ resources: [resource] }]);
   expect(notes).toContainEqual(expect.stringMatching(`^remove ${resource}.*renew certificates`));
 });
 
 it('says what it costs to leave out a resource that a former holder wrote late', () => {
   const late = write('', 'configmaps', { pod: 'old', role: 'former holder' });
-  const { writes, notes } = suggestFenceFromObservedWrites('team', [
-    late,
-    { ...late, pod: 'new', role: 'standby' },
-  ]);
+  const { writes, notes } = fenceForWrites('team', [late, { ...late, pod: 'new', role: 'standby' }]);
   expect(writes).toEqual([]);
   expect(notes[0]).toMatch(/^configmaps is left out: `new` wrote.*does not stop the late writes of.*`old`/);
 });
 
 it('leaves out a resource whose writes all failed, because it may not exist', () => {
-  const { writes, notes } = suggestFenceFromObservedWrites('team', [
-    write('a.io', 'monitors', { outcome: 'attempt' }),
-  ]);
+  const { writes, notes } = fenceForWrites('team', [write('a.io', 'monitors', { outcome: 'attempt' })]);
   expect(writes).toEqual([]);
   expect(notes).toEqual([expect.stringContaining('monitors.a.io is left out: the log has only failed')]);
 });
@@ -90,7 +82,7 @@ describe('many resources', () => {
     [200, 5, true],
   ])('fit into a fence for %i groups of %i', (groups, each, isByGroup) => {
     const wanted = many(groups, each);
-    const { writes, notes } = suggestFenceForResources(wanted);
+    const { writes, notes } = fenceForResources(wanted);
     const isCovered = ({ apiGroup, resource }: CandidatePodWrite): boolean =>
       writes.some(
         ({ apiGroups = [], resources }) =>
@@ -103,7 +95,7 @@ describe('many resources', () => {
 
   it('are cut at the limit, with a note that names the rest', () => {
     const wanted = many(600, 1);
-    const { writes, notes } = suggestFenceForResources(wanted);
+    const { writes, notes } = fenceForResources(wanted);
     const covered = writes.flatMap(({ apiGroups = [] }) => apiGroups);
     const named = notes.join().match(/g\d+\.example\.com/g) ?? [];
     expect([...covered, ...named].sort()).toEqual(wanted.map(({ apiGroup }) => apiGroup).sort());
@@ -112,11 +104,7 @@ describe('many resources', () => {
 
   it('get no `*` for a group in which a standby writes, or for a built-in one', () => {
     const standby = write('g0.example.com', 'reports', { role: 'standby' });
-    const { writes } = suggestFenceFromObservedWrites('team', [
-      ...many(40, 1),
-      standby,
-      write('apps', 'deployments'),
-    ]);
+    const { writes } = fenceForWrites('team', [...many(40, 1), standby, write('apps', 'deployments')]);
     expect(writes.filter(({ apiGroups }) => apiGroups?.some((each) => /^(g0\.|apps)/.test(each)))).toEqual([
       { apiGroups: ['apps'], resources: ['deployments'], namespaces: ['team'] },
       { apiGroups: ['g0.example.com'], resources: ['kind0s'] },

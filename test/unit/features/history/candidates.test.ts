@@ -1,10 +1,7 @@
 import { expect, it } from 'vitest';
-import {
-  withCandidateAddedOrUpdated,
-  type ElectionCandidatePod,
-} from '../../../../src/features/history/candidates.ts';
+import { withCandidate, type CandidatePod } from '../../../../src/features/history/candidates.ts';
 
-const sign = (pod: string, atMs: number, workload = 'a'): ElectionCandidatePod => ({
+const sign = (pod: string, atMs: number, workload = 'a'): CandidatePod => ({
   pod,
   workload,
   did: 'held',
@@ -12,8 +9,7 @@ const sign = (pod: string, atMs: number, workload = 'a'): ElectionCandidatePod =
   state: 'runs',
   waitsFor: null,
 });
-const folded = (signs: readonly ElectionCandidatePod[]) =>
-  signs.reduce<readonly ElectionCandidatePod[]>(withCandidateAddedOrUpdated, []);
+const folded = (signs: readonly CandidatePod[]) => signs.reduce<readonly CandidatePod[]>(withCandidate, []);
 
 it('keeps the latest sign of each pod, in whatever order they come', () => {
   const signs = [sign('x', 1), sign('y', 2), sign('x', 3)];

@@ -1,14 +1,14 @@
 /** Less evidence gives a vaguer answer, never another one. Each source shows the same true story, and what it reports is compared with that. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { LeadershipTermChange } from '../../../../src/features/history/change.ts';
+import type { TermChange } from '../../../../src/features/history/change.ts';
 import type { LeadershipTerm } from '../../../../src/features/history/term.ts';
 import { isTrial } from '../../../support/effort.ts';
 import { auditedChanges, changesHolder, holderIn, loggedSpans, watchedChanges } from './sources.ts';
 import { plots, storyOf, type Request, type Story, type TrueEnding } from './story.ts';
 
 /** `missed`: how many requests came before the source began. */
-type Source = (requests: readonly Request[], missed: number) => readonly LeadershipTermChange[];
+type Source = (requests: readonly Request[], missed: number) => readonly TermChange[];
 
 const audit =
   (level: 'RequestResponse' | 'Metadata', namesPods: boolean): Source =>
@@ -30,7 +30,7 @@ function forAllStories(check: (story: Story, chosen: number) => void, plot = plo
   fc.assert(property, { numRuns: isTrial ? 5_000 : 150 });
 }
 
-const isLoss = ({ how }: LeadershipTermChange): boolean => how !== 'passed' && how !== 'shared';
+const isLoss = ({ how }: TermChange): boolean => how !== 'passed' && how !== 'shared';
 
 /** Stamps have whole seconds. */
 const isNear = (aMs: number, bMs: number): boolean => Math.abs(aMs - bMs) <= 1_000;
@@ -39,7 +39,7 @@ function mayBe({ client, pod }: LeadershipTerm, name: string): boolean {
   return (client?.pod?.name ?? name) === name && (pod === null || pod === `team/${name}`);
 }
 
-function isTrue({ endings, sharings }: Story, change: LeadershipTermChange): boolean {
+function isTrue({ endings, sharings }: Story, change: TermChange): boolean {
   const { how, from, to, atMs } = change;
   if (how === 'passed') return true;
   const isInSharing = sharings.some(({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs);
@@ -68,7 +68,7 @@ describe.each(Object.entries(sources))('%s', (_name, source) =>
 
 // A source that reported nothing would never be wrong.
 describe('a source that has seen the whole story', () => {
-  const endingsIn = (changes: readonly LeadershipTermChange[]): readonly string[] =>
+  const endingsIn = (changes: readonly TermChange[]): readonly string[] =>
     changes.filter(isLoss).map(({ how }) => how);
 
   it.each(['an audit log with objects', 'an audit log with objects, but without pods'] as const)(

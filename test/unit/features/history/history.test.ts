@@ -3,11 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { LockRecord } from '../../../../src/core/lock.ts';
 import type { ServerMs } from '../../../../src/core/time.ts';
 import type { LockWriteEvent } from '../../../../src/features/history/event.ts';
-import {
-  applyWriteToLeadershipHistory,
-  emptyLeadershipHistory,
-  type LockLeadershipHistory,
-} from '../../../../src/features/history/history.ts';
+import { nextHistory, emptyHistory, type TermHistory } from '../../../../src/features/history/history.ts';
 
 const time = (second: number) => ({ raw: String(second), at: (second * 1_000) as ServerMs });
 
@@ -25,10 +21,10 @@ function stored(name: string, second: number, fields: Partial<LockRecord> = {}):
 
 function historiesOf(
   ...events: readonly (LockWriteEvent | readonly LockWriteEvent[])[]
-): readonly LockLeadershipHistory[] {
-  let history = emptyLeadershipHistory;
+): readonly TermHistory[] {
+  let history = emptyHistory;
   const sorted = events.flat().sort((a, b) => a.atMs - b.atMs);
-  return sorted.map((event) => (history = applyWriteToLeadershipHistory(history, event)));
+  return sorted.map((event) => (history = nextHistory(history, event)));
 }
 
 function changesOf(...events: readonly (LockWriteEvent | readonly LockWriteEvent[])[]): readonly string[] {

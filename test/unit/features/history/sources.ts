@@ -1,6 +1,6 @@
 /** Shows the requests of a story as each source would, and reads that with the source's own adapter. */
-import { validateAuditEventFields } from '../../../../src/inspect/audit-logs/audit-check.ts';
-import { AuditLogLockHistories } from '../../../../src/inspect/audit-logs/audit-history.ts';
+import { checkAuditEvent } from '../../../../src/inspect/audit-logs/audit-check.ts';
+import { AuditHistories } from '../../../../src/inspect/audit-logs/audit-history.ts';
 import {
   parseLoggedHolderChange,
   parseLoggedViolation,
@@ -10,12 +10,9 @@ import { lockTimelineOf, type TimelineSpan } from '../../../../src/inspect/logs/
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
 import { nextStoredLock, type ObservedStoredLock } from '../../../../src/core/stored.ts';
-import { lockWriteEventFromWatch } from '../../../../src/features/history/watched-write.ts';
-import type { LeadershipTermChange } from '../../../../src/features/history/change.ts';
-import {
-  applyWriteToLeadershipHistory,
-  emptyLeadershipHistory,
-} from '../../../../src/features/history/history.ts';
+import { watchedWriteOf } from '../../../../src/features/history/watched-write.ts';
+import type { TermChange } from '../../../../src/features/history/change.ts';
+import { nextHistory, emptyHistory } from '../../../../src/features/history/history.ts';
 import type { Fields, Request } from './story.ts';
 
 export interface AuditPolicy {
@@ -31,13 +28,10 @@ function leaseOf({ label, ...spec }: Fields, metadata: JsonObject = {}): JsonObj
   return { kind: 'Lease', metadata: { namespace, name, uid: 'uid', labels: { label }, ...metadata }, spec };
 }
 
-export function auditedChanges(
-  requests: readonly Request[],
-  policy: AuditPolicy,
-): readonly LeadershipTermChange[] {
-  const history = new AuditLogLockHistories();
+export function auditedChanges(requests: readonly Request[], policy: AuditPolicy): readonly TermChange[] {
+  const history = new AuditHistories();
   return requests
-    .map((each) => validateAuditEventFields(auditEventOf(each, policy)))
+    .map((each) => checkAuditEvent(auditEventOf(each, policy)))
     .flatMap((each) => history.read(each).flatMap(({ followed }) => followed.history.changes));
 }
 
@@ -87,26 +81,23 @@ class ManagedFields {
 }
 
 /** The watch starts with a list after `missed` requests. It does not show who has deleted a lock, so the history then starts anew. */
-export function watchedChanges(
-  requests: readonly Request[],
-  missed: number,
-): readonly LeadershipTermChange[] {
-  const changes: LeadershipTermChange[] = [];
-  let [history, fields] = [emptyLeadershipHistory, new ManagedFields()];
+export function watchedChanges(requests: readonly Request[], missed: number): readonly TermChange[] {
+  const changes: TermChange[] = [];
+  let [history, fields] = [emptyHistory, new ManagedFields()];
   let stored: ObservedStoredLock | null = null;
   for (const [index, request] of requests.entries()) {
     const { atMs, after, code } = request;
     if (code !== 200) continue;
-    if (after === null) [history, fields, stored] = [emptyLeadershipHistory, new ManagedFields(), null];
+    if (after === null) [history, fields, stored] = [emptyHistory, new ManagedFields(), null];
     else fields.add(request);
     if (after === null || index < missed) continue;
     const state = readLock('Lease', leaseOf(after, { managedFields: fields.entries }));
     const before: ObservedStoredLock | null = stored;
     const source = before === null && request.verb !== 'create' ? 'list' : 'watch';
     stored = nextStoredLock(before, state, source, { min: atMs, max: atMs });
-    const event = lockWriteEventFromWatch(before, stored, () => atMs);
+    const event = watchedWriteOf(before, stored, () => atMs);
     if (event === null) continue;
-    history = applyWriteToLeadershipHistory(history, event);
+    history = nextHistory(history, event);
     changes.push(...history.changes);
   }
   return changes;

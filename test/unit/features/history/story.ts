@@ -1,6 +1,6 @@
 /** Generates what has really happened to one lock: each request, and how each term has ended. */
 import fc from 'fast-check';
-import type { LeadershipTermEndKind } from '../../../../src/features/history/change.ts';
+import type { TermEnding } from '../../../../src/features/history/change.ts';
 
 export interface Actor {
   readonly user: string;
@@ -32,7 +32,7 @@ export interface Request {
 }
 
 export interface TrueEnding {
-  readonly how: LeadershipTermEndKind;
+  readonly how: TermEnding;
   readonly pod: string;
   /** The last renewal. A source without content takes the holder's release for one more. */
   readonly renewedMs: number;
@@ -61,7 +61,7 @@ const fates = {
   pauses: 'paused',
   freezes: 'expired',
   getsTwin: 'shared',
-} as const satisfies Record<string, LeadershipTermEndKind>;
+} as const satisfies Record<string, TermEnding>;
 
 type Fate = keyof typeof fates;
 

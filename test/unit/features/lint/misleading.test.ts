@@ -1,8 +1,8 @@
 /** Valid policies that do something else than they seem to say, and suggestions that would. */
 import { describe, expect, it } from 'vitest';
-import { clusterLockPolicyKindDefinition } from '../../../../src/policy/api.ts';
+import { clusterPolicyDefinition } from '../../../../src/policy/api.ts';
 import { jsonSchemaOfKind } from '../../../../src/policy/json-schema.ts';
-import { lockFenceKindDefinition } from '../../../../src/features/fences/api.ts';
+import { lockFenceKind } from '../../../../src/features/fences/api.ts';
 import type { JsonSchema } from '../../../../src/text/input/json-schema.ts';
 import { nearestName } from '../../../../src/text/input/nearest.ts';
 import { clusterPolicy, find, policy } from './support.ts';
@@ -94,8 +94,8 @@ describe('a suggestion', () => {
     const inner = [...Object.values(properties), ...(items ? [items] : [])];
     return [Object.keys(properties), values, ...inner.flatMap(choicesIn)];
   }
-  const schema = jsonSchemaOfKind(clusterLockPolicyKindDefinition);
-  const choices = [schema, jsonSchemaOfKind(lockFenceKindDefinition)].flatMap(choicesIn);
+  const schema = jsonSchemaOfKind(clusterPolicyDefinition);
+  const choices = [schema, jsonSchemaOfKind(lockFenceKind)].flatMap(choicesIn);
   const pairs = ['include exclude', 'min max', 'allow deny', 'allowed forbidden', 'ignore fail', 'in notin'];
   const oppositesOf = (name: string): string[] =>
     [

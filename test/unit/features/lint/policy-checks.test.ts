@@ -1,10 +1,10 @@
 /** A policy that would leave a lock without a leader is noticed when it is applied, and in its status. */
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { WorkTimeSlicer } from '../../../../src/runtime/pacer.ts';
+import { TimeSlicer } from '../../../../src/runtime/pacer.ts';
 import type { Decision } from '../../../../src/core/decision.ts';
 import {
   emptyLockRecord,
-  managedFieldsStampsForRenewalAt,
+  renewalStampsAt,
   type LockState,
   type Requester,
 } from '../../../../src/core/lock.ts';
@@ -13,9 +13,9 @@ import { listAt, textAt } from '../../../../src/core/locks/json.ts';
 import { HolderPodResolver } from '../../../../src/webhook/facts/holders.ts';
 import { LockWatches } from '../../../../src/webhook/replica/lock-watch.ts';
 import { PolicyWatch } from '../../../../src/webhook/policies/policies.ts';
-import { PolicyMistakeChecker } from '../../../../src/features/lint/policy-checks.ts';
+import { PolicyChecker } from '../../../../src/features/lint/policy-checks.ts';
 import { PolicyStatusWriter } from '../../../../src/webhook/policies/policy-status.ts';
-import { ServiceAccountNameWatch } from '../../../../src/features/lint/service-accounts.ts';
+import { ServiceAccountWatch } from '../../../../src/features/lint/service-accounts.ts';
 import { called, fullyProtected } from '../../webhook/judge/guards.ts';
 import { failure } from '../../kube-client/support/fake-api-server.ts';
 import { cluster, lock, team } from '../../policy/policies.ts';
@@ -33,7 +33,7 @@ const state: LockState = {
   uid: 'u',
   version: 1,
   reading: { kind: 'record', record },
-  stamps: managedFieldsStampsForRenewalAt(null),
+  stamps: renewalStampsAt(null),
   createdAt: null,
   terminating: false,
 };
@@ -45,13 +45,13 @@ const requester: Requester = {
 
 let policies: PolicyWatch;
 let holders: HolderPodResolver;
-let accounts: ServiceAccountNameWatch;
-let checks: PolicyMistakeChecker;
+let accounts: ServiceAccountWatch;
+let checks: PolicyChecker;
 
 beforeEach(() => {
   policies = new PolicyWatch({ ...context, locks: new LockWatches(context) });
-  [holders, accounts] = [new HolderPodResolver(context), new ServiceAccountNameWatch(context)];
-  checks = new PolicyMistakeChecker({ ...context, store: policies.store, holders, accounts });
+  [holders, accounts] = [new HolderPodResolver(context), new ServiceAccountWatch(context)];
+  checks = new PolicyChecker({ ...context, store: policies.store, holders, accounts });
   checks.reviewer.otherKinds.set('LockFence', reviewFence);
   context.memories.stored(lock, state, time.monotonicMs(), true);
 });
@@ -195,7 +195,7 @@ describe('what lint finds', () => {
     async (rule, inherited, own) => {
       const spec = { ...own, match: { names: ['not-created-yet'] } };
       const inForce = policies.store.put(team(spec)).inForce!;
-      const pacer = new WorkTimeSlicer(context, new AbortController().signal);
+      const pacer = new TimeSlicer(context, new AbortController().signal);
       expect(await checks.warningsAbout(inForce, pacer)).toEqual([]);
       expect(apply(inherited, 'ClusterLockPolicy', '')).toMatch(new RegExp(`^lockpolicy/team/p: .*${rule}`));
       const { ref } = policies.store.put(cluster('platform', inherited));
@@ -224,7 +224,7 @@ describe('what lint finds', () => {
 
   it.each([true, false])('a rule about renewals, with --inspect-renewals=%s', async (inspectRenewals) => {
     const config = { ...context.config, inspectRenewals };
-    checks = new PolicyMistakeChecker({ ...context, config, store: policies.store, holders, accounts });
+    checks = new PolicyChecker({ ...context, config, store: policies.store, holders, accounts });
     const spec = { rules: [{ reason: 'ForeignRenewal', enforcement: 'Deny' }] };
     expect((await conditionOf(spec, 'HasWarnings')).includes('NeedsSetting')).toBe(!inspectRenewals);
   });

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import type { Decision } from '../../../../src/core/decision.ts';
 import type { Expiry } from '../../../../src/core/expiry.ts';
 import type { ViolationReason } from '../../../../src/core/reasons.ts';
-import { lockoutRemedy, lockoutShownByRejection } from '../../../../src/features/lockouts/lockout.ts';
+import { lockoutRemedy, lockoutOf } from '../../../../src/features/lockouts/lockout.ts';
 import { heldByA, record, stored, t0, update } from '../../../support/locks.ts';
 
 const write = update(heldByA, stored(record({ holder: 'b' }), t0, 'b'));
@@ -30,7 +30,7 @@ function commandFor(
     question: null,
   };
   const renewTimes = [{ holder: 'a', times: renewals.map((seconds) => 1_000 * seconds) }];
-  const lockout = lockoutShownByRejection(write, decision, t0, {
+  const lockout = lockoutOf(write, decision, t0, {
     renewTimes,
     unchangedMs: 1_000 * unchanged,
   });

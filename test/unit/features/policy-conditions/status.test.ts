@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
-import { policyStatusSubresourceOf } from '../../../../src/webhook/policies/policy-status.ts';
+import { policyStatusPlace } from '../../../../src/webhook/policies/policy-status.ts';
 import { objectPath } from '../../../../src/kube-client/paths.ts';
-import { lockPolicyKindDefinition } from '../../../../src/policy/api.ts';
+import { lockPolicyDefinition } from '../../../../src/policy/api.ts';
 import {
   policyStatusOf,
-  type LockCountPerDeadHolderAction,
+  type DeadHolderCount,
   type PolicyStatusInputs,
 } from '../../../../src/features/policy-conditions/status.ts';
 import { cluster, team } from '../../policy/policies.ts';
@@ -24,7 +24,7 @@ const facts: PolicyStatusInputs = {
 
 it('reports a policy that is in force, as the schema defines', () => {
   const status = policyStatusOf(facts, {}, '2026-01-01T00:00:00Z');
-  expect(lockPolicyKindDefinition.status.parse(status)).toEqual(status);
+  expect(lockPolicyDefinition.status.parse(status)).toEqual(status);
   expect(status).toMatchObject({ observedGeneration: 2, locksMatched: 3, rejections: 1 });
   expect(status.conditions).toMatchObject([
     { type: 'Ready', status: 'True', reason: 'InForce' },
@@ -38,7 +38,7 @@ const guardedBy = 'while lockwarden is down, its locks are protected by:';
 const winner = { ...ref, name: 'q' };
 const releasing = { ...policy, inForce: team({ deadHolder: { action: 'Release' } }) };
 const released = { action: 'Release', why: 'a', locks: 2 } as const;
-const ifDied = (...ifHoldersDied: LockCountPerDeadHolderAction[]) => ({ policy: releasing, ifHoldersDied });
+const ifDied = (...ifHoldersDied: DeadHolderCount[]) => ({ policy: releasing, ifHoldersDied });
 
 it.each<[string, Partial<PolicyStatusInputs>, string]>([
   [
@@ -96,8 +96,8 @@ it('keeps the time of a condition that has not changed', () => {
 
 it('knows the status path of both kinds', () => {
   const api = '/apis/lockwarden.dev/v1alpha1';
-  expect(objectPath(policyStatusSubresourceOf(policy))).toBe(`${api}/namespaces/team/lockpolicies/p/status`);
-  expect(objectPath(policyStatusSubresourceOf({ ...policy, ref: cluster('c', {}).ref }))).toBe(
+  expect(objectPath(policyStatusPlace(policy))).toBe(`${api}/namespaces/team/lockpolicies/p/status`);
+  expect(objectPath(policyStatusPlace({ ...policy, ref: cluster('c', {}).ref }))).toBe(
     `${api}/clusterlockpolicies/c/status`,
   );
 });

@@ -10,7 +10,7 @@ import { monotonicMs, oneSecondIntervalFrom, serverMs } from '../../../../src/co
 import { selectNamespaces } from '../../../../src/webhook/registration/admission-objects.ts';
 import {
   protectionOf,
-  protectionWhileWebhookIsDown,
+  protectionWhileDown,
   type InstallationState,
 } from '../../../../src/features/protection/protection.ts';
 import { simulatedPodRequester, type TheftTarget } from '../../../../src/features/protection/thefts.ts';
@@ -18,8 +18,8 @@ import {
   installationStateOf,
   type InstallationStateInput,
 } from '../../../../src/features/protection/installation-state.ts';
-import { neverRenewedHeartbeatRecord } from '../../../../src/webhook/heartbeat/heartbeat-record.ts';
-import { standInScopeFromPolicies } from '../../../../src/features/stand-in/scope-of-policies.ts';
+import { emptyHeartbeat } from '../../../../src/webhook/heartbeat/heartbeat-record.ts';
+import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-policies.ts';
 import type { LockPolicySpec } from '../../../../src/policy/api.ts';
 import { enforcementLabel } from '../../../../src/policy/built-in.ts';
 import type { PolicyStore } from '../../../../src/policy/store.ts';
@@ -264,14 +264,14 @@ describe('an early takeover while lockwarden is down', () => {
       { installation: installed({ exempt: { usernames: [account], groups: [] } }) },
     ],
   ])('%s: %s', (_, expected, situation) => {
-    const { by, gap } = protectionWhileWebhookIsDown(...argumentsOf(situation));
+    const { by, gap } = protectionWhileDown(...argumentsOf(situation));
     expect(`${by} ${gap?.cause ?? ''}`.trim()).toBe(expected);
   });
 });
 
 describe('the guard', () => {
   const beat = (agoMs: number) => ({
-    ...neverRenewedHeartbeatRecord,
+    ...emptyHeartbeat,
     holder: 'a',
     renewTime: new Date(t0 - agoMs).toISOString(),
   });
@@ -280,7 +280,7 @@ describe('the guard', () => {
     heartbeat: beat(2_000),
     isProven: null,
     isSuspended: false,
-    standIn: standInScopeFromPolicies(storeWith(), ownNamespace),
+    standIn: standInScopeOf(storeWith(), ownNamespace),
     store: storeWith(),
     nowMs: t0,
   };

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { formatMicroTime } from '../../../../src/core/locks/recorded-time.ts';
-import type { CachedHeartbeatRenewTime } from '../../../../src/webhook/heartbeat/frozen-view.ts';
+import type { SeenHeartbeat } from '../../../../src/webhook/heartbeat/frozen-view.ts';
 import {
-  updateStaleLeaseCacheEvidence,
-  renewTimesInFrozenLeaseViews,
-  cacheEvidenceFromPreviousLeader,
-  isLeaseCacheEvidenceStable,
+  nextCacheEvidence,
+  frozenViewsIn,
+  inheritedEvidenceOf,
+  isEvidenceStable,
 } from '../../../../src/features/stand-in/cache-evidence.ts';
 
 const startMs = Date.UTC(2026, 0, 1);
@@ -14,18 +14,15 @@ const storedAt = (ms: number): string => formatMicroTime(startMs + Math.floor(ms
 const old = storedAt(-3_600_000);
 
 /** The state after each of 24 rounds, which are 2.5 s apart. */
-function play(
-  seenAt: (ms: number) => readonly CachedHeartbeatRenewTime[],
-  noted: readonly CachedHeartbeatRenewTime[] = [],
-) {
-  let sightings = cacheEvidenceFromPreviousLeader(noted);
+function play(seenAt: (ms: number) => readonly SeenHeartbeat[], noted: readonly SeenHeartbeat[] = []) {
+  let sightings = inheritedEvidenceOf(noted);
   return Array.from({ length: 24 }, (_, round) => {
     const at = round * 2_500;
-    sightings = updateStaleLeaseCacheEvidence(sightings, { at, stored: storedAt(at), seen: seenAt(at) });
+    sightings = nextCacheEvidence(sightings, { at, stored: storedAt(at), seen: seenAt(at) });
     return {
       at,
-      frozen: renewTimesInFrozenLeaseViews(sightings),
-      isSettled: isLeaseCacheEvidenceStable(sightings),
+      frozen: frozenViewsIn(sightings),
+      isSettled: isEvidenceStable(sightings),
     };
   });
 }

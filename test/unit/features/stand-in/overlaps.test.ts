@@ -1,14 +1,14 @@
 /** Overlapping patterns must not make the stand-in stricter than the policies, or remove it from a lock under a floor. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { standInScopeFromPolicies } from '../../../../src/features/stand-in/scope-of-policies.ts';
+import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-policies.ts';
 import { standInSettingsFor } from '../../../../src/features/stand-in/scope.ts';
 import type { LockPolicySpec } from '../../../../src/policy/api.ts';
 import type { Policy } from '../../../../src/policy/policy.ts';
 import { cluster, lock, ownNamespace, storeWith, team } from '../../policy/policies.ts';
 
 function standInOf(...policies: Policy[]) {
-  const scope = standInScopeFromPolicies(storeWith(...policies), ownNamespace);
+  const scope = standInScopeOf(storeWith(...policies), ownNamespace);
   return (name: string) => standInSettingsFor(scope, { ...lock, name });
 }
 

@@ -2,14 +2,14 @@
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { listAt, objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
-import { standInAdmissionPolicyNames } from '../../../../src/webhook/replica/names.ts';
+import { standInPolicyNames } from '../../../../src/webhook/replica/names.ts';
 import {
   noOpStandInObjects,
   objectsValidateNothing,
   standInObjects,
 } from '../../../../src/features/stand-in/policies.ts';
 import { kindSlashNameOf } from '../../../../src/webhook/registration/admission-paths.ts';
-import { standInScopeFromPolicies } from '../../../../src/features/stand-in/scope-of-policies.ts';
+import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-policies.ts';
 import { read } from '../../../project/style/tree.ts';
 import { cluster, ownNamespace, storeWith } from '../../policy/policies.ts';
 import { admissionObjectPathOf, admissionCollectionPathOf } from '../../../support/paths.ts';
@@ -18,7 +18,7 @@ function objectsOf(spec = {}): readonly JsonObject[] {
   const store = storeWith(cluster('p', spec));
   store.putNamespace('team', {});
   return standInObjects({
-    scope: standInScopeFromPolicies(store, ownNamespace),
+    scope: standInScopeOf(store, ownNamespace),
     ownNamespace,
     username: 'lockwarden',
   });
@@ -36,7 +36,7 @@ const isBinding = (object: JsonObject): boolean => textAt(object, 'kind').endsWi
 
 describe.each(variants)('the objects %s', (_, objects) => {
   it('are two policies and two bindings of the same names, policies first', () => {
-    const names = Object.values(standInAdmissionPolicyNames);
+    const names = Object.values(standInPolicyNames);
     expect(objects.map(kindSlashNameOf)).toEqual([
       ...names.map((name) => `validatingadmissionpolicy/${name}`),
       ...names.map((name) => `validatingadmissionpolicybinding/${name}`),

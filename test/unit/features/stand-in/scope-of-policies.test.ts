@@ -1,19 +1,16 @@
 /** Which locks the stand-in covers, and on which terms. */
 import { describe, expect, it } from 'vitest';
-import {
-  installedStandInScope,
-  standInTheftPolicyAndBinding,
-} from '../../../../src/features/stand-in/installed.ts';
-import { standInAdmissionPolicyNames } from '../../../../src/webhook/replica/names.ts';
+import { installedStandInScope, standInTheftObjects } from '../../../../src/features/stand-in/installed.ts';
+import { standInPolicyNames } from '../../../../src/webhook/replica/names.ts';
 import { standInObjects } from '../../../../src/features/stand-in/policies.ts';
 import { metadataNameOf } from '../../../../src/webhook/registration/admission-paths.ts';
 import { objectAt } from '../../../../src/core/locks/json.ts';
 import {
   standInSettingsFor,
   type StandInScope,
-  type StandInNamespaceCoverage,
+  type StandInCoverage,
 } from '../../../../src/features/stand-in/scope.ts';
-import { standInScopeFromPolicies } from '../../../../src/features/stand-in/scope-of-policies.ts';
+import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-policies.ts';
 import type { ViolationReason } from '../../../../src/core/reasons.ts';
 import type { LockPolicySpec } from '../../../../src/policy/api.ts';
 import type { Policy } from '../../../../src/policy/policy.ts';
@@ -21,13 +18,13 @@ import { cluster, lock, ownNamespace, storeWith, team } from '../../policy/polic
 
 const unguarded = ['kube-node-lease', 'kube-public', 'kube-system', ownNamespace, 'longhorn-system'];
 const usual = { toleranceMs: 1_000, exempt: { usernames: [], groups: [] }, shortening: true, stamps: true };
-const defaults: StandInNamespaceCoverage = { ...usual, names: null, excludeNames: [] };
+const defaults: StandInCoverage = { ...usual, names: null, excludeNames: [] };
 const deny = { enforcement: 'Deny' } as const;
 const audit = { enforcement: 'Audit' } as const;
 const auditAll = cluster('audit', audit);
 
 const scopeWith = (...policies: Policy[]): StandInScope =>
-  standInScopeFromPolicies(storeWith(...policies), ownNamespace);
+  standInScopeOf(storeWith(...policies), ownNamespace);
 const named = (names: string[], spec: LockPolicySpec) => team({ ...spec, match: { names } }, names.join());
 
 describe('the scope of the stand-in', () => {
@@ -69,10 +66,10 @@ describe('the scope of the stand-in', () => {
 
   it('groups namespaces with equal terms, once they have been seen', () => {
     const store = storeWith(cluster('p', { match: { namespaces: ['b', 'a'] }, tolerance: '5s' }));
-    expect(standInScopeFromPolicies(store, ownNamespace)).toEqual(scopeWith());
+    expect(standInScopeOf(store, ownNamespace)).toEqual(scopeWith());
     for (const name of ['b', 'a', 'c']) store.putNamespace(name, {});
     const group = { coverage: { ...defaults, toleranceMs: 5_000 }, namespaces: ['a', 'b'] };
-    expect(standInScopeFromPolicies(store, ownNamespace).classes).toEqual([...scopeWith().classes, group]);
+    expect(standInScopeOf(store, ownNamespace).classes).toEqual([...scopeWith().classes, group]);
   });
 });
 
@@ -81,7 +78,7 @@ describe('the terms of a namespace', () => {
   const denyMost = team({ ...deny, match: { excludeNames: ['legacy', 'old-*'] } });
   const lenient = { ...audit, tolerance: '10s', exempt: { users: ['x'] } };
 
-  it.each<[string, Policy[], Partial<StandInNamespaceCoverage>]>([
+  it.each<[string, Policy[], Partial<StandInCoverage>]>([
     ['have its tolerance', [team({ tolerance: '4s' })], { toleranceMs: 4_000 }],
     ['exclude and ignore audited locks', [named(['c', 'b-*'], lenient)], { excludeNames: ['b-*', 'c'] }],
     [
@@ -112,7 +109,7 @@ describe('the terms of a namespace', () => {
 
 const installed = (scope: StandInScope) =>
   standInObjects({ scope, ownNamespace, username: 'lockwarden' }).filter(
-    (each) => metadataNameOf(each) === standInAdmissionPolicyNames.locks,
+    (each) => metadataNameOf(each) === standInPolicyNames.locks,
   );
 
 describe('the settings of one lock', () => {
@@ -158,6 +155,6 @@ it('reads no scope from objects that reject nothing', () => {
   const [policy = {}, binding = {}] = installed(scopeWith());
   const warning = { ...binding, spec: { ...objectAt(binding, 'spec'), validationActions: ['Warn'] } };
   expect(installedStandInScope([policy, binding])).not.toBeNull();
-  for (const objects of [standInTheftPolicyAndBinding, [policy, null], [null, binding], [policy, warning]])
+  for (const objects of [standInTheftObjects, [policy, null], [null, binding], [policy, warning]])
     expect(installedStandInScope(objects)).toBeNull();
 });

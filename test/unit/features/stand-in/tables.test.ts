@@ -1,12 +1,9 @@
 /** The size limits of the stand-in. */
 import { describe, expect, it } from 'vitest';
-import type { StandInScope, StandInNamespaceCoverage } from '../../../../src/features/stand-in/scope.ts';
-import {
-  fitScopeToObjectSizeLimit,
-  scopeLookupCelVariables,
-} from '../../../../src/features/stand-in/tables.ts';
+import type { StandInScope, StandInCoverage } from '../../../../src/features/stand-in/scope.ts';
+import { fitScope, scopeCelVariables } from '../../../../src/features/stand-in/tables.ts';
 
-const coverage: StandInNamespaceCoverage = {
+const coverage: StandInCoverage = {
   toleranceMs: 1_000,
   names: null,
   excludeNames: [],
@@ -16,14 +13,14 @@ const coverage: StandInNamespaceCoverage = {
 };
 
 /** Terms with a list of users of about so many characters. */
-const withUsers = (characters: number, name = 'user'): StandInNamespaceCoverage => {
+const withUsers = (characters: number, name = 'user'): StandInCoverage => {
   const usernames = Array.from({ length: characters / 50 }, (_, index) => `${name}-${index}`.padEnd(46, '-'));
   return { ...coverage, exempt: { usernames, groups: [] } };
 };
 
 const scopeOf = (
-  classes: readonly (readonly [namespace: string, coverage: StandInNamespaceCoverage])[],
-  others: StandInNamespaceCoverage | null = coverage,
+  classes: readonly (readonly [namespace: string, coverage: StandInCoverage])[],
+  others: StandInCoverage | null = coverage,
 ): StandInScope => ({
   unguarded: ['kube-system'],
   others,
@@ -31,17 +28,16 @@ const scopeOf = (
   leftOut: [],
 });
 
-const sizeOf = (scope: StandInScope): number =>
-  Buffer.byteLength(JSON.stringify(scopeLookupCelVariables(scope)));
+const sizeOf = (scope: StandInScope): number => Buffer.byteLength(JSON.stringify(scopeCelVariables(scope)));
 
-describe('fitScopeToObjectSizeLimit', () => {
+describe('fitScope', () => {
   it('keeps a small scope', () => {
     const scope = scopeOf([['team', withUsers(1_000)]]);
-    expect(fitScopeToObjectSizeLimit(scope)).toEqual(scope);
+    expect(fitScope(scope)).toEqual(scope);
   });
 
   it('drops a namespace whose terms are too long for an expression', () => {
-    const { classes, unguarded, others, leftOut } = fitScopeToObjectSizeLimit(
+    const { classes, unguarded, others, leftOut } = fitScope(
       scopeOf([
         ['greedy', withUsers(100_000)],
         ['modest', withUsers(100)],
@@ -59,7 +55,7 @@ describe('fitScopeToObjectSizeLimit', () => {
       names: [String(index).padEnd(250, 'x')],
       settings,
     }));
-    const { classes, leftOut } = fitScopeToObjectSizeLimit(scopeOf([['team', { ...coverage, overrides }]]));
+    const { classes, leftOut } = fitScope(scopeOf([['team', { ...coverage, overrides }]]));
     expect(leftOut).toEqual([]);
     expect(classes).toEqual([{ namespaces: ['team'], coverage: settings }]);
   });
@@ -70,14 +66,14 @@ describe('fitScopeToObjectSizeLimit', () => {
       (_, index) => [`greedy-${index}`, withUsers(80_000, String(index))] as const,
     );
     const modest = Array.from({ length: 5_000 }, (_, index) => [`modest-${index}`, withUsers(50)] as const);
-    const scope = fitScopeToObjectSizeLimit(scopeOf([...greedy, ...modest]));
+    const scope = fitScope(scopeOf([...greedy, ...modest]));
     expect(scope.leftOut.length).toBeGreaterThan(0);
     expect(scope.leftOut.filter((name) => name.startsWith('modest'))).toEqual([]);
     expect(sizeOf(scope)).toBeLessThan(1_400_000);
   });
 
   it('drops the terms for unlisted namespaces if they are too long', () => {
-    const scope = fitScopeToObjectSizeLimit(scopeOf([['team', coverage]], withUsers(100_000)));
+    const scope = fitScope(scopeOf([['team', coverage]], withUsers(100_000)));
     expect(scope).toMatchObject({ others: null, leftOut: [''] });
     expect(scope.classes).toHaveLength(1);
   });
@@ -89,6 +85,6 @@ describe('the variables', () =>
       { length: 5_000 },
       (_, index) => [`team-${index}`, { ...coverage, toleranceMs: index }] as const,
     );
-    for (const { name, expression } of scopeLookupCelVariables(scopeOf(classes)))
+    for (const { name, expression } of scopeCelVariables(scopeOf(classes)))
       expect(expression.length, name).toBeLessThan(100_000);
   }));

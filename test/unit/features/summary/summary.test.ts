@@ -1,20 +1,17 @@
 /** The summary in the cluster: what it keeps, and whose rows give way. */
 import { describe, expect, it } from 'vitest';
-import { lockLossWithDefaults, type LockLoss } from '../../../../src/features/diagnosis/evidence.ts';
+import { newLoss, type LockLoss } from '../../../../src/features/diagnosis/evidence.ts';
 import type { RejectionRecord } from '../../../../src/webhook/log/record-schema.ts';
+import { mergeBatch, type SummaryBatch } from '../../../../src/features/summary/batch.ts';
+import { mergeTallies } from '../../../../src/features/summary/tally.ts';
+import { SummaryBuffer } from '../../../../src/features/summary/unsaved.ts';
 import {
-  mergeBatchIntoActivitySummary,
-  type UnsavedActivitySummaryBatch,
-} from '../../../../src/features/summary/batch.ts';
-import { mergeTimeBucketedCounts } from '../../../../src/features/summary/tally.ts';
-import { UnsavedActivitySummaryBuffer } from '../../../../src/features/summary/unsaved.ts';
-import {
-  emptyReplicaActivitySummary,
-  parseReplicaActivitySummary,
-  summaryConfigMapDataKey,
-  type ReplicaProcessRun,
-  type ReplicaActivitySummary,
-  type WriteCountsOverTime,
+  emptySummary,
+  parseSummary,
+  summaryDataKey,
+  type ReplicaRun,
+  type ActivitySummary,
+  type WriteTally,
 } from '../../../../src/features/summary/summary.ts';
 import { record } from '../../webhook/log/support/records.ts';
 
@@ -26,10 +23,10 @@ function violation(afterMs: number, more: Partial<RejectionRecord> = {}): Reject
 }
 
 function batchOf(
-  run: Partial<ReplicaProcessRun>,
-  fill: (unsaved: UnsavedActivitySummaryBuffer) => void = () => undefined,
-): UnsavedActivitySummaryBatch {
-  const unsaved = new UnsavedActivitySummaryBuffer(t0);
+  run: Partial<ReplicaRun>,
+  fill: (unsaved: SummaryBuffer) => void = () => undefined,
+): SummaryBatch {
+  const unsaved = new SummaryBuffer(t0);
   fill(unsaved);
   const { period, ...seen } = unsaved.close(run.savedMs ?? t0);
   const times = { fromMs: period.fromMs, savedMs: period.toMs, aliveMs: period.toMs };
@@ -37,15 +34,11 @@ function batchOf(
   return { ...seen, run: { id: 'a@1', replica: 'a', batch: 1, ...times, ...state, ...run } };
 }
 
-function summaryOf(...batches: readonly UnsavedActivitySummaryBatch[]): ReplicaActivitySummary {
-  return batches.reduce(
-    (summary, batch) => mergeBatchIntoActivitySummary(summary, batch) ?? summary,
-    emptyReplicaActivitySummary(),
-  );
+function summaryOf(...batches: readonly SummaryBatch[]): ActivitySummary {
+  return batches.reduce((summary, batch) => mergeBatch(summary, batch) ?? summary, emptySummary());
 }
 
-const countOf = (tally: WriteCountsOverTime = []): number =>
-  tally.reduce((sum, [, , count]) => sum + count, 0);
+const countOf = (tally: WriteTally = []): number => tally.reduce((sum, [, , count]) => sum + count, 0);
 
 describe('violations', () => {
   it('of all replicas add up, and a batch that is sent again adds nothing', () => {
@@ -56,8 +49,8 @@ describe('violations', () => {
   });
 
   it('keep their exact count over a week, and the last hour stays apart', () => {
-    let tally: WriteCountsOverTime = [];
-    for (let ms = 0; ms <= 7 * dayMs; ms += 60_000) tally = mergeTimeBucketedCounts(tally, [[ms, ms, 1]]);
+    let tally: WriteTally = [];
+    for (let ms = 0; ms <= 7 * dayMs; ms += 60_000) tally = mergeTallies(tally, [[ms, ms, 1]]);
     expect([tally.length, countOf(tally), tally[0]?.[0]]).toEqual([12, 7 * 1_440 + 1, 0]);
     expect(countOf(tally.filter(([, toMs]) => toMs >= 7 * dayMs - 3_600_000))).toBeLessThan(180);
   });
@@ -93,7 +86,7 @@ describe('violations', () => {
 
 describe('incidents', () => {
   const loss = (afterMs: number, more: Partial<LockLoss> = {}): LockLoss =>
-    lockLossWithDefaults({
+    newLoss({
       lock: 'lease/team/orders',
       holder: 'a-0',
       ending: 'expired',
@@ -150,7 +143,7 @@ it('the summary fits a ConfigMap when every part is full', () => {
       unsaved.addViolation(violation(index, { namespace }));
       unsaved.addChange(namespace, t0 + index);
       unsaved.addIncident({
-        loss: lockLossWithDefaults({ lock: `lease/${namespace}/l`, ending: 'expired', atMs: t0 }),
+        loss: newLoss({ lock: `lease/${namespace}/l`, ending: 'expired', atMs: t0 }),
         facts: [],
       });
       unsaved.addWatched({ fromMs: t0 + index * 1e6, toMs: t0 + index * 1e6 + 1 });
@@ -161,22 +154,19 @@ it('the summary fits a ConfigMap when every part is full', () => {
     id: long(index, 267),
     replica: long(index, 253),
   }));
-  const summary = mergeBatchIntoActivitySummary({ ...emptyReplicaActivitySummary(), runs }, full);
+  const summary = mergeBatch({ ...emptySummary(), runs }, full);
   const text = JSON.stringify(summary);
   expect(Buffer.byteLength(text)).toBeGreaterThan(800 * 1024);
   expect(Buffer.byteLength(text)).toBeLessThan(1024 * 1024);
-  expect(parseReplicaActivitySummary({ data: { [summaryConfigMapDataKey]: text } })).toEqual(summary);
+  expect(parseSummary({ data: { [summaryDataKey]: text } })).toEqual(summary);
   // Runs were forgotten, and one of them may have lost records.
   expect(summary?.watched[0]?.fromMs).toBeGreaterThan(t0);
 });
 
 it('a later release’s keys are kept, and a damaged summary is not used at all', () => {
-  const stored = (summary: object) =>
-    parseReplicaActivitySummary({ data: { [summaryConfigMapDataKey]: JSON.stringify(summary) } });
-  expect(
-    mergeBatchIntoActivitySummary(stored({ ...emptyReplicaActivitySummary(), future: 1 })!, batchOf({})),
-  ).toMatchObject({
+  const stored = (summary: object) => parseSummary({ data: { [summaryDataKey]: JSON.stringify(summary) } });
+  expect(mergeBatch(stored({ ...emptySummary(), future: 1 })!, batchOf({}))).toMatchObject({
     future: 1,
   });
-  expect(stored({ ...emptyReplicaActivitySummary(), violations: [{}] })).toBeNull();
+  expect(stored({ ...emptySummary(), violations: [{}] })).toBeNull();
 });

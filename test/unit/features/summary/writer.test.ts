@@ -6,10 +6,10 @@ import { loadKubeconfig } from '../../../../src/kube-client/login/kubeconfig.ts'
 import { coverageOfCluster } from '../../../../src/inspect/logs/coverage.ts';
 import { timerSleep } from '../../../../src/runtime/ports.ts';
 import { readSuspension } from '../../../../src/webhook/judge/suspension.ts';
-import { ActivitySummaryConfigMapWriter } from '../../../../src/features/summary/writer.ts';
+import { SummaryWriter } from '../../../../src/features/summary/writer.ts';
 import {
-  parseReplicaActivitySummary,
-  summaryConfigMapDataKey,
+  parseSummary,
+  summaryDataKey,
   summaryConfigMapRef,
 } from '../../../../src/features/summary/summary.ts';
 import { kubeconfigText } from '../../kube-client/support/fake-api-server.ts';
@@ -21,9 +21,7 @@ import { patience } from '../../../support/patience.ts';
 
 const path = objectPath(summaryConfigMapRef('own'));
 
-async function setUp(
-  overrides: Partial<ConstructorParameters<typeof ActivitySummaryConfigMapWriter>[0]> = {},
-) {
+async function setUp(overrides: Partial<ConstructorParameters<typeof SummaryWriter>[0]> = {}) {
   const model = await ServedModel.start();
   const client = createKubeClient(loadKubeconfig({ file: tempFile(kubeconfigText(model.server.url)) }));
   onTestFinished(() => {
@@ -31,8 +29,8 @@ async function setUp(
     return model.server.close();
   });
   model.objects.set('/api/v1/namespaces/own', {});
-  const start = (replicaName: string): ActivitySummaryConfigMapWriter => {
-    const writer = new ActivitySummaryConfigMapWriter({
+  const start = (replicaName: string): SummaryWriter => {
+    const writer = new SummaryWriter({
       ...testContext(client, { replicaName }),
       // The last save has three seconds, which a busy machine may need for one request.
       sleep: (ms, signal) => timerSleep(ms === 3_000 ? patience.timeout : ms, signal),
@@ -43,7 +41,7 @@ async function setUp(
     writer.start();
     return writer;
   };
-  const summary = () => parseReplicaActivitySummary(model.objects.get(path) ?? {});
+  const summary = () => parseSummary(model.objects.get(path) ?? {});
   const total = () =>
     summary()
       ?.violations.flatMap(({ tally }) => tally)
@@ -81,7 +79,7 @@ test('a write that was stored, but not answered, does not count twice', async ()
 
 test('a damaged summary is replaced, and other keys stay', async () => {
   const { model, start, summary } = await setUp();
-  model.objects.set(path, { data: { [summaryConfigMapDataKey]: '{"watched":', later: 'format' } });
+  model.objects.set(path, { data: { [summaryDataKey]: '{"watched":', later: 'format' } });
   await start('a').stop();
   expect(summary()?.watched).toEqual([]);
   expect(model.objects.get(path)).toMatchObject({ data: { later: 'format' } });

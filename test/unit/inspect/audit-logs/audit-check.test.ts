@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { validateAuditEventFields, type AuditEvent } from '../../../../src/inspect/audit-logs/audit-check.ts';
+import { checkAuditEvent, type AuditEvent } from '../../../../src/inspect/audit-logs/audit-check.ts';
 import { asUnchecked } from '../../../../src/core/locks/json.ts';
 
-const empty = validateAuditEventFields({});
+const empty = checkAuditEvent({});
 
 it.each([[null], [true], [[7]], [{ toString: 1, valueOf: 1 }]])(
   'reads fields of the wrong type, such as %j, as empty',
@@ -10,14 +10,14 @@ it.each([[null], [true], [[7]], [{ toString: 1, valueOf: 1 }]])(
     const objectRef = { name: value, resource: value };
     const user = { username: value, groups: value };
     const event = { verb: value, sourceIPs: value, user, objectRef, responseStatus: { code: value } };
-    expect(validateAuditEventFields(event)).toEqual(empty);
+    expect(checkAuditEvent(event)).toEqual(empty);
   },
 );
 
 it.each([[null], [7], ['text'], [['list']]])('reads %j in place of any object as empty', (value) => {
   const keys = ['user', 'impersonatedUser', 'objectRef', 'responseStatus', 'requestObject', 'annotations'];
   const event = asUnchecked<AuditEvent>(Object.fromEntries(keys.map((key) => [key, value])));
-  expect(validateAuditEventFields(event)).toEqual(empty);
+  expect(checkAuditEvent(event)).toEqual(empty);
 });
 
 it('makes an event that survives being sorted as text', () => {

@@ -5,17 +5,14 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { fenceRejectionSuffix } from '../../../../src/features/fences/expressions.ts';
 import {
   auditFilterForUser,
-  lockWriteAndPodDeletionFilter,
+  lockEventFilter,
   type AuditEventFilter,
 } from '../../../../src/inspect/audit-logs/audit-filters.ts';
-import { scanAuditLineKeyFields } from '../../../../src/inspect/audit-logs/audit-line.ts';
+import { scanAuditLine } from '../../../../src/inspect/audit-logs/audit-line.ts';
 import { readAuditLogs } from '../../../../src/inspect/audit-logs/audit-log.ts';
-import type { AuditEventOrUnparsedLine } from '../../../../src/inspect/audit-logs/audit-order.ts';
-import {
-  AuditLogFileReader,
-  AuditLogReadStatistics,
-} from '../../../../src/inspect/audit-logs/audit-reader.ts';
-import type { LogLineOrJsonObject } from '../../../../src/text/input/piece.ts';
+import type { AuditEntry } from '../../../../src/inspect/audit-logs/audit-order.ts';
+import { AuditFileReader, AuditLogCounts } from '../../../../src/inspect/audit-logs/audit-reader.ts';
+import type { LogPiece } from '../../../../src/text/input/piece.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { eventOf, eventsOf, linesOf, withTheft } from '../support/audit-events.ts';
 import type { AuditEvent } from '../../../../src/inspect/audit-logs/audit-check.ts';
@@ -25,8 +22,8 @@ afterEach(() => void vi.restoreAllMocks());
 const events = [...withTheft('go-lease').map(eventOf), ...eventsOf('go-lease').slice(0, 8)];
 const [first] = events as [JsonObject];
 
-async function read(text: string, filter: AuditEventFilter = lockWriteAndPodDeletionFilter) {
-  const [seen, counts] = [[] as AuditEvent[], new AuditLogReadStatistics()];
+async function read(text: string, filter: AuditEventFilter = lockEventFilter) {
+  const [seen, counts] = [[] as AuditEvent[], new AuditLogCounts()];
   const source = { files: ['-'], stdin: () => Readable.from([Buffer.from(text)]) };
   const error = await readAuditLogs(source, filter, (event) => seen.push(event), counts).then(
     () => null,
@@ -36,13 +33,10 @@ async function read(text: string, filter: AuditEventFilter = lockWriteAndPodDele
 }
 
 async function readTolerantly(text: string, filter: AuditEventFilter) {
-  function tolerantly(
-    this: AuditLogFileReader,
-    piece: LogLineOrJsonObject,
-  ): readonly AuditEventOrUnparsedLine[] {
+  function tolerantly(this: AuditFileReader, piece: LogPiece): readonly AuditEntry[] {
     return this.eventsIn(piece);
   }
-  const spy = vi.spyOn(AuditLogFileReader.prototype, 'entriesIn').mockImplementation(tolerantly);
+  const spy = vi.spyOn(AuditFileReader.prototype, 'entriesIn').mockImplementation(tolerantly);
   return read(text, filter).finally(() => spy.mockRestore());
 }
 
@@ -95,7 +89,7 @@ const lines = fc.oneof(
 
 describe('the short way', () => {
   it('gives the same events, counts and caveats as the tolerant reader', async () => {
-    const filters = fc.constantFrom(lockWriteAndPodDeletionFilter, auditFilterForUser('eve'));
+    const filters = fc.constantFrom(lockEventFilter, auditFilterForUser('eve'));
     const logs = fc.array(lines, { maxLength: 30, size: 'max' });
     const property = fc.asyncProperty(
       logs,
@@ -129,8 +123,8 @@ describe('the short way', () => {
 
   it('is not taken by half an event with the next one on its line', () => {
     const [other, write] = [{ ...first, objectRef: pod }, first].map((event) => JSON.stringify(event));
-    expect(scanAuditLineKeyFields(other!)).toMatchObject({ resource: 'pods' });
-    expect(scanAuditLineKeyFields(`${other!.slice(0, -200)}${write!}`)).toBeNull();
+    expect(scanAuditLine(other!)).toMatchObject({ resource: 'pods' });
+    expect(scanAuditLine(`${other!.slice(0, -200)}${write!}`)).toBeNull();
   });
 });
 
@@ -145,10 +139,6 @@ describe('a log without objects', () => {
       yield* Readable.from([chunk, chunk, chunk, chunk]) as AsyncIterable<Buffer>;
       expect(onMetadataOnly).toHaveBeenCalledTimes(times);
     }
-    await readAuditLogs(
-      { files: ['-'], stdin, onMetadataOnly },
-      lockWriteAndPodDeletionFilter,
-      () => undefined,
-    );
+    await readAuditLogs({ files: ['-'], stdin, onMetadataOnly }, lockEventFilter, () => undefined);
   });
 });

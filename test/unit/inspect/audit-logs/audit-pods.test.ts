@@ -1,18 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { lockAndControllerWriteFilter } from '../../../../src/inspect/audit-logs/audit-filters.ts';
+import { diagnosisFilter } from '../../../../src/inspect/audit-logs/audit-filters.ts';
 import { readAuditLogs } from '../../../../src/inspect/audit-logs/audit-log.ts';
-import { AuditLogPodRequestReader } from '../../../../src/inspect/audit-logs/audit-pods.ts';
+import { PodRequestReader } from '../../../../src/inspect/audit-logs/audit-pods.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { testIo } from '../../commands/support/io.ts';
 import { a, b, c, Scene } from '../../commands/diagnose/support/scene.ts';
 import type { AuditEvent } from '../../../../src/inspect/audit-logs/audit-check.ts';
 
 function read(input: string, onEvent: (event: AuditEvent) => void): Promise<unknown> {
-  return readAuditLogs(
-    { files: ['-'], stdin: testIo({ input }).stdin },
-    lockAndControllerWriteFilter,
-    onEvent,
-  );
+  return readAuditLogs({ files: ['-'], stdin: testIo({ input }).stdin }, diagnosisFilter, onEvent);
 }
 
 describe.each(['RequestResponse', 'Metadata'])('with Leases at the level %s', (level) => {
@@ -26,7 +22,7 @@ describe.each(['RequestResponse', 'Metadata'])('with Leases at the level %s', (l
       .works(b, [200, 200], { code: 500 })
       .works(c, [400, 400]);
     const seen: string[] = [];
-    const audit = new AuditLogPodRequestReader(({ pod, lock, result }, roleOf) => {
+    const audit = new PodRequestReader(({ pod, lock, result }, roleOf) => {
       const { held, lost, leader } = roleOf();
       const role = held.length > 0 ? 'holder' : lost ? 'former holder' : leader ? 'standby' : 'alone';
       if (lock === null) seen.push(`${pod?.name ?? ''} ${result} as ${role}`);

@@ -1,6 +1,6 @@
 /** What is read from one line of an audit log. */
 import { describe, expect, it } from 'vitest';
-import { AuditLogReadStatistics } from '../../../../src/inspect/audit-logs/audit-reader.ts';
+import { AuditLogCounts } from '../../../../src/inspect/audit-logs/audit-reader.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { eventsOf } from '../support/audit-events.ts';
 import { writesInLine } from '../support/reports.ts';
@@ -10,7 +10,7 @@ const stored = renewal['responseObject'] as { metadata: JsonObject };
 const lock = { kind: 'Lease', namespace: 'el-go-lease-453f', name: 'lock' };
 
 /** Reads a line, or a renewal with some fields changed. */
-function read(change: JsonObject | string, counts = new AuditLogReadStatistics()): unknown {
+function read(change: JsonObject | string, counts = new AuditLogCounts()): unknown {
   const text = typeof change === 'string' ? change : JSON.stringify({ ...renewal, ...change });
   return writesInLine(text, counts);
 }
@@ -96,7 +96,7 @@ describe('an audit event', () => {
     [{ requestReceivedTimestamp: 'soon' }, 'notEvents'],
     ...garbage.map((text) => [text, 'notEvents'] as const),
   ])('%j is counted as %s', (change, reason) => {
-    const counts = new AuditLogReadStatistics();
+    const counts = new AuditLogCounts();
     expect(read(change, counts)).toEqual([]);
     expect({ ...counts.skipped, ...counts.failed }).toMatchObject({ [reason]: 1 });
   });

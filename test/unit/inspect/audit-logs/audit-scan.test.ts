@@ -7,9 +7,9 @@ import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
 import type { AuditEvent } from '../../../../src/inspect/audit-logs/audit-check.ts';
-import { lockWriteAndPodDeletionFilter } from '../../../../src/inspect/audit-logs/audit-filters.ts';
+import { lockEventFilter } from '../../../../src/inspect/audit-logs/audit-filters.ts';
 import { readAuditLogs } from '../../../../src/inspect/audit-logs/audit-log.ts';
-import { maxLinesOutOfTimeOrder } from '../../../../src/inspect/audit-logs/audit-scan.ts';
+import { measureDisorder } from '../../../../src/inspect/audit-logs/audit-scan.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { formatMicroTime } from '../../../../src/core/locks/recorded-time.ts';
 import { eventOf, linesOf, withTheft } from '../support/audit-events.ts';
@@ -33,18 +33,14 @@ function saved(...contents: readonly (string | Buffer)[]): string[] {
 }
 
 const reachOf = (files: readonly string[]) =>
-  maxLinesOutOfTimeOrder(files.map((path) => ({ path, size: statSync(path).size })));
+  measureDisorder(files.map((path) => ({ path, size: statSync(path).size })));
 
 async function read(files: readonly string[], onEvent?: () => void) {
   const seen: AuditEvent[] = [];
-  const counts = await readAuditLogs(
-    { files, stdin: () => Readable.from([]) },
-    lockWriteAndPodDeletionFilter,
-    (event) => {
-      seen.push(event);
-      onEvent?.();
-    },
-  );
+  const counts = await readAuditLogs({ files, stdin: () => Readable.from([]) }, lockEventFilter, (event) => {
+    seen.push(event);
+    onEvent?.();
+  });
   return { seen, counts, span: counts.span };
 }
 

@@ -1,7 +1,7 @@
 /** Which events of an audit log belong to policy tests. */
 import { expect, it } from 'vitest';
-import { PolicyTestRequestDetector } from '../../../../src/inspect/audit-logs/audit-tests.ts';
-import { validateAuditEventFields } from '../../../../src/inspect/audit-logs/audit-check.ts';
+import { PolicyTestRequests } from '../../../../src/inspect/audit-logs/audit-tests.ts';
+import { checkAuditEvent } from '../../../../src/inspect/audit-logs/audit-check.ts';
 
 const at = (second: number): string => new Date(second * 1_000).toISOString();
 const marked = { 'leases.lockwarden.dev/tested-until': at(100) };
@@ -9,7 +9,7 @@ const marked = { 'leases.lockwarden.dev/tested-until': at(100) };
 function event(second: number, verb: string, annotations = {}, name = 'orders') {
   const objectRef = { apiGroup: 'coordination.k8s.io', resource: 'leases', namespace: 'shop', name };
   const requestObject = { metadata: { labels: marked, annotations: marked } };
-  return validateAuditEventFields({
+  return checkAuditEvent({
     stage: 'ResponseComplete',
     stageTimestamp: at(second),
     verb,
@@ -30,6 +30,6 @@ it.each([
     false,
   ],
 ])('after a test has created its lock: %s', (_, next, isOfTest) => {
-  const tests = new PolicyTestRequestDetector();
+  const tests = new PolicyTestRequests();
   expect([tests.includes(event(1, 'create', marked)), tests.includes(next)]).toEqual([true, isOfTest]);
 });

@@ -3,28 +3,25 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { KubeError } from '../../../../src/kube-client/errors.ts';
 import { renderExplanation } from '../../../../src/commands/explain/render.ts';
-import { locksTableHeadline } from '../../../../src/commands/locks/locks-summary.ts';
+import { locksHeadline } from '../../../../src/commands/locks/locks-summary.ts';
 import { LocksPrinter } from '../../../../src/commands/locks/locks-table.ts';
 import { statusTable } from '../../../../src/commands/status/table.ts';
 import { renderProtectionBanner } from '../../../../src/commands/ui/banner.ts';
 import { renderLockListPage } from '../../../../src/commands/ui/page.ts';
 import { LockHistoryStore } from '../../../../src/inspect/locks/lock-store.ts';
-import { assessCluster, shouldStatusCommandFail } from '../../../../src/inspect/cluster/assessment.ts';
+import { assessCluster, shouldStatusFail } from '../../../../src/inspect/cluster/assessment.ts';
 import { protectionAnswerLabels } from '../../../../src/inspect/cluster/causes.ts';
-import type { LockwardenHealthObjects } from '../../../../src/inspect/cluster/health-objects.ts';
-import { toObjectReadResult } from '../../../../src/inspect/cluster/installation.ts';
+import type { HealthObjects } from '../../../../src/inspect/cluster/health-objects.ts';
+import { toObjectRead } from '../../../../src/inspect/cluster/installation.ts';
 import type { ClusterSnapshot } from '../../../../src/inspect/cluster/snapshot.ts';
 import { lockExplanationOf } from '../../../../src/commands/explain/explanation.ts';
 import { explanationInputsIn } from '../../../../src/commands/explain/subject.ts';
 import { lockListingOf } from '../../../../src/commands/locks/lock-listing.ts';
 import { clusterStatusOf } from '../../../../src/commands/status/report.ts';
-import { protectionStatusForUi } from '../../../../src/commands/ui/live-locks.ts';
+import { shownProtectionOf } from '../../../../src/commands/ui/live-locks.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
 import { emptyProtectionCounts } from '../../../../src/features/protection/protection.ts';
-import {
-  withApiServerReport,
-  type ApiServerHealthReport,
-} from '../../../../src/webhook/heartbeat/server-report.ts';
+import { withServerReport, type ApiServerReport } from '../../../../src/webhook/heartbeat/server-report.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 import { resultOf, testIo } from '../../commands/support/io.ts';
 import { lease, orders, t0 } from '../support/leases.ts';
@@ -39,8 +36,8 @@ import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
 import { runStatusCommand } from '../../../../src/commands/status/status.ts';
 import { readClusterSnapshot } from '../../../../src/inspect/cluster/read-cluster.ts';
-import { lockRowOf, problemsOfLockRow } from '../../../../src/inspect/cluster/rows/lock-rows.ts';
-import { findingNeedsAttention } from '../../../../src/inspect/locks/finding-codes.ts';
+import { lockRowOf, rowProblemsOf } from '../../../../src/inspect/cluster/rows/lock-rows.ts';
+import { needsAttention } from '../../../../src/inspect/locks/finding-codes.ts';
 
 /** Most clusters are healthy in most respects. Otherwise the worst causes would hide all others. */
 function mostly<const T>(usual: T, ...others: readonly T[]): fc.Arbitrary<T> {
@@ -57,7 +54,7 @@ const clusters = fc.record({
   hasStandIn: mostly(true, false),
   hasBypass: mostly(false, true),
   failingTask: mostly<string | null>(null, 'PodLookups', 'PolicyWatch', 'Summary'),
-  servers: mostly<Partial<ApiServerHealthReport>>(
+  servers: mostly<Partial<ApiServerReport>>(
     {},
     { proven: 2 },
     { isViewStale: true },
@@ -117,7 +114,7 @@ function locksOf(cluster: Cluster, hasFacts: boolean): LockHistoryStore {
   return locks;
 }
 
-function objectsOf(cluster: Cluster): Partial<LockwardenHealthObjects> {
+function objectsOf(cluster: Cluster): Partial<HealthObjects> {
   const { configuration, heartbeatAgeS, failingTask } = cluster;
   const servers = {
     count: 3,
@@ -143,7 +140,7 @@ function objectsOf(cluster: Cluster): Partial<LockwardenHealthObjects> {
     heartbeat:
       heartbeatAgeS === null
         ? missing
-        : found(withApiServerReport(proof(heartbeatAgeS), { ...servers, by: 'a', atMs: t0 })),
+        : found(withServerReport(proof(heartbeatAgeS), { ...servers, by: 'a', atMs: t0 })),
     suspension: cluster.isSuspended ? found({ metadata: {} }) : missing,
     standIn: standIn.map((each) => (cluster.hasStandIn ? found(each) : missing)),
     roster: found({ data: { a: JSON.stringify({ saidAtMs: t0, failures }) } }),
@@ -160,7 +157,7 @@ function snapshotOf(cluster: Cluster, hiding: Hiding | null = null): ClusterSnap
   const errors = hiding === null ? [] : [hiding.error];
   const unread = errors.flatMap((error) =>
     (hiding?.parts ?? []).map(
-      (part) => [part, part === 'standIn' ? [toObjectReadResult(error)] : toObjectReadResult(error)] as const,
+      (part) => [part, part === 'standIn' ? [toObjectRead(error)] : toObjectRead(error)] as const,
     ),
   );
   return snapshotWith({
@@ -191,7 +188,7 @@ function outputsOf(snapshot: ClusterSnapshot) {
     listing,
     row: listing.rows[0]!,
     explanation: lockExplanationOf(explanationInputsIn(snapshot, orders, lock, [])),
-    page: renderProtectionBanner(protectionStatusForUi(snapshot, assessCluster(snapshot))),
+    page: renderProtectionBanner(shownProtectionOf(snapshot, assessCluster(snapshot))),
   };
 }
 
@@ -214,12 +211,12 @@ it('the commands agree', () => {
     expect(page).toContain(`<b>${protectionAnswerLabels[answer]}</b>`);
     // No command gives an all-clear alone.
     expect(page.includes('class="good"')).toBe(status.protected);
-    expect(locksTableHeadline(listing).endsWith('Against theft: 1 protected.')).toBe(status.protected);
+    expect(locksHeadline(listing).endsWith('Against theft: 1 protected.')).toBe(status.protected);
     expect(renderExplanation(explanation, 'table').includes('every theft is rejected.\n')).toBe(
       status.protected,
     );
-    if (status.protected) expect(shouldStatusCommandFail(status.summary.causes, true)).toBe(false);
-    if (status.state !== 'Running') expect(shouldStatusCommandFail(status.summary.causes, false)).toBe(true);
+    if (status.protected) expect(shouldStatusFail(status.summary.causes, true)).toBe(false);
+    if (status.state !== 'Running') expect(shouldStatusFail(status.summary.causes, false)).toBe(true);
     if (cluster.isSuspended) expect(row.ifHolderDies?.action).not.toBe('Release');
   });
   fc.assert(property, runs);
@@ -235,7 +232,7 @@ function textsOf(snapshot: ClusterSnapshot): Readonly<Record<string, string>> {
   );
   const now = { holder: row.holder, sinceMs: null, expiredMs: null };
   const locks = [{ ...orders, lockKind: orders.kind, row, now, entries: [] }];
-  const protection = protectionStatusForUi(snapshot, assessCluster(snapshot));
+  const protection = shownProtectionOf(snapshot, assessCluster(snapshot));
   const content = { context: '', nowMs: t0, locks, protection, seen: [], caveats: [] };
   const title = /<h1>(.*)<\/h1>/.exec(renderLockListPage(content, new URLSearchParams()))?.[1];
   const plainBanner = page.replace('<small>', '\n').replaceAll(/<[^>]*>/g, '');
@@ -390,9 +387,9 @@ describe('a lock without a leader', () => {
     return {
       locks: locks.exitCode === 3,
       status: listAt(status, 'locks', 'problems').length > 0,
-      explain: listAt(explanation, 'findings').some((each) => findingNeedsAttention(textAt(each, 'code'))),
+      explain: listAt(explanation, 'findings').some((each) => needsAttention(textAt(each, 'code'))),
       diagnose: listAt(diagnosis, 'incidents').length + listAt(diagnosis, 'findings').length > 0,
-      page: problemsOfLockRow(lockRowOf(snapshot, orders)!).length > 0,
+      page: rowProblemsOf(lockRowOf(snapshot, orders)!).length > 0,
     };
   }
 

@@ -1,9 +1,6 @@
 import { expect, test } from 'vitest';
 
-import {
-  checkApiServersCallWebhook,
-  type ApiServerWebhookCallResult,
-} from '../../../../src/inspect/cluster/api-servers.ts';
+import { checkApiServers, type ApiServerCheck } from '../../../../src/inspect/cluster/api-servers.ts';
 import type { Exposure } from '../../../simulation/api-node.ts';
 import type { Cluster } from '../../../simulation/cluster.ts';
 import { Network } from '../../../simulation/network.ts';
@@ -15,8 +12,8 @@ import { play } from '../../../simulation/scenario.ts';
 async function ask(
   fault: (cluster: Cluster) => unknown,
   exposure: Exposure = 'each has a name',
-): Promise<ApiServerWebhookCallResult> {
-  let asked: ApiServerWebhookCallResult = null;
+): Promise<ApiServerCheck> {
+  let asked: ApiServerCheck = null;
   await play(
     async ({ cluster }) => {
       const { scheduler, random, nodes } = cluster;
@@ -33,7 +30,7 @@ async function ask(
       };
       cluster.protection.disturb(60_000);
       fault(cluster);
-      asked = await checkApiServersCallWebhook(network.clientFor(user), ownNamespace, process.clock);
+      asked = await checkApiServers(network.clientFor(user), ownNamespace, process.clock);
       expect(network.further.size, 'open connections').toBe(0);
     },
     { replicas: 2, nodes: 3, exposure },

@@ -2,16 +2,16 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { createKubeClient } from '../../../../src/kube-client/client.ts';
 import { loadKubeconfig } from '../../../../src/kube-client/login/kubeconfig.ts';
-import { lockApiLocation } from '../../../../src/kube-client/lock-resources.ts';
+import { lockLocation } from '../../../../src/kube-client/lock-resources.ts';
 import { objectPath } from '../../../../src/kube-client/paths.ts';
-import { readInstallationCertObjects } from '../../../../src/inspect/cluster/installation.ts';
-import { fetchLockWithHolder } from '../../../../src/inspect/cluster/one-lock.ts';
+import { readCertObjects } from '../../../../src/inspect/cluster/installation.ts';
+import { fetchLock } from '../../../../src/inspect/cluster/one-lock.ts';
 import { readClusterSnapshot } from '../../../../src/inspect/cluster/read-cluster.ts';
-import type { ClientAndNamespaces } from '../../../../src/inspect/cluster/read.ts';
+import type { ReadScope } from '../../../../src/inspect/cluster/read.ts';
 import { lockRowsOf } from '../../../../src/inspect/cluster/rows/lock-rows.ts';
 import { readLockExplanation } from '../../../../src/commands/explain/read-explanation.ts';
 import { holderStatusOf } from '../../../../src/commands/release/holding.ts';
-import { withApiServerReport } from '../../../../src/webhook/heartbeat/server-report.ts';
+import { withServerReport } from '../../../../src/webhook/heartbeat/server-report.ts';
 import { systemClock } from '../../../../src/runtime/clock.ts';
 import { lease, orders, t0 } from '../support/leases.ts';
 import { clusterPerTest, type Cluster } from '../support/cluster.ts';
@@ -22,14 +22,14 @@ let cluster: Cluster;
 const { kubeconfig } = clusterPerTest((started) => install((cluster = started)));
 
 /** The command's API server shows `t0`, and the slowest one `slowestMs`. Null: their clocks agree. */
-function scopeWith(renewedAgoMs: number, slowestMs: number | null): ClientAndNamespaces {
+function scopeWith(renewedAgoMs: number, slowestMs: number | null): ReadScope {
   const clockSkewMs = slowestMs === null ? null : { min: 19_000, max: 21_000 };
   const report = { count: 2, proven: 2, uncalled: [], isViewStale: false, by: 'replica-a' };
   cluster.objects.set(
     heartbeat,
-    withApiServerReport(proof(1), { ...report, clockSkewMs, atMs: slowestMs ?? t0 }),
+    withServerReport(proof(1), { ...report, clockSkewMs, atMs: slowestMs ?? t0 }),
   );
-  cluster.objects.set(objectPath(lockApiLocation(orders)), lease(orders, { renewedAgoMs }));
+  cluster.objects.set(objectPath(lockLocation(orders)), lease(orders, { renewedAgoMs }));
   cluster.objects.set('/api/v1/namespaces/team', { metadata: { name: 'team' } });
   cluster.leases('team', { orders: { renewedAgoMs } });
   const client = createKubeClient(loadKubeconfig({ file: kubeconfig }));
@@ -44,7 +44,7 @@ it.for([
 ] as const)('for `locks` and `release`, a lease %s', async ([, renewedAgoMs, slowestMs, verdict]) => {
   const scope = scopeWith(renewedAgoMs, slowestMs);
   expect(lockRowsOf((await readClusterSnapshot(scope)).snapshot)).toMatchObject([{ lease: verdict }]);
-  expect(holderStatusOf(await fetchLockWithHolder(scope, orders))?.lease).toBe(verdict);
+  expect(holderStatusOf(await fetchLock(scope, orders))?.lease).toBe(verdict);
 });
 
 it('`explain` promises no rejection that a faster clock prevents', async () => {
@@ -54,5 +54,5 @@ it('`explain` promises no rejection that a faster clock prevents', async () => {
 
 it('the reports of replicas are dated by the slowest clock', async () => {
   const { client } = scopeWith(1_000, t0 - 20_000);
-  expect((await readInstallationCertObjects(client, ownNamespace)).nowMs).toBe(t0 - 20_000);
+  expect((await readCertObjects(client, ownNamespace)).nowMs).toBe(t0 - 20_000);
 });

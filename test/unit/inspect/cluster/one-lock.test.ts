@@ -2,9 +2,9 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createKubeClient } from '../../../../src/kube-client/client.ts';
 import { loadKubeconfig } from '../../../../src/kube-client/login/kubeconfig.ts';
-import { lockApiLocation } from '../../../../src/kube-client/lock-resources.ts';
+import { lockLocation } from '../../../../src/kube-client/lock-resources.ts';
 import { objectPath } from '../../../../src/kube-client/paths.ts';
-import { fetchLockWithHolder } from '../../../../src/inspect/cluster/one-lock.ts';
+import { fetchLock } from '../../../../src/inspect/cluster/one-lock.ts';
 import { systemClock } from '../../../../src/runtime/clock.ts';
 import { lease, orders } from '../support/leases.ts';
 import { clusterPerTest } from '../support/cluster.ts';
@@ -12,7 +12,7 @@ import { clusterPerTest } from '../support/cluster.ts';
 const shards = '/api/v1/namespaces/own/configmaps';
 
 const { kubeconfig } = clusterPerTest((cluster) => {
-  cluster.objects.set(objectPath(lockApiLocation(orders)), lease(orders, {}));
+  cluster.objects.set(objectPath(lockLocation(orders)), lease(orders, {}));
   cluster.forbidden.add(shards);
 });
 
@@ -21,14 +21,11 @@ it('reads the lock and its facts in one round trip, and reports facts that it ma
   onTestFinished(() => client.close());
   const request = vi.spyOn(client, 'request');
 
-  const finding = fetchLockWithHolder(
-    { client, clock: systemClock(), namespace: 'team', ownNamespace: 'own' },
-    orders,
-  );
+  const finding = fetchLock({ client, clock: systemClock(), namespace: 'team', ownNamespace: 'own' }, orders);
   const sentAtOnce = request.mock.calls.map(([{ path }]) => path);
   const { state, caveat } = await finding;
 
-  expect(sentAtOnce).toEqual(expect.arrayContaining([objectPath(lockApiLocation(orders)), shards]));
+  expect(sentAtOnce).toEqual(expect.arrayContaining([objectPath(lockLocation(orders)), shards]));
   expect(state?.uid).toBe('uid-orders');
   expect(caveat).toContain('what lockwarden has seen of this lock is not known: ');
 });

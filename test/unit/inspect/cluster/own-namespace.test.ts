@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { objectPath } from '../../../../src/kube-client/paths.ts';
 import {
-  clusterRoleBindingApiLocation,
+  ownBindingLocation,
   findOwnNamespace,
-  findOwnNamespaceIfReachable,
+  tryOwnNamespace,
   requireOwnNamespace,
 } from '../../../../src/inspect/cluster/own-namespace.ts';
 import { webhooksForPolicies } from '../../../../src/inspect/admission/webhooks.ts';
@@ -21,7 +21,7 @@ const { kubeconfig } = clusterPerTest((started) => {
     { kind: 'Group', name: 'operators' },
     { kind: 'ServiceAccount', name: 'lockwarden', namespace: 'platform' },
   ];
-  cluster.objects.set(objectPath(clusterRoleBindingApiLocation), { subjects });
+  cluster.objects.set(objectPath(ownBindingLocation), { subjects });
   const clientConfig = { url: 'https://localhost' };
   const webhooks = webhooksForPolicies(new PolicyStore('outside'), 'outside').map((each) => ({
     ...each,
@@ -43,10 +43,10 @@ describe('lockwarden’s namespace', () => {
   });
 
   it('is that of the canary if the binding is missing or may not be read', async () => {
-    cluster.forbidden.add(objectPath(clusterRoleBindingApiLocation));
+    cluster.forbidden.add(objectPath(ownBindingLocation));
     expect(await findOwnNamespace(cluster.server.client)).toBe('outside');
     cluster.forbidden.clear();
-    cluster.objects.delete(objectPath(clusterRoleBindingApiLocation));
+    cluster.objects.delete(objectPath(ownBindingLocation));
     expect(await findOwnNamespace(cluster.server.client)).toBe('outside');
   });
 
@@ -60,13 +60,13 @@ describe('lockwarden’s namespace', () => {
 
   it('is not known without an installation or a kubeconfig', async () => {
     cluster.objects.clear();
-    expect(await findOwnNamespaceIfReachable({ kubeconfig })).toBeNull();
-    expect(await findOwnNamespaceIfReachable({ kubeconfig: `${kubeconfig}-missing` })).toBeNull();
+    expect(await tryOwnNamespace({ kubeconfig })).toBeNull();
+    expect(await tryOwnNamespace({ kubeconfig: `${kubeconfig}-missing` })).toBeNull();
   });
 
   it('is not guessed while the API server fails', async () => {
     const server = await startFakeApiServer();
-    const found = findOwnNamespaceIfReachable({ kubeconfig: fileOf(kubeconfigText(server.url), 'failing') });
+    const found = tryOwnNamespace({ kubeconfig: fileOf(kubeconfigText(server.url), 'failing') });
     (await server.next()).reply(500, failure(500, 'InternalError'));
     await expect(found).rejects.toMatchObject({ kind: 'server-error' });
     await server.close();

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { desiredWebhookConfiguration } from '../../../../src/webhook/registration/webhook-configuration.ts';
 import {
-  changeOfDefaultInSource,
+  defaultRemedyInSource,
   policyToEdit,
   readPolicies,
 } from '../../../../src/inspect/cluster/policies.ts';
@@ -51,7 +51,7 @@ it.each([
   cluster.lists.set('/api/v1/namespaces', [
     { metadata: { ...metadata, managedFields: [{ manager, fieldsV1 }] } },
   ]);
-  expect(changeOfDefaultInSource(await readPolicies(cluster.server.client, null, 'own'), 'own')).toBe(
+  expect(defaultRemedyInSource(await readPolicies(cluster.server.client, null, 'own'), 'own')).toBe(
     place &&
       `remove the label lockwarden.dev/enforcement (the component audit-only, or the Helm value auditOnly) from ${place}`,
   );
@@ -66,7 +66,7 @@ it('names where to remove the flag, and where to edit a policy', async () => {
   ]);
   const policies = await readPolicies(cluster.server.client, null, 'own');
   const place = 'the values of Flux’s HelmRelease main';
-  expect(changeOfDefaultInSource(policies, 'own')).toBe(
+  expect(defaultRemedyInSource(policies, 'own')).toBe(
     `remove --enforcement (the Helm value auditOnly) from ${place}`,
   );
   expect(policies.statuses.map(({ policy }) => policyToEdit(policies, policy))).toEqual([

@@ -5,7 +5,7 @@ import { monotonicMs } from '../../../../src/core/time.ts';
 import { electionRiskFindings } from '../../../../src/inspect/locks/lock-findings.ts';
 import type { LockHistory } from '../../../../src/inspect/locks/lock-history.ts';
 import { LockHistoryStore } from '../../../../src/inspect/locks/lock-store.ts';
-import { unknownRequester, lockWriteFromWatchEvent } from '../../../../src/inspect/locks/seen-write.ts';
+import { unknownRequester, observedWriteOf } from '../../../../src/inspect/locks/seen-write.ts';
 import { isObject, textAt } from '../../../../src/core/locks/json.ts';
 import { recordings, writesOf } from '../../../support/recordings.ts';
 import { lease, orders, type Written } from '../support/leases.ts';
@@ -42,8 +42,7 @@ function historyAfter(renewals: readonly (number | Renewal)[], lock = orders): L
     const request =
       pod === undefined ? null : { auditId: '', requester, agent: '', basedOn: '', dryRun: false };
     if (index === 0 || isListed === true) locks.found(lock, object, monotonicMs(atMs));
-    else
-      locks.wrote({ ...lockWriteFromWatchEvent(lock, 'UPDATE', object, monotonicMs(atMs + lagMs)), request });
+    else locks.wrote({ ...observedWriteOf(lock, 'UPDATE', object, monotonicMs(atMs + lagMs)), request });
   }
   return locks.open(lock);
 }
@@ -176,7 +175,7 @@ it.each(recordings())('the recording %s has neither', (name) => {
   for (const { atMs, stored, request } of writesOf(name)) {
     const kind = textAt(request.object, 'kind') as typeof orders.kind;
     if (stored && isObject(request.object))
-      locks.wrote(lockWriteFromWatchEvent({ ...orders, kind }, 'UPDATE', request.object, monotonicMs(atMs)));
+      locks.wrote(observedWriteOf({ ...orders, kind }, 'UPDATE', request.object, monotonicMs(atMs)));
   }
   expect([...locks.all()].some(({ renewals }) => renewals.count > 3)).toBe(true);
   expect([...locks.all()].flatMap((each) => electionRiskFindings(each, 'lockwarden-system'))).toEqual([]);

@@ -1,9 +1,9 @@
 /** The commands judge with a replica's table, so they see what a replica sees beside a lock. */
 import { expect, it } from 'vitest';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { AuditLogReadStatistics } from '../../../../src/inspect/audit-logs/audit-reader.ts';
+import { AuditLogCounts } from '../../../../src/inspect/audit-logs/audit-reader.ts';
 import { replayReport } from '../../../../src/commands/replay/replay-report.ts';
-import { lockWriteFromWatchEvent } from '../../../../src/inspect/locks/seen-write.ts';
+import { observedWriteOf } from '../../../../src/inspect/locks/seen-write.ts';
 import { leaderAnnotation } from '../../../../src/core/locks/annotation.ts';
 import { formatMetaV1Time } from '../../../../src/core/locks/recorded-time.ts';
 import { lease, orders, t0 } from '../support/leases.ts';
@@ -20,12 +20,10 @@ function warnsOfOtherKind(holder: string, afterMs: number): boolean {
     annotations: { [leaderAnnotation]: JSON.stringify(record) },
     managedFields: [{ manager: 'elector', time: formatMetaV1Time(t0), fieldsV1 }],
   };
-  history.wrote(lockWriteFromWatchEvent({ ...orders, kind: 'ConfigMap' }, 'CREATE', { metadata }, start));
+  history.wrote(observedWriteOf({ ...orders, kind: 'ConfigMap' }, 'CREATE', { metadata }, start));
   const created = lease(orders, { holder, renewedAgoMs: -afterMs, createdAgoMs: -afterMs });
-  history.wrote(lockWriteFromWatchEvent(orders, 'CREATE', created, monotonicMs(afterMs)));
-  return JSON.stringify(replayReport(history, [], new AuditLogReadStatistics())).includes(
-    '"LockOfAnotherKind"',
-  );
+  history.wrote(observedWriteOf(orders, 'CREATE', created, monotonicMs(afterMs)));
+  return JSON.stringify(replayReport(history, [], new AuditLogCounts())).includes('"LockOfAnotherKind"');
 }
 
 it.each([

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { onePodPerIdentityPolicyYaml } from '../../../../src/inspect/locks/one-pod-policy.ts';
+import { onePodPolicyYaml } from '../../../../src/inspect/locks/one-pod-policy.ts';
 import { jsonValueAt, textAt } from '../../../../src/core/locks/json.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 import { find } from '../../features/lint/support.ts';
@@ -8,17 +8,17 @@ import { orders } from '../support/leases.ts';
 
 it('the policy covers one lock, and is not proposed again once it is in force', () => {
   const store = new PolicyStore('own');
-  const document: unknown = parse(onePodPerIdentityPolicyYaml(orders, store) ?? '');
+  const document: unknown = parse(onePodPolicyYaml(orders, store) ?? '');
   expect(document).toMatchObject({ kind: 'LockPolicy', metadata: { namespace: 'team' } });
   const ref = { kind: 'LockPolicy', namespace: 'team', name: textAt(document, 'metadata', 'name') } as const;
   expect(store.put({ ref, generation: 1, spec: jsonValueAt(document, 'spec') }).ok).toBe(true);
   expect(store.effectiveFor(orders)?.renewals).toBe('inspect');
   expect(store.effectiveFor({ ...orders, name: 'other' })?.renewals).toBe('skip');
-  expect(onePodPerIdentityPolicyYaml(orders, store)).toBeNull();
+  expect(onePodPolicyYaml(orders, store)).toBeNull();
 });
 
 it('lints clean', () => {
-  const text = onePodPerIdentityPolicyYaml(orders, new PolicyStore('own'));
+  const text = onePodPolicyYaml(orders, new PolicyStore('own'));
   expect(text).toContain('DuplicateIdentity');
   expect(find(text ?? '')).toEqual([]);
 });
@@ -27,12 +27,12 @@ it('is proposed for a lock whose renewals are only inspected', () => {
   const store = new PolicyStore('own');
   const ref = { kind: 'ClusterLockPolicy', namespace: '', name: 'all' } as const;
   store.put({ ref, generation: 1, spec: { inspectRenewals: true } });
-  expect(onePodPerIdentityPolicyYaml(orders, store)).toContain('DuplicateIdentity');
+  expect(onePodPolicyYaml(orders, store)).toContain('DuplicateIdentity');
 });
 
 it.each([
   ['own', 'orders'],
   ['kube-system', 'kube-scheduler'],
 ])('is not proposed for %s/%s, where it has no effect', (namespace, name) =>
-  expect(onePodPerIdentityPolicyYaml({ ...orders, namespace, name }, new PolicyStore('own'))).toBeNull(),
+  expect(onePodPolicyYaml({ ...orders, namespace, name }, new PolicyStore('own'))).toBeNull(),
 );

@@ -3,10 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { LockKind } from '../../../../src/core/lock.ts';
 import { jsonValueAt, objectAt, textAt } from '../../../../src/core/locks/json.ts';
-import {
-  readDurationlessLock,
-  type DurationlessLockProgram,
-} from '../../../../src/core/locks/durationless.ts';
+import { readDurationlessLock, type DurationlessProgram } from '../../../../src/core/locks/durationless.ts';
 import { storedRecordOf } from '../../../../src/core/locks/lock-object.ts';
 import { eve, replaced, type AuditEvent } from '../support/audit-events.ts';
 import { auditReport, newHistory, clusterPolicy } from '../support/reports.ts';
@@ -25,7 +22,7 @@ const withLease = [
   'kubernetes-asyncio',
 ];
 
-const withoutLease: Readonly<Record<string, DurationlessLockProgram>> = {
+const withoutLease: Readonly<Record<string, DurationlessProgram>> = {
   'camel-configmap': 'Apache Camel',
   'operator-lib': 'operator-lib',
   opentofu: 'Terraform or OpenTofu',

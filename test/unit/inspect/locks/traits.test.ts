@@ -7,27 +7,24 @@ import { serverMs } from '../../../../src/core/time.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
 import { leaderAnnotation } from '../../../../src/core/locks/annotation.ts';
 import {
-  detectElectionClientLibrary,
-  type DetectedElectionClient,
-  type ElectionClientEvidence,
+  detectClient,
+  type ElectionClient,
+  type ClientEvidence,
 } from '../../../../src/inspect/locks/client-form.ts';
-import {
-  HolderClockOffsetEstimator,
-  clockOffsetFromOneRenewal,
-} from '../../../../src/inspect/locks/clock-offset.ts';
+import { ClockOffsetEstimator, clockOffsetOf } from '../../../../src/inspect/locks/clock-offset.ts';
 
 describe('the clock offset', () => {
   const time = (raw: string, ms: number | null) => ({ raw, at: ms === null ? null : serverMs(ms) });
 
   it('is a second wide by one renewal, and two by a time in whole seconds', () => {
     const readAt = { min: 10_000, max: 11_000 };
-    expect(clockOffsetFromOneRenewal(time('x.000001Z', 13_500), readAt)).toEqual({ min: 2_500, max: 3_500 });
-    expect(clockOffsetFromOneRenewal(time('xZ', 13_000), readAt)).toEqual({ min: 2_000, max: 4_000 });
-    expect(clockOffsetFromOneRenewal(time('x', null), readAt)).toBeNull();
+    expect(clockOffsetOf(time('x.000001Z', 13_500), readAt)).toEqual({ min: 2_500, max: 3_500 });
+    expect(clockOffsetOf(time('xZ', 13_000), readAt)).toEqual({ min: 2_000, max: 4_000 });
+    expect(clockOffsetOf(time('x', null), readAt)).toBeNull();
   });
 
   it('is narrowed by renewals that agree, and starts again with another holder', () => {
-    const offset = new HolderClockOffsetEstimator();
+    const offset = new ClockOffsetEstimator();
     expect(offset.bounds()).toBeNull();
     offset.renewed('a', { min: 0, max: 1_000 });
     offset.renewed('a', { min: 600, max: 1_600 });
@@ -37,7 +34,7 @@ describe('the clock offset', () => {
   });
 
   it('is not moved by one slow request, and follows a clock that was set', () => {
-    const offset = new HolderClockOffsetEstimator();
+    const offset = new ClockOffsetEstimator();
     offset.renewed('a', { min: 0, max: 1_000 });
     offset.renewed('a', { min: -5_000, max: -4_000 });
     expect(offset.bounds()).toEqual({ min: -5_000, max: 1_000 });
@@ -59,12 +56,9 @@ describe('the client', () => {
     leaseTransitions: 3,
   };
 
-  function formOf(
-    object: JsonObject,
-    traits: Partial<ElectionClientEvidence> = {},
-  ): DetectedElectionClient | null {
+  function formOf(object: JsonObject, traits: Partial<ClientEvidence> = {}): ElectionClient | null {
     const record = lockRecordOf(readLock(traits.lock?.kind ?? 'Lease', object))!;
-    return detectElectionClientLibrary({
+    return detectClient({
       lock,
       object,
       record,

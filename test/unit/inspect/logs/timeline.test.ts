@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { lockLossWithDefaults } from '../../../../src/features/diagnosis/evidence.ts';
+import { newLoss } from '../../../../src/features/diagnosis/evidence.ts';
 import { leaderLostLogMessage } from '../../../../src/features/diagnosis/incident-record.ts';
 import { parseLogLine } from '../../../../src/inspect/logs/entry.ts';
 import { lockTimelineOf } from '../../../../src/inspect/logs/timeline.ts';
@@ -64,7 +64,7 @@ describe('the timeline of a lock', () => {
       isLastRenewal: true,
       isElection: true,
     } as const;
-    const loss = lockLossWithDefaults({
+    const loss = newLoss({
       ...known,
       atMs: stampMs,
       next: { holder: 'b', atMs: Date.parse(at('03:00:21')) },
@@ -127,7 +127,7 @@ describe('the timeline of a lock', () => {
       isLastRenewal: true,
       isElection: true,
     };
-    const loss = lockLossWithDefaults({
+    const loss = newLoss({
       ...known,
       ending: 'expired',
       atMs,

@@ -1,15 +1,12 @@
 /** The objects of an installation, as `certs status` reads them. */
 import {
-  caBundleOfSecretState,
+  caBundleOfState,
   encodeCaSecretData,
   type CaSecretState,
 } from '../../../../src/certificates/authority-state.ts';
-import { installationCertsInfoOf } from '../../../../src/commands/certs/facts.ts';
+import { certsFactsOf } from '../../../../src/commands/certs/facts.ts';
 import { certsStatusOf } from '../../../../src/commands/certs/report.ts';
-import type {
-  ObjectReadResult,
-  InstallationCertObjects,
-} from '../../../../src/inspect/cluster/installation.ts';
+import type { ObjectRead, CertObjects } from '../../../../src/inspect/cluster/installation.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { configuration, day, hour, second, stable, step, t0 } from '../../certificates/support/rotation.ts';
 
@@ -18,17 +15,17 @@ export const state = await stable();
 export const prepared = await step(state, 'prepare', nowMs - 60 * second, { token: 'T' });
 export const switched = await step(prepared, 'switch', nowMs - 30 * second);
 
-export const found = (object: JsonObject): ObjectReadResult<JsonObject> => ({ kind: 'found', object });
-export const missing: ObjectReadResult<never> = { kind: 'missing' };
+export const found = (object: JsonObject): ObjectRead<JsonObject> => ({ kind: 'found', object });
+export const missing: ObjectRead<never> = { kind: 'missing' };
 export const leafOf = ({ leaf }: CaSecretState): string => leaf?.certificate.fingerprint ?? '';
 
-export function secretOf(held: CaSecretState, rotate?: string): ObjectReadResult<JsonObject> {
+export function secretOf(held: CaSecretState, rotate?: string): ObjectRead<JsonObject> {
   const annotations = rotate === undefined ? {} : { 'lockwarden.dev/rotate': rotate };
   const managedFields = [{ manager: 'lockwarden', time: new Date(nowMs - 10 * 60 * second).toISOString() }];
   return found({ data: encodeCaSecretData(held), metadata: { annotations, managedFields } });
 }
 
-export const configurationOf = (...bundles: readonly string[]): ObjectReadResult<JsonObject> =>
+export const configurationOf = (...bundles: readonly string[]): ObjectRead<JsonObject> =>
   found(configuration(...bundles));
 
 export interface Report {
@@ -43,7 +40,7 @@ export interface Report {
   readonly endsWith?: object;
 }
 
-export function replicasOf(reports: Readonly<Record<string, Report>>): ObjectReadResult<JsonObject> {
+export function replicasOf(reports: Readonly<Record<string, Report>>): ObjectRead<JsonObject> {
   const lines = Object.entries(reports).map(([name, { servesLeaf = leafOf(state), agoMs = 0, ...rest }]) => {
     const line = {
       servesLeaf,
@@ -57,14 +54,14 @@ export function replicasOf(reports: Readonly<Record<string, Report>>): ObjectRea
   return found({ data: Object.fromEntries(lines) });
 }
 
-export function leaseOf(holderIdentity: string, agoMs = second): ObjectReadResult<JsonObject> {
+export function leaseOf(holderIdentity: string, agoMs = second): ObjectRead<JsonObject> {
   const renewTime = new Date(nowMs - agoMs).toISOString();
   return found({ spec: { holderIdentity, leaseDurationSeconds: 15, renewTime } });
 }
 
 /** A cluster in which all is in order, but for what is changed. */
-export function installation(changed: Partial<InstallationCertObjects> = {}): InstallationCertObjects {
-  const bundle = caBundleOfSecretState(state, nowMs);
+export function installation(changed: Partial<CertObjects> = {}): CertObjects {
+  const bundle = caBundleOfState(state, nowMs);
   return {
     namespace: 'lockwarden-system',
     nowMs,
@@ -83,5 +80,5 @@ export function installation(changed: Partial<InstallationCertObjects> = {}): In
   };
 }
 
-export const status = (changed: Partial<InstallationCertObjects> = {}): ReturnType<typeof certsStatusOf> =>
-  certsStatusOf(installationCertsInfoOf(installation(changed)));
+export const status = (changed: Partial<CertObjects> = {}): ReturnType<typeof certsStatusOf> =>
+  certsStatusOf(certsFactsOf(installation(changed)));

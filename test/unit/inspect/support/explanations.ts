@@ -5,8 +5,8 @@ import {
 } from '../../../../src/commands/explain/explanation.ts';
 import { emptyLockMemory, nextLockMemory } from '../../../../src/core/lock-memory.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { forecastFailoverIfHolderDies } from '../../../../src/features/failover/outlook.ts';
-import { defaultDeadHolderSettings, type Policy } from '../../../../src/policy/policy.ts';
+import { forecastFailover } from '../../../../src/features/failover/outlook.ts';
+import { defaultDeadHolder, type Policy } from '../../../../src/policy/policy.ts';
 import { resolveEffectivePolicy } from '../../../../src/policy/resolve.ts';
 import { at, lock, record, stored, t0 } from '../../../support/locks.ts';
 
@@ -25,7 +25,7 @@ export function explained(policies: readonly Policy[], situation: Situation = {}
     ownNamespace: 'lockwarden-system',
   });
   const pod = { namespace: 'team', name: 'a', uid: 'uid-a' };
-  const deadHolder = effective?.deadHolder ?? defaultDeadHolderSettings;
+  const deadHolder = effective?.deadHolder ?? defaultDeadHolder;
   return lockExplanationOf({
     lock: ref,
     state,
@@ -47,8 +47,7 @@ export function explained(policies: readonly Policy[], situation: Situation = {}
     whileDown: 'Switch',
     fences: [],
     holderPod: pod,
-    ifHolderDies:
-      state && forecastFailoverIfHolderDies({ kind: ref.kind, state, pod, deadHolder, obstacle: null }),
+    ifHolderDies: state && forecastFailover({ kind: ref.kind, state, pod, deadHolder, obstacle: null }),
     object: null,
     pod: null,
     leaseless: null,

@@ -3,7 +3,7 @@ import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { webhooksForPolicies } from '../../../../src/inspect/admission/webhooks.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 import { standInObjects } from '../../../../src/features/stand-in/policies.ts';
-import { standInScopeFromPolicies } from '../../../../src/features/stand-in/scope-of-policies.ts';
+import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-policies.ts';
 import { lease, orders } from './leases.ts';
 import type { Cluster } from './cluster.ts';
 import { ownWebhookConfigurationApiPath, admissionObjectPathOf } from '../../../support/paths.ts';
@@ -12,7 +12,7 @@ export const ownNamespace = 'lockwarden-system';
 export const own = `/api/v1/namespaces/${ownNamespace}`;
 export const heartbeat = `/apis/coordination.k8s.io/v1/namespaces/${ownNamespace}/leases/lockwarden-guard`;
 export const standIn = standInObjects({
-  scope: standInScopeFromPolicies(new PolicyStore(ownNamespace), ownNamespace),
+  scope: standInScopeOf(new PolicyStore(ownNamespace), ownNamespace),
   ownNamespace,
   username: 'lockwarden',
 });

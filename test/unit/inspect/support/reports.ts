@@ -1,11 +1,11 @@
 /** Reports from audit events, or from what a watch would have shown of the same writes. */
 import { monotonicMs } from '../../../../src/core/time.ts';
-import type { AuditLoggedLockWrite } from '../../../../src/inspect/audit-logs/audit-event.ts';
-import { lockWriteAndPodDeletionFilter } from '../../../../src/inspect/audit-logs/audit-filters.ts';
+import type { AuditedWrite } from '../../../../src/inspect/audit-logs/audit-event.ts';
+import { lockEventFilter } from '../../../../src/inspect/audit-logs/audit-filters.ts';
 import {
-  AuditLogFileReader,
-  AuditLogReadStatistics,
-  extractLockWritesAndCountSkips,
+  AuditFileReader,
+  AuditLogCounts,
+  checkableWritesOf,
 } from '../../../../src/inspect/audit-logs/audit-reader.ts';
 import {
   PastWriteChecker,
@@ -16,7 +16,7 @@ import {
   type PreflightReport,
 } from '../../../../src/commands/preflight/preflight-report.ts';
 import { replayReport, type ReplayReport } from '../../../../src/commands/replay/replay-report.ts';
-import { lockWriteFromWatchEvent } from '../../../../src/inspect/locks/seen-write.ts';
+import { observedWriteOf } from '../../../../src/inspect/locks/seen-write.ts';
 import { loadPoliciesFromFiles } from '../../../../src/features/lint/lint.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { lockKindOf } from '../../../../src/core/locks/registry.ts';
@@ -38,16 +38,16 @@ export function newHistory(yaml = '', options: Partial<PastWriteCheckerOptions> 
   return new PastWriteChecker({ store: storeOf(yaml), ownNamespace, namespace: null, ...options });
 }
 
-export function writesInLine(text: string, counts: AuditLogReadStatistics): readonly AuditLoggedLockWrite[] {
-  const events = new AuditLogFileReader(counts, lockWriteAndPodDeletionFilter).eventsIn({
+export function writesInLine(text: string, counts: AuditLogCounts): readonly AuditedWrite[] {
+  const events = new AuditFileReader(counts, lockEventFilter).eventsIn({
     bytes: Buffer.from(text),
     complete: true,
   });
-  return events.flatMap((event) => extractLockWritesAndCountSkips(event, counts));
+  return events.flatMap((event) => checkableWritesOf(event, counts));
 }
 
 export function replayed(events: readonly AuditEvent[], history = newHistory()): ReplayReport {
-  const counts = new AuditLogReadStatistics();
+  const counts = new AuditLogCounts();
   for (const event of events)
     for (const write of writesInLine(JSON.stringify(event), counts)) history.logged(write);
   return replayReport(history, ['test'], counts);
@@ -72,7 +72,7 @@ export function watchReport(writes: readonly RecordedWrite[], history = newHisto
     history.locks.addClockSample({ sentAt: at, receivedAt: at, dateMs: Math.floor(at / 1_000) * 1_000 });
     if (!stored || operation === 'CONNECT') continue;
     const [lock, shown] = [{ kind: lockKindOf(kind)!, namespace, name }, (object ?? oldObject) as JsonObject];
-    history.wrote(lockWriteFromWatchEvent(lock, operation, shown, monotonicMs(at + watchDelayMs)));
+    history.wrote(observedWriteOf(lock, operation, shown, monotonicMs(at + watchDelayMs)));
   }
   const source = { kind: 'watch', server: '', namespace: null, watchedMs: 0, kinds: ['Lease'] } as const;
   return preflightReport(history, source, []);

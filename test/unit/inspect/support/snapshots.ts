@@ -1,13 +1,13 @@
 /** Snapshots of a cluster in which lockwarden runs and enforces, unless a test says otherwise. */
 import type { LockHistoryStore } from '../../../../src/inspect/locks/lock-store.ts';
-import type { LockwardenHealthObjects } from '../../../../src/inspect/cluster/health-objects.ts';
-import type { ObjectReadResult } from '../../../../src/inspect/cluster/installation.ts';
+import type { HealthObjects } from '../../../../src/inspect/cluster/health-objects.ts';
+import type { ObjectRead } from '../../../../src/inspect/cluster/installation.ts';
 import { PodIndex } from '../../../../src/inspect/cluster/pods/pod-index.ts';
 import {
-  emptyPoliciesFencesAndHolders,
-  noEvidenceForLockFindings,
-  snapshotWithHealthObjects,
-  type PoliciesFencesAndHolders,
+  emptyLockContext,
+  noFindingEvidence,
+  withHealth,
+  type LockContext,
   type ClusterSnapshot,
 } from '../../../../src/inspect/cluster/snapshot.ts';
 import { webhooksForPolicies } from '../../../../src/inspect/admission/webhooks.ts';
@@ -17,11 +17,11 @@ import { PolicyStore } from '../../../../src/policy/store.ts';
 import { t0 } from './leases.ts';
 import { ownNamespace, proof, standIn } from './installed.ts';
 
-export const found = (object: object): ObjectReadResult<JsonObject> => ({
+export const found = (object: object): ObjectRead<JsonObject> => ({
   kind: 'found',
   object: objectAt(object),
 });
-export const missing: ObjectReadResult<never> = { kind: 'missing' };
+export const missing: ObjectRead<never> = { kind: 'missing' };
 
 export interface Given {
   readonly locks: LockHistoryStore;
@@ -29,8 +29,8 @@ export interface Given {
   readonly pods?: PodIndex;
   /** The monotonic time as of which the locks are checked. */
   readonly atMs?: number;
-  readonly context?: Partial<PoliciesFencesAndHolders>;
-  readonly objects?: Partial<LockwardenHealthObjects>;
+  readonly context?: Partial<LockContext>;
+  readonly objects?: Partial<HealthObjects>;
 }
 
 const webhooks = webhooksForPolicies(new PolicyStore(ownNamespace), ownNamespace);
@@ -45,11 +45,11 @@ export function snapshotWith(given: Given): ClusterSnapshot {
     hasAllLocks: true,
     pods,
     arePodsCurrent: true,
-    context: { ...emptyPoliciesFencesAndHolders(store), ...given.context },
-    findings: noEvidenceForLockFindings,
+    context: { ...emptyLockContext(store), ...given.context },
+    findings: noFindingEvidence,
     lockLimits: [],
   };
-  return snapshotWithHealthObjects(known, {
+  return withHealth(known, {
     namespace: ownNamespace,
     nowMs: t0,
     namespaceObject: found({}),

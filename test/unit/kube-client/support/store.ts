@@ -1,5 +1,5 @@
 /** The webhook configuration in the model of an API server, with ways to reject and delay writes to it. */
-import { ownWebhookConfigurationName } from '../../../../src/webhook/registration/webhook-configuration.ts';
+import { webhookConfigurationName } from '../../../../src/webhook/registration/webhook-configuration.ts';
 import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import { ServedModel } from '../../../simulation/api-server/http.ts';
 import type { Asked, FakeApiServer } from './fake-api-server.ts';
@@ -32,7 +32,7 @@ export class Store {
 
   /** Somebody else writes or deletes. */
   set(object: JsonObject | null, manager?: string): void {
-    const metadata = { ...objectAt(object, 'metadata'), name: ownWebhookConfigurationName };
+    const metadata = { ...objectAt(object, 'metadata'), name: webhookConfigurationName };
     if (object === null) this.#model.objects.delete(ownWebhookConfigurationApiPath);
     else this.#model.api.store({ ...object, kind: 'ValidatingWebhookConfiguration', metadata }, manager);
   }

@@ -1,6 +1,6 @@
 /** The pieces of a log: lines, and objects of several lines. */
 import { describe, expect, it } from 'vitest';
-import { splitLogIntoLinesOrObjects } from '../../../../src/text/input/log-pieces.ts';
+import { splitLog } from '../../../../src/text/input/log-pieces.ts';
 
 /** Each piece as text; `…` after one without a line end, and `(too long)`. */
 async function piecesIn(chunks: readonly string[], bytesMax?: number): Promise<readonly string[]> {
@@ -8,7 +8,7 @@ async function piecesIn(chunks: readonly string[], bytesMax?: number): Promise<r
   const source = async function* (): AsyncGenerator<Buffer> {
     for (const chunk of chunks) yield await Promise.resolve(Buffer.from(chunk));
   };
-  for await (const some of splitLogIntoLinesOrObjects(source(), bytesMax))
+  for await (const some of splitLog(source(), bytesMax))
     for (const piece of some)
       pieces.push(
         'tooLong' in piece ? '(too long)' : `${piece.bytes.toString()}${piece.complete ? '' : '…'}`,

@@ -1,13 +1,13 @@
 /** Records in logs as shells, log shippers and cloud services save them. */
 import { describe, expect, it } from 'vitest';
-import { findJsonRecordsInText } from '../../../../src/text/input/log-records.ts';
+import { findJsonRecords } from '../../../../src/text/input/log-records.ts';
 
 const record = { msg: 'said "hi" {', at: '2026-03-01T00:00:00Z', more: { list: [{}, '}'] } };
 const line = JSON.stringify(record);
 const cell = `"${line.replaceAll('"', '""')}"`;
 
 const find = (text: string): unknown => {
-  const found = findJsonRecordsInText(text, ({ msg }) => msg === record.msg);
+  const found = findJsonRecords(text, ({ msg }) => msg === record.msg);
   return typeof found === 'string' ? found : found.map(({ value }) => value);
 };
 
@@ -51,7 +51,7 @@ describe('a record', () => {
   });
 
   it('has the nearest time outside of it', () => {
-    const found = findJsonRecordsInText(`2026-03-01T00:00:01.5Z ${line}`, () => true);
+    const found = findJsonRecords(`2026-03-01T00:00:01.5Z ${line}`, () => true);
     expect(found).toMatchObject([{ writtenAt: '2026-03-01T00:00:01.5Z' }]);
   });
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import {
-  reportedYamlErrorsMax,
+  yamlFaultsMax,
   readYaml,
-  type YamlErrorAtPosition,
+  type YamlFault,
   type YamlDocument,
 } from '../../../../src/text/input/yaml.ts';
 
@@ -12,7 +12,7 @@ function documents(text: string): readonly YamlDocument[] {
   return yaml.documents;
 }
 
-function faults(text: string): readonly YamlErrorAtPosition[] {
+function faults(text: string): readonly YamlFault[] {
   const yaml = readYaml(text);
   return 'faults' in yaml ? yaml.faults : [];
 }
@@ -59,8 +59,7 @@ describe('readYaml', () => {
     expect(first?.message).toContain(message);
   });
 
-  it('limits the number of errors', () =>
-    expect(faults('a: 1\n'.repeat(100))).toHaveLength(reportedYamlErrorsMax));
+  it('limits the number of errors', () => expect(faults('a: 1\n'.repeat(100))).toHaveLength(yamlFaultsMax));
 
   it('parses a megabyte of keys', () => {
     const keys = Array.from({ length: 100_000 }, (_, index) => `k${index}: 1`).join('\n');

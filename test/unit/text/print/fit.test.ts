@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { Table } from '../../../../src/text/print/table.ts';
-import { terminalWidthOrDefault } from '../../../../src/text/print/terminal.ts';
+import { terminalWidth } from '../../../../src/text/print/terminal.ts';
 
 const row = ['lease/a-name-that-users-copy', 'orders-controller-7d4b9c6f5d-x2b4k', 'expired'] as const;
 
@@ -28,4 +28,4 @@ it('a table leaves out as few columns as it must', () => {
 });
 
 it('a pipe, and a terminal that reports no size, count as 100 columns', () =>
-  expect([{ columns: 80 }, { columns: 0 }, {}].map(terminalWidthOrDefault)).toEqual([80, 100, 100]));
+  expect([{ columns: 80 }, { columns: 0 }, {}].map(terminalWidth)).toEqual([80, 100, 100]));

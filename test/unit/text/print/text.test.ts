@@ -1,6 +1,6 @@
 import { parse } from 'yaml';
 import { describe, expect, it } from 'vitest';
-import { formatAsJsonOrYaml, formatJsonOrYamlStreamItem } from '../../../../src/text/print/data.ts';
+import { formatData, formatStreamItem } from '../../../../src/text/print/data.ts';
 import { printable, printableLines } from '../../../../src/text/print/text.ts';
 
 /** Clears a screen, changes the direction of text, sets a colour in one character, and more. */
@@ -10,7 +10,7 @@ describe('output for terminals and CI', () => {
   it.each(['json', 'yaml'] as const)(
     'has no control character in %s, and parses to the same data',
     (format) => {
-      for (const text of [formatAsJsonOrYaml(hostile, format), formatJsonOrYamlStreamItem(hostile, format)]) {
+      for (const text of [formatData(hostile, format), formatStreamItem(hostile, format)]) {
         expect(text).not.toMatch(/[^\P{C}\n\t]|[\u2028\u2029]/u);
         expect(format === 'json' ? JSON.parse(text) : parse(text)).toEqual(hostile);
       }

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import {
-  canaryFailureOfApiError,
-  canaryFailureOfAllowedTakeover,
-  canaryFailureAdviceByCause,
-  isExpectedCanaryRejection,
+  canaryFailureOf,
+  failureOfAllowedTheft,
+  canaryRemedies,
+  isCanaryRejection,
 } from '../../../../src/webhook/canary/canary-outcome.ts';
 import { kubeErrorFromStatus, KubeError } from '../../../../src/kube-client/errors.ts';
 
@@ -17,7 +17,7 @@ const failed = (why: string): KubeError =>
 
 test('a rejection by the canary entry is a proof', () => {
   const message = `${entry} denied the request: lease/lockwarden-system/lockwarden-canary: another identity takes the lock before the holder's lease has expired; free in at most 3599 s; [lockwarden U15 PrematureTakeover, built-in canary]`;
-  expect(isExpectedCanaryRejection(forbidden(message))).toBe(true);
+  expect(isCanaryRejection(forbidden(message))).toBe(true);
 });
 
 test.for<[string, KubeError, string]>([
@@ -80,22 +80,22 @@ test.for<[string, KubeError, string]>([
     'unreachable',
   ],
 ])('%s is classified', ([, error, cause]) =>
-  expect([isExpectedCanaryRejection(error), canaryFailureOfApiError(error)]).toEqual([
+  expect([isCanaryRejection(error), canaryFailureOf(error)]).toEqual([
     false,
     { cause, detail: error.message },
   ]),
 );
 
 test('an allowed attempt was checked only if it has a warning from lockwarden', () => {
-  expect(canaryFailureOfAllowedTakeover([])).toMatchObject({ cause: 'allowed' });
-  expect(canaryFailureOfAllowedTakeover(['unknown field "spec.x"'])).toMatchObject({ cause: 'allowed' });
+  expect(failureOfAllowedTheft([])).toMatchObject({ cause: 'allowed' });
+  expect(failureOfAllowedTheft(['unknown field "spec.x"'])).toMatchObject({ cause: 'allowed' });
   const warning = 'lockwarden could not check this write, and let it pass: it took too long [CouldNotJudge]';
-  expect(canaryFailureOfAllowedTakeover(['other', warning])).toEqual({
+  expect(failureOfAllowedTheft(['other', warning])).toEqual({
     cause: 'judgedWrongly',
     detail: warning,
   });
 });
 
 test('every cause has a remedy', () => {
-  for (const remedy of Object.values(canaryFailureAdviceByCause)) expect(remedy).toMatch(/^[a-z].*[^.]$/u);
+  for (const remedy of Object.values(canaryRemedies)) expect(remedy).toMatch(/^[a-z].*[^.]$/u);
 });

@@ -2,16 +2,16 @@ import { beforeEach, describe, expect, test } from 'vitest';
 
 import { ProbeResultReporter } from '../../../../src/webhook/canary/result-reporter.ts';
 import {
-  isLeaseWatchBehindEtcd,
-  hasUnconfirmedClockSkew,
-  summarizeApiServerProbes,
+  isLeaseWatchBehind,
+  hasUnconfirmedSkew,
+  summarizeProbes,
 } from '../../../../src/webhook/canary/findings.ts';
 import {
-  initialApiServerProbeState,
-  nextApiServerProbeState,
-  type ApiServerProbeResponse,
+  initialProbeState,
+  nextProbeState,
+  type ProbeResponse,
   type ProbeStateEvent,
-  type ApiServerProbeState,
+  type ProbeState,
 } from '../../../../src/webhook/canary/probe-state.ts';
 import type { CanaryCheckFailure } from '../../../../src/webhook/canary/canary-outcome.ts';
 import { context, logger, renewFixture } from '../fixture.ts';
@@ -23,15 +23,15 @@ function answer(
   connection: number,
   second: number,
   outcome = 'proven',
-  more: Partial<ApiServerProbeResponse> = {},
-): ApiServerProbeResponse {
+  more: Partial<ProbeResponse> = {},
+): ProbeResponse {
   const failure = { cause: outcome, detail: 'deadline exceeded' } as CanaryCheckFailure;
   const times = { sentAt: second * 1000, at: second * 1000, offsetMs: { min: 0, max: 1_000 } };
   const server = { connection, address: null, name: 'ab'.charAt(connection) };
   return { kind: 'answer', ...server, ...times, outcome: outcome === 'proven' ? outcome : failure, ...more };
 }
 
-const proofs = (count: number, second: number): ApiServerProbeResponse[] =>
+const proofs = (count: number, second: number): ProbeResponse[] =>
   Array.from({ length: count }, () => answer(0, second));
 const tick = (second: number, shown = 0, listed: string[] = []): ProbeStateEvent => ({
   kind: 'tick',
@@ -44,20 +44,20 @@ const read = (second: number, stored: number): ProbeStateEvent => ({
   at: second * 1000,
   stored,
 });
-const viewOf = (...samples: (ProbeStateEvent | ProbeStateEvent[])[]): ApiServerProbeState =>
-  samples.flat().reduce(nextApiServerProbeState, initialApiServerProbeState);
+const viewOf = (...samples: (ProbeStateEvent | ProbeStateEvent[])[]): ProbeState =>
+  samples.flat().reduce(nextProbeState, initialProbeState);
 
 describe('an API server', () => {
   const [first, second] = [answer(1, 1, 'timeout'), answer(1, 3, 'timeout')];
 
   test('is blamed for two failed calls if sixteen in a row have worked elsewhere meanwhile', () => {
     const view = viewOf(first, proofs(16, 2), second);
-    expect(summarizeApiServerProbes(view)).toMatchObject({
+    expect(summarizeProbes(view)).toMatchObject({
       count: 2,
       proven: 1,
       uncalled: [{ name: 'b', cause: 'timeout' }],
     });
-    expect(summarizeApiServerProbes(nextApiServerProbeState(view, answer(1, 4)))).toMatchObject({
+    expect(summarizeProbes(nextProbeState(view, answer(1, 4)))).toMatchObject({
       proven: 2,
       uncalled: [],
     });
@@ -74,24 +74,24 @@ describe('an API server', () => {
     ['an outage ended during its second call', [first, proofs(16, 2), { ...second, sentAt: 1_500 }]],
     ['a replica has judged wrongly', [first, proofs(16, 2), answer(1, 3, 'judgedWrongly')]],
   ])('is not blamed if %s', ([, samples]) =>
-    expect(summarizeApiServerProbes(viewOf(...samples)).uncalled).toEqual([]),
+    expect(summarizeProbes(viewOf(...samples)).uncalled).toEqual([]),
   );
 
   test('stays blamed if its connection comes to lead to another', () => {
     const view = viewOf(first, proofs(16, 2), second, answer(1, 4, 'proven', { name: 'a' }));
-    expect(summarizeApiServerProbes(view).uncalled).toMatchObject([{ name: 'b' }]);
+    expect(summarizeProbes(view).uncalled).toMatchObject([{ name: 'b' }]);
   });
 
   test('is not vouched for if it is listed, and cannot be reached', () => {
     const view = viewOf(tick(0, 0, ['a', 'b']), answer(0, 1, 'proven', { address: 'a' }));
-    expect(summarizeApiServerProbes(view)).toMatchObject({ count: 2, proven: 1, uncalled: [] });
+    expect(summarizeProbes(view)).toMatchObject({ count: 2, proven: 1, uncalled: [] });
   });
 });
 
 test('two clocks differ only if both have kept their offsets', () => {
   const ahead = { offsetMs: { min: 20_000, max: 21_000 } };
   const before = [answer(0, 0), answer(1, 0), answer(1, 3, 'proven', ahead), answer(1, 4, 'proven', ahead)];
-  expect([hasUnconfirmedClockSkew(viewOf(before)), viewOf(before).spread]).toEqual([true, null]);
+  expect([hasUnconfirmedSkew(viewOf(before)), viewOf(before).spread]).toEqual([true, null]);
   expect(viewOf(before, answer(0, 4, 'proven', ahead)).spread).toBeNull();
   expect(viewOf(before, answer(0, 4)).spread).toEqual({
     offsetMs: { min: 0, max: 21_000 },
@@ -107,18 +107,18 @@ test.for<[string, ProbeStateEvent[], boolean, boolean]>([
   ['that a restore of etcd has undone', [read(10, 50), tick(20, 100)], false, false],
 ])('a stored version %s', ([, samples, behind, stale]) => {
   const view = viewOf(tick(0, 100), read(5, 101), samples);
-  expect([isLeaseWatchBehindEtcd(view), summarizeApiServerProbes(view).isViewStale]).toEqual([behind, stale]);
+  expect([isLeaseWatchBehind(view), summarizeProbes(view).isViewStale]).toEqual([behind, stale]);
 });
 
 describe('a probe', () => {
   /** Plays probes such as `3:timeout`, at that second. Returns those that were logged. */
   function play(probes: string): string {
     const announcer = new ProbeResultReporter(context);
-    let view = initialApiServerProbeState;
+    let view = initialProbeState;
     const isLogged = (probe: string): boolean => {
       const [second, outcome] = probe.split(':');
       const [sample, lines] = [answer(0, Number(second), outcome), logger.lines.length];
-      view = nextApiServerProbeState(view, sample);
+      view = nextProbeState(view, sample);
       announcer.show(view, sample);
       return logger.lines.length > lines;
     };
@@ -141,10 +141,7 @@ describe('a probe', () => {
   test('that fails shows the answer of the API server in /readyz, in one line', () => {
     const outcome = { cause: 'callFailed', detail: 'EOF\n[+]canary ok' } as const;
     const sample = { ...answer(0, 0), outcome };
-    new ProbeResultReporter(context).show(
-      nextApiServerProbeState(initialApiServerProbeState, sample),
-      sample,
-    );
+    new ProbeResultReporter(context).show(nextProbeState(initialProbeState, sample), sample);
     const why = `not proven: callFailed: the API server could not call lockwarden (EOF\\u{a}[+]canary ok)`;
     expect(context.readiness.details()).toEqual([{ name: 'canary', fine: false, why }]);
   });

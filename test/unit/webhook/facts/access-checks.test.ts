@@ -1,12 +1,12 @@
 import { beforeEach, expect, it } from 'vitest';
-import { createPodAccessCheckLoop } from '../../../../src/webhook/facts/access-checks.ts';
+import { createPodAccessCheck } from '../../../../src/webhook/facts/access-checks.ts';
 import { failure } from '../../kube-client/support/fake-api-server.ts';
 import { context, logger, metric, server, time, renewFixture } from '../fixture.ts';
 
 beforeEach(renewFixture);
 
 beforeEach(() => {
-  const check = createPodAccessCheckLoop(context);
+  const check = createPodAccessCheck(context);
   check.start();
   return () => check.stop();
 });

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LockRef } from '../../../../src/core/lock.ts';
 import {
-  mergeSharedLockFacts,
+  mergeSharedFacts,
   noSharedLockFacts,
   type HolderPodFact,
   type LockDeletionFact,
@@ -10,10 +10,10 @@ import {
 } from '../../../../src/core/shared-facts.ts';
 import { serverMs } from '../../../../src/core/time.ts';
 import {
-  storedHolderPodFactsMax,
-  lockFactsThatFitLineFormat,
-  encodeLockFactsLine,
-  parseLockFactsLine,
+  storedHolderPodsMax,
+  storableFacts,
+  encodeFactLine,
+  parseFactLine,
 } from '../../../../src/webhook/facts/fact-entry.ts';
 import { lock, t0 } from '../../../support/locks.ts';
 
@@ -49,7 +49,7 @@ describe('a line', () => {
       asserted: [assertionOf(), assertionOf({ version: 8, pod: { ...pod, namespace: 'x' } })],
       deleted: null,
     };
-    expect(encodeLockFactsLine(lock, facts)).toBe(
+    expect(encodeFactLine(lock, facts)).toBe(
       `lease/team/election [1,[[5,"${uid}","op-7d4b9_x",["","op-7d4b9","${pod.uid}"],"2026-03-01T12:00:00.123456Z",3],` +
         `[8,"","op-7d4b9_x",["x","op-7d4b9","${pod.uid}"],"2026-03-01T12:00:00.123456Z",3]],null]`,
     );
@@ -57,9 +57,9 @@ describe('a line', () => {
 
   it('has versions of 19 digits as text, in a layout that older replicas leave alone', () => {
     const facts = { asserted: [], deleted: deleted({ version: long + 1n }) };
-    const line = encodeLockFactsLine(lock, facts) ?? '';
+    const line = encodeFactLine(lock, facts) ?? '';
     expect(line).toContain(' [2,[],["1760000000000000001",');
-    expect(parseLockFactsLine(line)).toEqual({ lock, facts });
+    expect(parseFactLine(line)).toEqual({ lock, facts });
   });
 
   const name = fc.stringMatching(/^[a-z][a-z0-9.-]{0,40}$/);
@@ -83,15 +83,15 @@ describe('a line', () => {
           fc.constantFrom(deleted(), deleted({ holderPod: null, stampedAt: null, attribution: 'holder' })),
         ),
         (ref, asserted, deletion) => {
-          const facts = mergeSharedLockFacts(
+          const facts = mergeSharedFacts(
             noSharedLockFacts,
             { asserted, deleted: deletion },
-            storedHolderPodFactsMax,
+            storedHolderPodsMax,
           );
-          const line = encodeLockFactsLine(ref, facts);
+          const line = encodeFactLine(ref, facts);
           if (line === null) return;
           expect(line).not.toContain('\n');
-          expect(parseLockFactsLine(line)).toEqual({ lock: ref, facts });
+          expect(parseFactLine(line)).toEqual({ lock: ref, facts });
         },
       ),
     ));
@@ -101,11 +101,11 @@ describe('a line', () => {
       asserted: [],
       deleted: deleted({ renewTime: { raw: '2026-03-01 12:00:00', at: null } }),
     };
-    expect(parseLockFactsLine(encodeLockFactsLine(lock, facts)!)).toEqual({ lock, facts });
+    expect(parseFactLine(encodeFactLine(lock, facts)!)).toEqual({ lock, facts });
   });
 
   it('in a newer format is recognized', () =>
-    expect(parseLockFactsLine('lease/team/election [2,{"anything":1}]')).toBe('foreign'));
+    expect(parseFactLine('lease/team/election [2,{"anything":1}]')).toBe('foreign'));
 
   const good = '[5,"u","h",null,null,null]';
   it.each([
@@ -142,7 +142,7 @@ describe('a line', () => {
     ['lease//election [1,[],null]', 'no namespace'],
     ['lease/team/election/x [1,[],null]', 'too much of a name'],
     [`lease/team/${'x'.repeat(254)} [1,[],null]`, 'too long a name'],
-  ])('%j is invalid: %s', (line) => expect(parseLockFactsLine(line)).toBe('broken'));
+  ])('%j is invalid: %s', (line) => expect(parseFactLine(line)).toBe('broken'));
 });
 
 describe('the size limits', () => {
@@ -155,13 +155,13 @@ describe('the size limits', () => {
       assertionOf({ version: 8, uid: 'x'.repeat(65) }),
       assertionOf({ version: 9, pod: { ...pod, name: 'x'.repeat(254) } }),
     ];
-    expect(lockFactsThatFitLineFormat({ asserted, deleted: deleted({ holder: long }) })).toEqual({
+    expect(storableFacts({ asserted, deleted: deleted({ holder: long }) })).toEqual({
       facts: { asserted: [asserted[0]], deleted: null },
       dropped: 5,
     });
     const renewTime = { raw: 'x'.repeat(65), at: null };
-    expect(lockFactsThatFitLineFormat({ asserted: [], deleted: deleted({ renewTime }) }).dropped).toBe(1);
-    expect(lockFactsThatFitLineFormat({ asserted: [], deleted: deleted() })).toEqual({
+    expect(storableFacts({ asserted: [], deleted: deleted({ renewTime }) }).dropped).toBe(1);
+    expect(storableFacts({ asserted: [], deleted: deleted() })).toEqual({
       facts: { asserted: [], deleted: deleted() },
       dropped: 0,
     });
@@ -169,7 +169,7 @@ describe('the size limits', () => {
 
   it('keep the latest four assertions', () => {
     const asserted = [1, 2, 3, 4, 5].map((version) => assertionOf({ version }));
-    expect(lockFactsThatFitLineFormat({ asserted, deleted: null })).toEqual({
+    expect(storableFacts({ asserted, deleted: null })).toEqual({
       facts: { asserted: asserted.slice(1), deleted: null },
       dropped: 0,
     });
@@ -180,6 +180,6 @@ describe('the size limits', () => {
     const asserted = [1, 2, 3, 4].map((version) =>
       assertionOf({ version, holder: '"'.repeat(256), pod: wide, uid: String(version).repeat(64) }),
     );
-    expect(encodeLockFactsLine(lock, { asserted, deleted: null })).toBeNull();
+    expect(encodeFactLine(lock, { asserted, deleted: null })).toBeNull();
   });
 });

@@ -6,7 +6,7 @@ import type { SharedLockFacts } from '../../../../src/core/shared-facts.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
 import type { ReplicaDependencies } from '../../../../src/webhook/replica/context.ts';
 import { HolderPodResolver } from '../../../../src/webhook/facts/holders.ts';
-import { encodeLockFactsLine, parseLockFactsLine } from '../../../../src/webhook/facts/fact-entry.ts';
+import { encodeFactLine, parseFactLine } from '../../../../src/webhook/facts/fact-entry.ts';
 import { ManualTime } from '../../kube-client/support/manual-time.ts';
 import { lock, record, stored, t0 } from '../../../support/locks.ts';
 import { testContext, untilListed } from '../replica/context.ts';
@@ -70,8 +70,8 @@ it('finds the pod that an identity names with one request, and shares it', async
   expect(context.memories.holderPod(lock)).toEqual(found);
   expect(search.holdingOf(lock)?.requester?.username).toBe('system:serviceaccount:team:db');
   expect(request).toHaveBeenCalledOnce();
-  const line = encodeLockFactsLine(lock, published[0]!)!;
-  expect(parseLockFactsLine(line)).toEqual({ lock, facts: published[0] });
+  const line = encodeFactLine(lock, published[0]!)!;
+  expect(parseFactLine(line)).toEqual({ lock, facts: published[0] });
   // Earlier releases know this layout, and tie a pod to a holder only by the uid of the lock.
   expect(line).toContain('[1,[[101,"found:uid-1",');
 });

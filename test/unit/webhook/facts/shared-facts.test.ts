@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { LockRef } from '../../../../src/core/lock.ts';
 import type { SharedLockFacts } from '../../../../src/core/shared-facts.ts';
-import { encodeLockFactsLine } from '../../../../src/webhook/facts/fact-entry.ts';
-import { factsConfigMapNameOf } from '../../../../src/webhook/facts/fact-shard.ts';
-import { LockFactsConfigMapSyncer } from '../../../../src/webhook/facts/shared-facts.ts';
+import { encodeFactLine } from '../../../../src/webhook/facts/fact-entry.ts';
+import { shardNameOf } from '../../../../src/webhook/facts/fact-shard.ts';
+import { SharedFactsSyncer } from '../../../../src/webhook/facts/shared-facts.ts';
 import { objectAt, textAt } from '../../../../src/core/locks/json.ts';
 import { failure, type Asked } from '../../kube-client/support/fake-api-server.ts';
 import { context, logger, metric, server, time, renewFixture } from '../fixture.ts';
@@ -24,7 +24,7 @@ const cannotWrite =
 const lock = named('election');
 const name = 'lockwarden-facts-27';
 const sameShard = Array.from({ length: 40_000 }, (_, i) => named(`l${i}`))
-  .filter((each) => factsConfigMapNameOf(each) === name)
+  .filter((each) => shardNameOf(each) === name)
   .slice(0, 520);
 const configMap = (version: number, lines: readonly (string | null)[], of = name): object => ({
   metadata: { name: of, namespace: 'own', uid: 'x', resourceVersion: String(version) },
@@ -33,14 +33,14 @@ const configMap = (version: number, lines: readonly (string | null)[], of = name
 const textOf = (asked: Asked): string => textAt(objectAt(asked.body, 'data'), 'facts');
 
 let received: Recorded;
-let shared: LockFactsConfigMapSyncer;
+let shared: SharedFactsSyncer;
 
 beforeEach(() => {
   received = new Recorded();
   context.memories.listed('Lease');
   context.memories.addSharedFacts = (ref, { asserted }) =>
     received.add(`${ref.name} ${asserted.map(({ version }) => version).join(' ')}`);
-  shared = new LockFactsConfigMapSyncer(context);
+  shared = new SharedFactsSyncer(context);
   void untilListed(context, 'SharedFacts');
 });
 
@@ -77,7 +77,7 @@ describe('facts of other replicas', () => {
     expect(list.url.searchParams.get('labelSelector')).toBeNull();
     list.reply(200, {
       metadata: { resourceVersion: '100' },
-      items: [configMap(90, [encodeLockFactsLine(lock, facts(5))])],
+      items: [configMap(90, [encodeFactLine(lock, facts(5))])],
     });
     const watch = await server.next();
     expect(watch.url.searchParams.get('labelSelector')).toBeNull();
@@ -87,9 +87,9 @@ describe('facts of other replicas', () => {
     const stream = watch.stream();
     stream.event(
       'MODIFIED',
-      configMap(101, [encodeLockFactsLine(lock, facts(5)), encodeLockFactsLine(named('l1'), facts(6))]),
+      configMap(101, [encodeFactLine(lock, facts(5)), encodeFactLine(named('l1'), facts(6))]),
     );
-    stream.event('MODIFIED', configMap(102, [encodeLockFactsLine(lock, facts(7))]));
+    stream.event('MODIFIED', configMap(102, [encodeFactLine(lock, facts(7))]));
     await received.until('election 7');
     expect(await metric('shared_facts_received_total')).toBe(3);
   });
@@ -97,7 +97,7 @@ describe('facts of other replicas', () => {
   it('are not looked for in other ConfigMaps', async () => {
     const stream = await start([configMap(90, ['garbage'], 'kube-root-ca.crt')]);
     stream.event('ADDED', configMap(101, ['garbage'], 'lockwarden-facts-64'));
-    stream.event('ADDED', configMap(102, [encodeLockFactsLine(lock, facts(6))]));
+    stream.event('ADDED', configMap(102, [encodeFactLine(lock, facts(6))]));
     await received.until('election 6');
     expect(logger.lines).toEqual([]);
   });
@@ -106,7 +106,7 @@ describe('facts of other replicas', () => {
     const stream = await start();
     stream.event('ADDED', configMap(102, ['garbage']));
     stream.event('MODIFIED', configMap(103, ['garbage']));
-    stream.event('MODIFIED', configMap(104, ['garbage', encodeLockFactsLine(lock, facts(6))]));
+    stream.event('MODIFIED', configMap(104, ['garbage', encodeFactLine(lock, facts(6))]));
     await received.until('election 6');
     expect(received.lines).toEqual(['election 6']);
     expect(logger.lines).toEqual(['warn shared facts that cannot be read are ignored']);
@@ -130,17 +130,17 @@ describe('published facts', () => {
     shared.publish(lock, facts(5));
     const write = await server.next();
     expect([write.method, write.url.pathname]).toEqual(['POST', path]);
-    expect(textOf(write)).toBe(`${encodeLockFactsLine(lock, facts(5))!}\n`);
-    write.reply(201, configMap(101, [encodeLockFactsLine(lock, facts(5))]));
+    expect(textOf(write)).toBe(`${encodeFactLine(lock, facts(5))!}\n`);
+    write.reply(201, configMap(101, [encodeFactLine(lock, facts(5))]));
     await expect.poll(() => metric('shared_facts_writes_total'), patience).toBe(1);
     time.advance(7);
-    stream.event('ADDED', configMap(101, [encodeLockFactsLine(lock, facts(5))]));
+    stream.event('ADDED', configMap(101, [encodeFactLine(lock, facts(5))]));
     stream.event('ADDED', configMap(102, [], 'lockwarden-facts-26'));
     stream.event(
       'MODIFIED',
-      configMap(103, [encodeLockFactsLine(lock, facts(5)), encodeLockFactsLine(named('l1'), facts(1))]),
+      configMap(103, [encodeFactLine(lock, facts(5)), encodeFactLine(named('l1'), facts(1))]),
     );
-    stream.event('MODIFIED', configMap(104, [encodeLockFactsLine(lock, facts(9))]));
+    stream.event('MODIFIED', configMap(104, [encodeFactLine(lock, facts(9))]));
     await received.until('election 9');
     expect(received.lines).not.toContain('election 5');
     expect(await metric('shared_facts_published_total')).toBe(1);
@@ -158,7 +158,7 @@ describe('published facts', () => {
   });
 
   it('are written by compare-and-swap, and merged after a conflict', async () => {
-    await start([configMap(90, [encodeLockFactsLine(lock, facts(3))])]);
+    await start([configMap(90, [encodeFactLine(lock, facts(3))])]);
     shared.publish(lock, facts(5));
     const write = await server.next();
     expect([write.method, write.url.pathname]).toEqual(['PUT', `${path}/${name}`]);
@@ -166,10 +166,7 @@ describe('published facts', () => {
     write.reply(409, failure(409, 'Conflict'));
     const reread = await server.next();
     expect(reread.method).toBe('GET');
-    reread.reply(
-      200,
-      configMap(95, [encodeLockFactsLine(lock, facts(4)), encodeLockFactsLine(named('l1'), facts(1))]),
-    );
+    reread.reply(200, configMap(95, [encodeFactLine(lock, facts(4)), encodeFactLine(named('l1'), facts(1))]));
     time.advance(25);
     const again = await server.next();
     expect(objectAt(again.body, 'metadata')['resourceVersion']).toBe('95');
@@ -199,12 +196,12 @@ describe('published facts', () => {
 
   it('wait longer after the write of a large ConfigMap', async () => {
     const same = Array.from({ length: 100_000 }, (_, i) => named(`l${i}`)).filter(
-      (each) => factsConfigMapNameOf(each) === name,
+      (each) => shardNameOf(each) === name,
     );
     await start([
       configMap(
         90,
-        same.map((each) => encodeLockFactsLine(each, facts(3, 'h'.repeat(200)))),
+        same.map((each) => encodeFactLine(each, facts(3, 'h'.repeat(200)))),
       ),
     ]);
     shared.publish(lock, facts(5));
@@ -217,7 +214,7 @@ describe('published facts', () => {
   it('are batched by ConfigMap', async () => {
     await start();
     const same = Array.from({ length: 2000 }, (_, i) => named(`l${i}`)).filter(
-      (each) => factsConfigMapNameOf(each) === name,
+      (each) => shardNameOf(each) === name,
     );
     for (const each of same) shared.publish(each, facts(5));
     shared.publish(named('l0'), facts(6));
@@ -244,7 +241,7 @@ describe('published facts', () => {
     (await server.next()).reply(429, failure(429, 'TooManyRequests'), { 'retry-after': '30' });
     time.advance(await time.asleep(30_000, 30_000));
     const write = await server.next();
-    expect(textOf(write)).toBe(`${encodeLockFactsLine(lock, facts(5))!}\n`);
+    expect(textOf(write)).toBe(`${encodeFactLine(lock, facts(5))!}\n`);
     write.reply(201, configMap(101, []));
     expect(logger.lines).toEqual(['warn shared facts not written yet']);
     expect(await metric('shared_facts_write_failures_total')).toBe(2);
@@ -265,7 +262,7 @@ describe('published facts', () => {
     // Another ConfigMap does not wait, and its success does not hide the failure.
     const other = await server.next();
     expect(textOf(other)).toContain('[7,');
-    other.reply(201, configMap(101, [], factsConfigMapNameOf(named('l0'))));
+    other.reply(201, configMap(101, [], shardNameOf(named('l0'))));
     time.advance(await time.asleep(1, 1));
     expect(context.failures.current.map((each) => each.reason).join()).toContain('no room');
     time.advance(await time.asleep(4_998, 4_998));
@@ -344,10 +341,10 @@ describe('published facts', () => {
 
 describe('after etcd was restored from a backup', () => {
   it('an older ConfigMap is accepted and updated', async () => {
-    const watch = await start([configMap(90, [encodeLockFactsLine(lock, facts(80))])]);
+    const watch = await start([configMap(90, [encodeFactLine(lock, facts(80))])]);
     watch.event('ERROR', failure(410, 'Expired'));
     time.advance(await time.asleep(100, 10_000));
-    const items = [configMap(40, [encodeLockFactsLine(lock, facts(30))])];
+    const items = [configMap(40, [encodeFactLine(lock, facts(30))])];
     (await server.next()).reply(200, { metadata: { resourceVersion: '50' }, items });
     (await server.next()).stream();
     expect(received.lines).toEqual(['election 80', 'election 30']);
@@ -367,7 +364,7 @@ describe('after etcd was restored from a backup', () => {
     time.advance(await time.asleep(1, 25));
     const write = await server.next();
     expect(objectAt(write.body, 'metadata')['resourceVersion']).toBe('40');
-    expect(textOf(write)).toBe(`${encodeLockFactsLine(lock, facts(51)) ?? ''}\n`);
+    expect(textOf(write)).toBe(`${encodeFactLine(lock, facts(51)) ?? ''}\n`);
     write.reply(200, configMap(52, []));
   });
 });

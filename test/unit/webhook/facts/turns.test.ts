@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 
 import { noSharedLockFacts } from '../../../../src/core/shared-facts.ts';
-import { LockFactsWriteScheduler } from '../../../../src/webhook/facts/turns.ts';
+import { FactWriteScheduler } from '../../../../src/webhook/facts/turns.ts';
 import { lock } from '../../../support/locks.ts';
 
 /** Each step queues batches, whose first letter is their namespace, and then writes one. */
 function orderOf(steps: readonly (readonly string[])[]): string {
-  const turns = new LockFactsWriteScheduler();
+  const turns = new FactWriteScheduler();
   const batchOf = (name: string) =>
     [name, new Map([[name, { lock: { ...lock, namespace: name[0]! }, facts: noSharedLockFacts }]])] as const;
   const queue = new Set<string>();
@@ -27,7 +27,7 @@ test('a busy namespace gets its turn although new ones keep coming', () =>
   expect(orderOf([['a1', 'a2'], ['b1'], ['c1'], ['d1']])).toBe('a1 b1 a2 c1'));
 
 test('32 writes may follow each other at once, and then 40 a second', () => {
-  const turns = new LockFactsWriteScheduler();
+  const turns = new FactWriteScheduler();
   const times = [0];
   while (times.length < 500) times.push(times.at(-1)! + turns.pauseMs(times.at(-1)!, times.at(-1)!));
   expect(times[32]).toBe(32);

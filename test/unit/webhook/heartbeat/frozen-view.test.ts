@@ -4,23 +4,23 @@ import type { AdmissionPolicy } from '../../../../src/kube-client/objects.ts';
 import { canaryLeaseName } from '../../../../src/core/canary.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import {
-  answersCachedHeartbeatQuery,
-  readFrozenLeaseViewsAnnotation,
-  policySkipsFrozenLeaseViews,
-  heartbeatRenewTimeInRejection,
-  withFrozenLeaseViewsAnnotation,
-  withCachedHeartbeatQuery,
-  type CachedHeartbeatRenewTime,
+  answersHeartbeatQuestion,
+  readFrozenViews,
+  skipsFrozenViews,
+  quotedHeartbeatOf,
+  withFrozenViews,
+  withHeartbeatQuestion,
+  type SeenHeartbeat,
 } from '../../../../src/webhook/heartbeat/frozen-view.ts';
 import { noOpStandInObjects, standInObjects } from '../../../../src/features/stand-in/policies.ts';
-import { standInScopeFromPolicies } from '../../../../src/features/stand-in/scope-of-policies.ts';
+import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-policies.ts';
 import { forCel, rejectionBy } from '../../../simulation/api-server/cel.ts';
 import { ownNamespace, storeWith } from '../../policy/policies.ts';
 
 const [frozen, later] = ['2026-01-01T09:00:00.000000Z', '2026-01-01T09:30:00.000000Z'];
 
-function policyFor(frozenViews: readonly CachedHeartbeatRenewTime[]): AdmissionPolicy {
-  const scope = standInScopeFromPolicies(storeWith(), ownNamespace);
+function policyFor(frozenViews: readonly SeenHeartbeat[]): AdmissionPolicy {
+  const scope = standInScopeOf(storeWith(), ownNamespace);
   return standInObjects({ scope, ownNamespace, username: 'lockwarden', frozenViews })[0] as AdmissionPolicy;
 }
 
@@ -35,7 +35,7 @@ function lease(holder: string, second: string): JsonObject {
 
 /** The stand-in's rejection of a takeover after two seconds. `seen` is the renew time of its heartbeat. */
 function answerTo({
-  views = [] as readonly CachedHeartbeatRenewTime[],
+  views = [] as readonly SeenHeartbeat[],
   seen = frozen,
   namespace = 'team',
   name = canaryLeaseName,
@@ -43,7 +43,7 @@ function answerTo({
   isMarked = true,
   isSuspended = false,
 }): string | null {
-  const object = isMarked ? withCachedHeartbeatQuery(lease('bob', '02')) : lease('bob', '02');
+  const object = isMarked ? withHeartbeatQuestion(lease('bob', '02')) : lease('bob', '02');
   const heartbeat = {
     holderIdentity: 'replica',
     leaseDurationSeconds: 10,
@@ -66,7 +66,7 @@ test.each([frozen, ''])('the stand-in ignores the frozen heartbeat "%s", and no 
 
 test.each([frozen, ''])('it quotes the heartbeat "%s" even if it ignores it, or is suspended', (seen) => {
   const answer = answerTo({ namespace: ownNamespace, seen, views: [seen], isSuspended: true });
-  expect(heartbeatRenewTimeInRejection(answer ?? '')).toBe(seen);
+  expect(quotedHeartbeatOf(answer ?? '')).toBe(seen);
 });
 
 test.each([{ dryRun: false }, { isMarked: false }, { name: 'lockwarden' }])(
@@ -75,19 +75,19 @@ test.each([{ dryRun: false }, { isMarked: false }, { name: 'lockwarden' }])(
 );
 
 test('a stored policy shows whether it answers, and which views it ignores', () => {
-  expect([policyFor([]), noOpStandInObjects[0] as AdmissionPolicy].map(answersCachedHeartbeatQuery)).toEqual([
+  expect([policyFor([]), noOpStandInObjects[0] as AdmissionPolicy].map(answersHeartbeatQuestion)).toEqual([
     true,
     false,
   ]);
-  expect(policySkipsFrozenLeaseViews(policyFor([frozen]), [frozen, null])).toBe(true);
-  expect(policySkipsFrozenLeaseViews(policyFor([]), [null])).toBe(true);
-  expect(policySkipsFrozenLeaseViews(policyFor([]), [frozen])).toBe(false);
-  expect(policySkipsFrozenLeaseViews(policyFor([later]), [frozen])).toBe(false);
+  expect(skipsFrozenViews(policyFor([frozen]), [frozen, null])).toBe(true);
+  expect(skipsFrozenViews(policyFor([]), [null])).toBe(true);
+  expect(skipsFrozenViews(policyFor([]), [frozen])).toBe(false);
+  expect(skipsFrozenViews(policyFor([later]), [frozen])).toBe(false);
 });
 
 test('the note leaves other annotations alone, and goes when no view is frozen', () => {
   const heartbeat = { metadata: { annotations: { team: 'platform' } } };
-  const noted = withFrozenLeaseViewsAnnotation(heartbeat, [frozen, null]);
-  expect(readFrozenLeaseViewsAnnotation(noted)).toEqual([frozen, null]);
-  expect(withFrozenLeaseViewsAnnotation(noted, [])).toEqual(heartbeat);
+  const noted = withFrozenViews(heartbeat, [frozen, null]);
+  expect(readFrozenViews(noted)).toEqual([frozen, null]);
+  expect(withFrozenViews(noted, [])).toEqual(heartbeat);
 });

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import {
-  releasedHeartbeatRecord,
-  neverRenewedHeartbeatRecord,
-  recreatedHeartbeatRecord,
-  renewedHeartbeatRecord,
-  outageBeforeHeartbeatRenewal,
+  releasedHeartbeat,
+  emptyHeartbeat,
+  recreatedHeartbeat,
+  renewedHeartbeat,
+  outageBefore,
 } from '../../../../src/webhook/heartbeat/heartbeat-record.ts';
 import { formatMicroTime } from '../../../../src/core/locks/recorded-time.ts';
 import type { LeaseRecord } from '../../../../src/election/record.ts';
@@ -18,7 +18,7 @@ function heldBy(holder: string, renewedMs = t0): LeaseRecord {
 
 /** What replica `a` writes after `afterMs`. */
 const by = (stored: LeaseRecord | null, afterMs: number): LeaseRecord | null =>
-  renewedHeartbeatRecord(stored, { by: 'a', atMs: t0 + afterMs }, t0 + afterMs + 1_000);
+  renewedHeartbeat(stored, { by: 'a', atMs: t0 + afterMs }, t0 + afterMs + 1_000);
 
 describe('a renewal', () => {
   it('keeps the acquire time only if the holder stays', () => {
@@ -38,7 +38,7 @@ describe('a renewal', () => {
 
   it('is due at once if the Lease is free or was edited', () => {
     expect(by(null, 0)).toMatchObject({ holder: 'a', renewTime: formatMicroTime(t0), transitions: 0 });
-    expect(by(neverRenewedHeartbeatRecord, 0)).toMatchObject({
+    expect(by(emptyHeartbeat, 0)).toMatchObject({
       holder: 'a',
       durationSeconds: 10,
       transitions: 1,
@@ -65,32 +65,32 @@ describe('a renewal', () => {
 
 describe('a release', () => {
   it('clears the holder and records the time', () => {
-    expect(releasedHeartbeatRecord(heldBy('b'), t0 + 1_000)).toEqual({
+    expect(releasedHeartbeat(heldBy('b'), t0 + 1_000)).toEqual({
       ...heldBy('b', t0 + 1_000),
       holder: '',
     });
-    expect(releasedHeartbeatRecord(heldBy('b'), t0 - 1_000)).toEqual({ ...heldBy('b'), holder: '' });
+    expect(releasedHeartbeat(heldBy('b'), t0 - 1_000)).toEqual({ ...heldBy('b'), holder: '' });
   });
 
   it('is not repeated', () => {
-    expect(releasedHeartbeatRecord(heldBy(''), t0)).toBeNull();
-    expect(releasedHeartbeatRecord(null, t0)).toEqual(neverRenewedHeartbeatRecord);
+    expect(releasedHeartbeat(heldBy(''), t0)).toBeNull();
+    expect(releasedHeartbeat(null, t0)).toEqual(emptyHeartbeat);
   });
 });
 
 describe('a deleted Lease', () => {
   it('is recreated from its last record and any newer proof', () => {
-    expect(recreatedHeartbeatRecord(heldBy('b'), null)).toEqual(heldBy('b'));
-    expect(recreatedHeartbeatRecord(heldBy('b'), { by: 'a', atMs: t0 })).toEqual(heldBy('b'));
-    expect(recreatedHeartbeatRecord(heldBy('b'), { by: 'a', atMs: t0 + 1 })).toMatchObject({
+    expect(recreatedHeartbeat(heldBy('b'), null)).toEqual(heldBy('b'));
+    expect(recreatedHeartbeat(heldBy('b'), { by: 'a', atMs: t0 })).toEqual(heldBy('b'));
+    expect(recreatedHeartbeat(heldBy('b'), { by: 'a', atMs: t0 + 1 })).toMatchObject({
       holder: 'a',
       transitions: 4,
     });
   });
 
   it('without a known record leaves the stand-in awake until a proof', () => {
-    expect(recreatedHeartbeatRecord(null, null)).toEqual(neverRenewedHeartbeatRecord);
-    expect(recreatedHeartbeatRecord(null, { by: 'a', atMs: t0 })).toMatchObject({
+    expect(recreatedHeartbeat(null, null)).toEqual(emptyHeartbeat);
+    expect(recreatedHeartbeat(null, { by: 'a', atMs: t0 })).toMatchObject({
       holder: 'a',
       renewTime: formatMicroTime(t0),
     });
@@ -99,11 +99,11 @@ describe('a deleted Lease', () => {
 
 describe('an outage', () => {
   const before = (stored: LeaseRecord | null, afterMs: number): unknown =>
-    outageBeforeHeartbeatRenewal(stored, { by: 'a', atMs: t0 + afterMs });
+    outageBefore(stored, { by: 'a', atMs: t0 + afterMs });
 
   it('is not reported if the Lease had not expired, or was never renewed', () => {
     expect(before(heldBy('b'), 10_000)).toBeNull();
-    expect(before(neverRenewedHeartbeatRecord, 10_000)).toBeNull();
+    expect(before(emptyHeartbeat, 10_000)).toBeNull();
     expect(before(null, 10_000)).toBeNull();
   });
 });

@@ -1,15 +1,15 @@
 import { setImmediate as settle } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 
-import { HeartbeatLeaseRenewer } from '../../../../src/webhook/heartbeat/heartbeat.ts';
+import { HeartbeatRenewer } from '../../../../src/webhook/heartbeat/heartbeat.ts';
 import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import { failure } from '../../kube-client/support/fake-api-server.ts';
 import { memoryClient, type MemoryRequest } from '../../kube-client/support/memory-client.ts';
 import { configure, context, logger, metric, nowMs, time, renewFixture } from '../fixture.ts';
 import {
   clockSkewAnnotationKey,
-  readApiServerReportAnnotation,
-  type ApiServerHealthReport,
+  readServerReport,
+  type ApiServerReport,
 } from '../../../../src/webhook/heartbeat/server-report.ts';
 import { formatMicroTime } from '../../../../src/core/locks/recorded-time.ts';
 import { patience } from '../../../support/patience.ts';
@@ -87,17 +87,17 @@ beforeEach(() => {
   store = new LeaseStore();
 });
 
-function start(replicaName: string): HeartbeatLeaseRenewer {
-  const heartbeat = new HeartbeatLeaseRenewer({ ...configure({ replicaName }), client: store.client });
+function start(replicaName: string): HeartbeatRenewer {
+  const heartbeat = new HeartbeatRenewer({ ...configure({ replicaName }), client: store.client });
   started.push(heartbeat);
   heartbeat.start();
   return heartbeat;
 }
 
-const started: HeartbeatLeaseRenewer[] = [];
+const started: HeartbeatRenewer[] = [];
 afterEach(() => Promise.all(started.splice(0).map((heartbeat) => heartbeat.stop())));
 
-function prove(heartbeat: HeartbeatLeaseRenewer): void {
+function prove(heartbeat: HeartbeatRenewer): void {
   heartbeat.proven({ serverAt: Math.floor(nowMs() / 1000) * 1000, sentAt: time.monotonicMs() });
 }
 
@@ -342,18 +342,18 @@ describe('the first renewal after', () => {
 });
 
 describe('findings about API servers', () => {
-  const well: ApiServerHealthReport = {
+  const well: ApiServerReport = {
     count: 2,
     proven: 2,
     uncalled: [],
     clockSkewMs: null,
     isViewStale: false,
   };
-  const cut: ApiServerHealthReport = { ...well, proven: 1, uncalled: [{ name: 'b', cause: 'timeout' }] };
+  const cut: ApiServerReport = { ...well, proven: 1, uncalled: [{ name: 'b', cause: 'timeout' }] };
 
   async function beat(
-    heartbeat: HeartbeatLeaseRenewer,
-    report: ApiServerHealthReport | null,
+    heartbeat: HeartbeatRenewer,
+    report: ApiServerReport | null,
     afterMs = 3_000,
   ): Promise<void> {
     time.advance(afterMs);
@@ -373,9 +373,7 @@ describe('findings about API servers', () => {
     for (let round = 0; round < 10; round += 1) {
       await beat(a, well);
       await until(() =>
-        expect(nowMs() - (readApiServerReportAnnotation(store.lease, nowMs())?.atMs ?? 0)).toBeLessThan(
-          5_000,
-        ),
+        expect(nowMs() - (readServerReport(store.lease, nowMs())?.atMs ?? 0)).toBeLessThan(5_000),
       );
     }
     expect(store.written.slice(writes).map((spec) => spec['holderIdentity'])).toEqual(Array(5).fill(''));

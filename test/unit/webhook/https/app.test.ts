@@ -5,8 +5,8 @@ import { text } from 'node:stream/consumers';
 import { setImmediate } from 'node:timers/promises';
 import { connect } from 'node:tls';
 import { describe, expect, it } from 'vitest';
-import { admissionDecisionTimeoutMs } from '../../../../src/webhook/https/app.ts';
-import type { AdmissionRequestHandler } from '../../../../src/webhook/judge/handler.ts';
+import { decisionTimeoutMs } from '../../../../src/webhook/https/app.ts';
+import type { AdmissionHandler } from '../../../../src/webhook/judge/handler.ts';
 import {
   allowedResponse,
   rejectedResponse,
@@ -239,7 +239,7 @@ describe('a body', () => {
 describe('reviews beyond the memory limit', () => {
   it('get 503 with Retry-After until memory is released', async () => {
     const held = Promise.withResolvers<undefined>();
-    const judge: AdmissionRequestHandler = ({ uid }) => held.promise.then(() => allowedResponse(uid));
+    const judge: AdmissionHandler = ({ uid }) => held.promise.then(() => allowedResponse(uid));
     const { post, malformed, inFlight } = await start(judge, { bytesInFlightMax: 2 * 16 * 1024 });
     const judged = [post(leaseReviewBody({ uid: 'a' })), post(leaseReviewBody({ uid: 'b' }))];
     await expect.poll(inFlight, soon).toBe(2);
@@ -266,7 +266,7 @@ describe('a judge', () => {
   const late = Promise.withResolvers<AdmissionReviewResponse>();
   const lateFailure = Promise.withResolvers<AdmissionReviewResponse>();
 
-  it.each<[string, AdmissionRequestHandler, string, (() => void)?]>([
+  it.each<[string, AdmissionHandler, string, (() => void)?]>([
     ['throws', defect, 'internal error'],
     ['rejects', () => Promise.reject(new Error('no answer')), 'internal error'],
     ['answers late', () => late.promise, 'it took too long', () => late.resolve(allowedResponse('late'))],
@@ -284,10 +284,10 @@ describe('a judge', () => {
     ['?timeout=1s', 800],
     ['?a=b&timeout=10s&c=d', 8_000],
     ['?timeout=1m30s', 72_000],
-  ])('gets four fifths of %s', (query, ms) => expect(admissionDecisionTimeoutMs(query, 100_000)).toBe(ms));
+  ])('gets four fifths of %s', (query, ms) => expect(decisionTimeoutMs(query, 100_000)).toBe(ms));
 
   it.each(['2s', '1m0s', '0s', '1.5s', '1h', '-1s', '', '&xtimeout=1s'])('keeps its limit at `%s`', (value) =>
-    expect(admissionDecisionTimeoutMs(`/validate?timeout=${value}`, 1_000)).toBe(1_000),
+    expect(decisionTimeoutMs(`/validate?timeout=${value}`, 1_000)).toBe(1_000),
   );
 
   it('has no more time than the caller gives', async () => {

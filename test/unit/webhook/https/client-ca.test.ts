@@ -9,7 +9,7 @@ import {
   createCredentials,
   type ControlPlaneCredentials,
 } from '../../../../src/commands/start/sandbox/credentials.ts';
-import { ClientCaFile, createClientAuthFailureLogger } from '../../../../src/webhook/https/client-ca.ts';
+import { ClientCaFile, createAuthFailureLog } from '../../../../src/webhook/https/client-ca.ts';
 import { HttpsListener } from '../../../../src/webhook/https/https.ts';
 import { connectionLimits } from '../../../../src/webhook/https/limits.ts';
 import { ManualTime } from '../../kube-client/support/manual-time.ts';
@@ -57,7 +57,7 @@ describe.each(['TLSv1.2', 'TLSv1.3'] as const)('a listener with a client CA, ove
       limits: connectionLimits,
       metrics: createWebhook().metrics,
       clientCaPem: first.authority,
-      onUnauthenticated: createClientAuthFailureLogger(log, new ManualTime()),
+      onUnauthenticated: createAuthFailureLog(log, new ManualTime()),
     });
     onTestFinished(() => listener.drain({ settleMs: 0, graceMs: 0 }));
     listener.reload(certificate);

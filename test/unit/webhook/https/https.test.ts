@@ -5,7 +5,7 @@ import { connect as connectPlain, type AddressInfo } from 'node:net';
 import { connect as connectTls, type ConnectionOptions, type TLSSocket } from 'node:tls';
 import { text } from 'node:stream/consumers';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { AdmissionRequestHandler } from '../../../../src/webhook/judge/handler.ts';
+import type { AdmissionHandler } from '../../../../src/webhook/judge/handler.ts';
 import type { HttpsListener } from '../../../../src/webhook/https/https.ts';
 import { connectionLimits } from '../../../../src/webhook/https/limits.ts';
 import { allowedResponse } from '../../../../src/webhook/judge/response.ts';
@@ -37,7 +37,7 @@ const body = leaseReviewBody();
 const review = head(body.length) + body;
 
 /** A judge that answers only after `release`. */
-function heldJudge(): { judge: AdmissionRequestHandler; release: () => void } {
+function heldJudge(): { judge: AdmissionHandler; release: () => void } {
   const { promise, resolve } = Promise.withResolvers<undefined>();
   return { judge: ({ uid }) => promise.then(() => allowedResponse(uid)), release: () => resolve(undefined) };
 }

@@ -3,10 +3,10 @@
  * replicas judge them: one that watches, one whose watch never delivers, and one that has just started for each write.
  */
 import { describe, expect, it } from 'vitest';
-import { createAdmissionRequestHandler } from '../../../../src/webhook/judge/handler.ts';
-import { Judge, resolvedHolderProcessLookup } from '../../../../src/webhook/judge/judge.ts';
+import { createAdmissionHandler } from '../../../../src/webhook/judge/handler.ts';
+import { Judge, resolvedLookup } from '../../../../src/webhook/judge/judge.ts';
 import { LockMemories } from '../../../../src/webhook/judge/lock-memories.ts';
-import { strictEnforcementProfile } from '../../../../src/core/reasons.ts';
+import { strictProfile } from '../../../../src/core/reasons.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
 import { toLockWrite } from '../../../../src/core/locks/write.ts';
 import { buildRejectionRecord } from '../../../../src/webhook/log/record.ts';
@@ -36,9 +36,9 @@ async function judge(
       memories,
       monotonicNow: () => monotonicMs(nowMs),
       settingsFor: (lock) => builtInSettings(lock, 'lockwarden-system'),
-      processOf: () => resolvedHolderProcessLookup('running'),
+      processOf: () => resolvedLookup('running'),
     });
-    const handle = createAdmissionRequestHandler(judge, (write, decision, reviewUid) => {
+    const handle = createAdmissionHandler(judge, (write, decision, reviewUid) => {
       const record = buildRejectionRecord(write, decision, { reviewUid, instance: 'replica-0', atMs: nowMs });
       if (record !== null) reported.push(record);
     });
@@ -78,7 +78,7 @@ describe('every write that was recorded of a real client is allowed', () => {
     async (name) => {
       const { reported } = await judge(writesOf(name), replicas['that watches']);
       expect(
-        reported.map(({ reason }) => reason).filter((reason) => strictEnforcementProfile[reason] === 'Deny'),
+        reported.map(({ reason }) => reason).filter((reason) => strictProfile[reason] === 'Deny'),
       ).toEqual([]);
     },
   );

@@ -6,7 +6,7 @@ import { onTestFinished } from 'vitest';
 import { systemClock } from '../../../../src/runtime/clock.ts';
 import { createMetrics, type WebhookMetrics } from '../../../../src/webhook/metrics/metrics.ts';
 import { createAdmissionApp } from '../../../../src/webhook/https/app.ts';
-import type { AdmissionRequestHandler } from '../../../../src/webhook/judge/handler.ts';
+import type { AdmissionHandler } from '../../../../src/webhook/judge/handler.ts';
 import { HttpsListener } from '../../../../src/webhook/https/https.ts';
 import {
   connectionLimits,
@@ -51,7 +51,7 @@ export const certificate = await issueCertificate();
 
 /** A webhook that has no certificate and does not listen yet. It is closed at the end of the test. */
 export function createWebhook(
-  judge: AdmissionRequestHandler = ({ uid }) => Promise.resolve(allowedResponse(uid)),
+  judge: AdmissionHandler = ({ uid }) => Promise.resolve(allowedResponse(uid)),
   overrides: Limits = {},
 ): Webhook {
   const [clock, log, readiness] = [systemClock(), new RecordingLogger(), new Readiness(['serving'])];

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { AdmissionRequest } from '../../../../src/webhook/judge/review.ts';
-import { responseForUncheckedWrite } from '../../../../src/webhook/https/unchecked.ts';
+import { answerUnchecked } from '../../../../src/webhook/https/unchecked.ts';
 import type { Enforcement } from '../../../../src/core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../../../src/core/settings.ts';
 import { parsedLeaseRequest } from '../../../support/admission-review.ts';
@@ -18,13 +18,13 @@ function under(enforcement: Enforcement): Settings {
 
 describe('a write that could not be checked', () => {
   it('passes with a warning by default', () => {
-    const { response } = responseForUncheckedWrite(request, 'it took too long', () => builtInDefaults);
+    const { response } = answerUnchecked(request, 'it took too long', () => builtInDefaults);
     expect(response).toMatchObject({ uid: 'review-1', allowed: true });
     expect(response.warnings?.join()).toContain('it took too long [CouldNotJudge]');
   });
 
   it('is rejected if the policy says so, and names the policy', () => {
-    const { response } = responseForUncheckedWrite(request, 'it took too long', () => under('Deny'));
+    const { response } = answerUnchecked(request, 'it took too long', () => under('Deny'));
     expect(response).toMatchObject({
       uid: 'review-1',
       allowed: false,
@@ -42,9 +42,9 @@ describe('a write that could not be checked', () => {
       operation: 'DELETE',
       userInfo: { ...request.userInfo, username },
     } as const;
-    expect(responseForUncheckedWrite(deletion, 'x', () => under('Deny')).response.allowed).toBe(true);
+    expect(answerUnchecked(deletion, 'x', () => under('Deny')).response.allowed).toBe(true);
     const byAPerson = { ...deletion, userInfo: request.userInfo };
-    expect(responseForUncheckedWrite(byAPerson, 'x', () => under('Deny')).response.allowed).toBe(false);
+    expect(answerUnchecked(byAPerson, 'x', () => under('Deny')).response.allowed).toBe(false);
   });
 
   it('goes by the policy of each lock if a collection is deleted', () => {
@@ -54,14 +54,14 @@ describe('a write that could not be checked', () => {
       name: '',
       oldObject: { metadata: { name: 'orders' } },
     } as const;
-    const { response } = responseForUncheckedWrite(deletion, 'x', ({ name }) =>
+    const { response } = answerUnchecked(deletion, 'x', ({ name }) =>
       under(name === 'orders' ? 'Deny' : 'Warn'),
     );
     expect(response.allowed).toBe(false);
   });
 
   it('passes silently if the policy only audits', () => {
-    const { response } = responseForUncheckedWrite(request, 'x', () => under('Audit'));
+    const { response } = answerUnchecked(request, 'x', () => under('Audit'));
     expect(response).toEqual({
       uid: 'review-1',
       allowed: true,
@@ -80,7 +80,7 @@ describe('a write that could not be checked', () => {
       },
     ],
   ])('passes with a warning: %s', (_, about, settingsFor) =>
-    expect(responseForUncheckedWrite(about, 'x', settingsFor).response).toMatchObject({
+    expect(answerUnchecked(about, 'x', settingsFor).response).toMatchObject({
       allowed: true,
       warnings: [expect.stringContaining('x')],
     }),

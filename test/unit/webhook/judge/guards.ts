@@ -3,7 +3,7 @@ import type { PodRef } from '../../../../src/core/facts.ts';
 import { emptyLockMemory, type LockMemory } from '../../../../src/core/lock-memory.ts';
 import type { LockState } from '../../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
-import { acquireTimeAndTransitionsOf } from '../../../../src/core/shared-facts.ts';
+import { termMarksOf } from '../../../../src/core/shared-facts.ts';
 import { lockRecordOf } from '../../../../src/core/stamps.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
 import type { InstallationState } from '../../../../src/features/protection/protection.ts';
@@ -35,7 +35,7 @@ export function memoryOf(given: LockState, pod: PodRef | null): LockMemory {
     version: 7,
     holder: record.holder,
     pod,
-    ...acquireTimeAndTransitionsOf(record),
+    ...termMarksOf(record),
   };
   return afterFacts(memory, { asserted: [assertion], deleted: null }, monotonicMs(0));
 }

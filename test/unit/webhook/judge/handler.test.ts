@@ -1,6 +1,6 @@
 import { Counter } from 'prom-client';
 import { assert, describe, expect, it, vi } from 'vitest';
-import { createAdmissionRequestHandler } from '../../../../src/webhook/judge/handler.ts';
+import { createAdmissionHandler } from '../../../../src/webhook/judge/handler.ts';
 import { Judge } from '../../../../src/webhook/judge/judge.ts';
 import { LockMemories } from '../../../../src/webhook/judge/lock-memories.ts';
 import type { AdmissionRequest } from '../../../../src/webhook/judge/review.ts';
@@ -87,7 +87,7 @@ function handler(ownNamespace = 'lockwarden-system') {
     holdingOf: () => null,
     hasAccount: () => null,
   });
-  const handle = createAdmissionRequestHandler(
+  const handle = createAdmissionHandler(
     judge,
     ({ requester }, { violations, transition }, reviewUid) =>
       void reported.push({

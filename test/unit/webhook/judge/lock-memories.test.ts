@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { LockMemories, lockCountThatFitsInHeap } from '../../../../src/webhook/judge/lock-memories.ts';
+import { LockMemories, locksMaxForHeap } from '../../../../src/webhook/judge/lock-memories.ts';
 import { monotonicMs as ms } from '../../../../src/core/time.ts';
 import { anyBasis } from '../../core/events.ts';
 import { create, lock, pod, record, stored, t0, update } from '../../../support/locks.ts';
@@ -36,7 +36,7 @@ describe('the memories of all locks', () => {
     [1_024, 120_000],
     [4_096, 120_000],
   ])('are limited by a heap of %i MiB to %i locks', (heapMiB, count) => {
-    expect(lockCountThatFitsInHeap(heapMiB * 1024 * 1024)).toBe(count);
+    expect(locksMaxForHeap(heapMiB * 1024 * 1024)).toBe(count);
   });
 
   it('change only the locks of a namespace that is deleted', () => {

@@ -8,7 +8,7 @@ import {
   type LockMemory,
 } from '../../../../src/core/lock-memory.ts';
 import type { LockState } from '../../../../src/core/lock.ts';
-import { holderAndRenewTimeOf } from '../../../../src/core/stored.ts';
+import { renewalPairOf } from '../../../../src/core/stored.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
 import { LockEntry } from '../../../../src/webhook/judge/lock-table.ts';
 import { flattenLockMemory } from '../../../../src/webhook/judge/packed-memory.ts';
@@ -51,7 +51,7 @@ function eventOf(step: Step, index: number): LockMemoryEvent {
   if (step.kind === 'restored') return { kind: 'restored', version: index };
   if (step.kind !== 'admitted')
     return { kind: 'shown', state, source: step.kind === 'listed' ? 'list' : 'watch', at, serverNow: null };
-  const { renewTime } = holderAndRenewTimeOf(stateOf({}, index + 1));
+  const { renewTime } = renewalPairOf(stateOf({}, index + 1));
   const pod = { namespace: 'team', name: 'a', uid: `pod-${index}` };
   return { kind: 'admitted', effect: { kind: 'asserted', ...anyBasis, holder: 'a', renewTime, pod }, at };
 }

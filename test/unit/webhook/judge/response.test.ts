@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import {
   allowedResponse,
-  allowedWithoutCheckResponse,
+  uncheckedResponse,
   rejectedResponse,
   errorResponse,
 } from '../../../../src/webhook/judge/response.ts';
@@ -55,7 +55,7 @@ describe('an answer', () => {
   );
 
   it('to an unchecked write allows it with a warning', () =>
-    expect(allowedWithoutCheckResponse('u1', 'it took too long').response).toEqual({
+    expect(uncheckedResponse('u1', 'it took too long').response).toEqual({
       uid: 'u1',
       allowed: true,
       warnings: ['lockwarden could not check this write, and let it pass: it took too long [CouldNotJudge]'],

@@ -1,11 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import {
-  hasMoreJsonValuesThan,
-  reviewBytesMax,
-  admissionReviewJsonValuesMax,
-} from '../../../../src/webhook/judge/bounds.ts';
-import { findRequestUidInRawBody, parseReview } from '../../../../src/webhook/judge/review.ts';
+import { exceedsJsonValues, reviewBytesMax, reviewValuesMax } from '../../../../src/webhook/judge/bounds.ts';
+import { findRequestUid, parseReview } from '../../../../src/webhook/judge/review.ts';
 import {
   leaseReview,
   leaseReviewBody,
@@ -154,13 +150,13 @@ describe('a large review', () => {
 
   it('is measured in values outside strings', () => {
     const holds = (json: string, values: number): void => {
-      expect(hasMoreJsonValuesThan(Buffer.from(json), values)).toBe(false);
-      expect(hasMoreJsonValuesThan(Buffer.from(json), values - 1)).toBe(true);
+      expect(exceedsJsonValues(Buffer.from(json), values)).toBe(false);
+      expect(exceedsJsonValues(Buffer.from(json), values - 1)).toBe(true);
     };
     holds('[1,2,{"a":[],"b":"[,{"}]', 6);
     holds(String.raw`["\",[[[\\",","]`, 2);
-    expect(hasMoreJsonValuesThan(Buffer.from('"never ends, [,,,'), 1)).toBe(false);
-    expect(parseReview(`[${'1,'.repeat(admissionReviewJsonValuesMax)}1]`)).toMatchObject({ status: 413 });
+    expect(exceedsJsonValues(Buffer.from('"never ends, [,,,'), 1)).toBe(false);
+    expect(parseReview(`[${'1,'.repeat(reviewValuesMax)}1]`)).toMatchObject({ status: 413 });
   });
 });
 
@@ -185,8 +181,8 @@ describe('the number of values', () => {
     fc.assert(
       fc.property(text, (json) => {
         const values = counted(json);
-        expect(hasMoreJsonValuesThan(json, values)).toBe(false);
-        if (values > 0) expect(hasMoreJsonValuesThan(json, values - 1)).toBe(true);
+        expect(exceedsJsonValues(json, values)).toBe(false);
+        if (values > 0) expect(exceedsJsonValues(json, values - 1)).toBe(true);
       }),
       { numRuns: 2_000 },
     ));
@@ -194,13 +190,13 @@ describe('the number of values', () => {
 
 describe('the uid of an unparsable review', () => {
   it('is found where the API server writes it', () => {
-    expect(findRequestUidInRawBody(Buffer.from(leaseReviewBody().slice(0, 200)))).toBe(reviewUid);
-    expect(findRequestUidInRawBody(Buffer.from(`{"request" : {\n "uid" : "a-b.c_1", "x`))).toBe('a-b.c_1');
+    expect(findRequestUid(Buffer.from(leaseReviewBody().slice(0, 200)))).toBe(reviewUid);
+    expect(findRequestUid(Buffer.from(`{"request" : {\n "uid" : "a-b.c_1", "x`))).toBe('a-b.c_1');
   });
 
   it('is not looked for elsewhere', () => {
-    expect(findRequestUidInRawBody(Buffer.from('{"metadata":{"uid":"an-object"}'))).toBe('');
-    expect(findRequestUidInRawBody(Buffer.from(`${' '.repeat(2000)}${leaseReviewBody()}`))).toBe('');
-    expect(findRequestUidInRawBody(Buffer.from('{"request":{"uid":"<script>"'))).toBe('');
+    expect(findRequestUid(Buffer.from('{"metadata":{"uid":"an-object"}'))).toBe('');
+    expect(findRequestUid(Buffer.from(`${' '.repeat(2000)}${leaseReviewBody()}`))).toBe('');
+    expect(findRequestUid(Buffer.from('{"request":{"uid":"<script>"'))).toBe('');
   });
 });

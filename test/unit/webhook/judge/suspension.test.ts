@@ -1,11 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../../src/core/decide.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
-import {
-  lockoutShownByRejection,
-  lockoutReportExpiryMs,
-  readLockouts,
-} from '../../../../src/features/lockouts/lockout.ts';
+import { lockoutOf, lockoutExpiryMs, readLockouts } from '../../../../src/features/lockouts/lockout.ts';
 import {
   describeSuspension,
   readSuspension,
@@ -61,7 +57,7 @@ describe('a lockout', () => {
     candidates: { ...builtInDefaults.candidates, usernames: ['nobody'] },
   };
   const lockoutAt = (write: ReturnType<typeof update>, ms: number) =>
-    lockoutShownByRejection(write, decide(write, facts({ serverNow: at(t0 + ms) }), settings), t0);
+    lockoutOf(write, decide(write, facts({ serverNow: at(t0 + ms) }), settings), t0);
   const late = stored(record({ holder: 'b', renewed: t0 + 60_000 }), t0 + 60_000, 'b');
 
   it('is a rejected candidate for a lock that is missing or has expired', () => {
@@ -84,7 +80,7 @@ describe('a lockout', () => {
       refusedAtMs: t0 - agoMs,
     });
     const data = {
-      a: JSON.stringify([report('x', 2_000), report('old', lockoutReportExpiryMs + 1)]),
+      a: JSON.stringify([report('x', 2_000), report('old', lockoutExpiryMs + 1)]),
       b: JSON.stringify([report('x', 1_000)]),
       c: '[{"lock":',
     };

@@ -7,11 +7,7 @@ import type { Decision } from '../../../../src/core/decision.ts';
 import type { LockState, LockWrite } from '../../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { LockUpdateWaiter } from '../../../../src/webhook/judge/update-waiter.ts';
-import {
-  resolvedHolderProcessLookup,
-  Judge,
-  type JudgeDependencies,
-} from '../../../../src/webhook/judge/judge.ts';
+import { resolvedLookup, Judge, type JudgeDependencies } from '../../../../src/webhook/judge/judge.ts';
 import { LockMemories } from '../../../../src/webhook/judge/lock-memories.ts';
 import { suspendedSettings } from '../../../../src/webhook/judge/suspension.ts';
 import { ManualTime } from '../../kube-client/support/manual-time.ts';
@@ -33,7 +29,7 @@ import {
 class Replica {
   readonly memories = new LockMemories();
   settings = builtInDefaults;
-  processOf: JudgeDependencies['processOf'] = () => resolvedHolderProcessLookup('running');
+  processOf: JudgeDependencies['processOf'] = () => resolvedLookup('running');
   exists = false;
   readonly #judge: Judge;
 

@@ -4,7 +4,7 @@ import { timerSleep } from '../../../../src/runtime/ports.ts';
 import type { Decision } from '../../../../src/core/decision.ts';
 import type { LockState, LockWrite } from '../../../../src/core/lock.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { AdmissionDecisionReporter } from '../../../../src/webhook/log/decision-reporter.ts';
+import { DecisionReporter } from '../../../../src/webhook/log/decision-reporter.ts';
 import { rejectionRecordSchema, type RejectionRecord } from '../../../../src/webhook/log/record-schema.ts';
 import { record } from './support/records.ts';
 
@@ -50,7 +50,7 @@ const rejection: Decision = {
 };
 const allowed = { outcome: 'Allow', violations: [] } as const;
 
-let reporter: AdmissionDecisionReporter;
+let reporter: DecisionReporter;
 let now: number;
 let storedLock: LockState | null;
 let lines: object[];
@@ -63,7 +63,7 @@ let counted: unknown[];
 beforeEach(() => {
   [now, storedLock, lines, records, events, counted, changes] = [0, null, [], [], [], [], 0];
   const logAt = (level: string) => (fields: object, msg: string) => lines.push({ level, ...fields, msg });
-  reporter = new AdmissionDecisionReporter({
+  reporter = new DecisionReporter({
     instance: 'replica-0',
     clock: { monotonicMs: () => monotonicMs(now) },
     sleep: timerSleep,

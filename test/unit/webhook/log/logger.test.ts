@@ -5,11 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { logLevels } from '../../../../src/webhook/log/log-level.ts';
-import {
-  createLoggerWithFlushAndClose,
-  type Log,
-  type LoggerOptions,
-} from '../../../../src/webhook/log/logger.ts';
+import { createBufferedLogger, type Log, type LoggerOptions } from '../../../../src/webhook/log/logger.ts';
 
 let folder: string;
 const onDrop = vi.fn();
@@ -25,7 +21,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 async function logged(write: (log: Log) => void, options: Partial<LoggerOptions> = {}): Promise<string> {
   const path = join(folder, 'log');
   const fd = openSync(path, 'w');
-  const logging = createLoggerWithFlushAndClose({ level: 'info', pretty: false, fd, onDrop, ...options });
+  const logging = createBufferedLogger({ level: 'info', pretty: false, fd, onDrop, ...options });
   write(logging.log);
   await logging.close();
   expect(onDrop).toHaveBeenCalledTimes(0);
@@ -129,7 +125,7 @@ describe('the log', () => {
 
   it('may be flushed and closed more than once, and drops what comes after', async () => {
     const fd = openSync(join(folder, 'log'), 'w');
-    const logging = createLoggerWithFlushAndClose({ level: 'info', pretty: false, fd, onDrop });
+    const logging = createBufferedLogger({ level: 'info', pretty: false, fd, onDrop });
     logging.log.info('one');
     logging.flush();
     expect(readFileSync(join(folder, 'log'), 'utf8')).toContain('one');
@@ -146,7 +142,7 @@ describe('a log that cannot be written', () => {
     skip(state === 'is full' && process.platform !== 'linux', 'only Linux has /dev/full');
     // Each write to /dev/full fails with ENOSPC.
     const fd = openSync(state === 'is full' ? '/dev/full' : join(folder, 'log'), 'w');
-    const logging = createLoggerWithFlushAndClose({ level: 'info', pretty: false, fd, onDrop });
+    const logging = createBufferedLogger({ level: 'info', pretty: false, fd, onDrop });
     if (state === 'is closed') closeSync(fd);
     for (let n = 0; n < 2_000; n++) logging.log.info('x'.repeat(1024));
     await logging.close();
@@ -157,9 +153,9 @@ describe('a log that cannot be written', () => {
   /** A program that logs to its standard output, and reports on its standard error. */
   function run(body: string): ReturnType<typeof spawn> {
     const source = `
-      import { createLoggerWithFlushAndClose } from '${new URL('../../../../src/webhook/log/logger.ts', import.meta.url).pathname}';
+      import { createBufferedLogger } from '${new URL('../../../../src/webhook/log/logger.ts', import.meta.url).pathname}';
       let dropped = 0;
-      const logging = createLoggerWithFlushAndClose({ level: 'info', pretty: false, fd: 1, onDrop: () => dropped++ });
+      const logging = createBufferedLogger({ level: 'info', pretty: false, fd: 1, onDrop: () => dropped++ });
       ${body}`;
     return spawn(process.execPath, ['--input-type=module', '-e', source]);
   }

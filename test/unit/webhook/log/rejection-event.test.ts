@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { kubernetesEventForViolation } from '../../../../src/webhook/log/rejection-event.ts';
+import { violationEvent } from '../../../../src/webhook/log/rejection-event.ts';
 import { record } from './support/records.ts';
 
 describe('the Event of a record', () => {
   it.each([{}, { count: 7, lastSeen: '2026-03-01T03:13:00.000Z' }])('is the same with %o', (more) =>
-    expect(kubernetesEventForViolation(record(more))).toEqual({
+    expect(violationEvent(record(more))).toEqual({
       regarding: {
         apiVersion: 'coordination.k8s.io/v1',
         kind: 'Lease',
@@ -24,18 +24,18 @@ describe('the Event of a record', () => {
     ['Warn', 'Warning', 'Warn'],
     ['Audit', 'Normal', 'Audit'],
   ] as const)('under %s is of type %s', (enforcement, type, action) =>
-    expect(kubernetesEventForViolation(record({ enforcement }))).toMatchObject({ type, action }),
+    expect(violationEvent(record({ enforcement }))).toMatchObject({ type, action }),
   );
 
   it('leaves out a missing uid, pod and would-be holder', () => {
     const older = record({ lockKind: 'ConfigMap', lockUid: '', pod: null, wouldBeHolder: null });
-    const { regarding, note } = kubernetesEventForViolation(older);
+    const { regarding, note } = violationEvent(older);
     expect(regarding).toEqual({ apiVersion: 'v1', kind: 'ConfigMap', namespace: 'team', name: 'orders' });
     expect(note).toContain('(by system:serviceaccount:team:candidate; review review-1)');
   });
 
   it.each(['x', 'ä'])('keeps the writer if it cuts a long message of %s', (letter) => {
-    const { note } = kubernetesEventForViolation(record({ detail: letter.repeat(1_024) }));
+    const { note } = violationEvent(record({ detail: letter.repeat(1_024) }));
     expect(Buffer.byteLength(note)).toBeOneOf([1_023, 1_024]);
     expect(note).toMatch(/^[xä]+… \(by pod b-0 .*; review review-1\)$/);
   });

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { NonBlockingLogLineWriter } from '../../../../src/webhook/log/sink.ts';
+import { LogSink } from '../../../../src/webhook/log/sink.ts';
 import { patience } from '../../../support/patience.ts';
 
 /** A descriptor that does with each write what `script` says next: takes so many bytes, or fails with a code. */
@@ -8,11 +8,11 @@ class Descriptor {
   written = '';
   dropped = 0;
   readonly script: (number | string)[];
-  readonly sink: NonBlockingLogLineWriter;
+  readonly sink: LogSink;
 
   constructor(...script: (number | string)[]) {
     this.script = script;
-    this.sink = new NonBlockingLogLineWriter(
+    this.sink = new LogSink(
       -1,
       () => this.dropped++,
       (_fd, bytes) => {
@@ -26,7 +26,7 @@ class Descriptor {
   }
 }
 
-describe('NonBlockingLogLineWriter', () => {
+describe('LogSink', () => {
   it('writes the lines of one turn together, after it', async () => {
     const descriptor = new Descriptor(Infinity, 'EIO');
     descriptor.sink.write('a\n');

@@ -1,7 +1,7 @@
 /** Nobody who writes locks, or reaches the port, can make the number of series grow. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { createAdmissionRequestHandler } from '../../../../src/webhook/judge/handler.ts';
-import { Judge, resolvedHolderProcessLookup } from '../../../../src/webhook/judge/judge.ts';
+import { createAdmissionHandler } from '../../../../src/webhook/judge/handler.ts';
+import { Judge, resolvedLookup } from '../../../../src/webhook/judge/judge.ts';
 import { parseReview } from '../../../../src/webhook/judge/review.ts';
 import { LockStatistics } from '../../../../src/features/diagnosis/warnings/lock-statistics.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
@@ -70,10 +70,10 @@ function replica() {
     memories,
     monotonicNow: () => context.clock.monotonicMs(),
     settingsFor: (lock) => builtInSettings(lock, 'lockwarden-system'),
-    processOf: () => resolvedHolderProcessLookup('unknown'),
+    processOf: () => resolvedLookup('unknown'),
     metrics,
   });
-  return { metrics, memories, handle: createAdmissionRequestHandler(judge) };
+  return { metrics, memories, handle: createAdmissionHandler(judge) };
 }
 
 async function attack({ memories, handle }: ReturnType<typeof replica>, from: number, to: number) {

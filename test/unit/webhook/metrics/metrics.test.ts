@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { decide } from '../../../../src/core/decide.ts';
 import { emptyDecisionFacts } from '../../../../src/core/facts.ts';
-import { violationReasonDescriptions } from '../../../../src/core/reasons.ts';
+import { reasonDescriptions } from '../../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { createMetrics, type Metrics } from '../../../../src/webhook/metrics/metrics.ts';
 import { record, stored, t0, update } from '../../../support/locks.ts';
@@ -43,13 +43,13 @@ describe('the metrics', () => {
   it('start each series of rejections at 0', async () => {
     const text = await create().registry.metrics();
     for (const kind of ['Lease', 'ConfigMap', 'Endpoints'])
-      for (const reason of Object.keys(violationReasonDescriptions))
+      for (const reason of Object.keys(reasonDescriptions))
         expect(text).toContain(`{kind="${kind}",outcome="Deny",reason="${reason}",enforcement="Deny"} 0`);
   });
 
   it('have a series before the first warning and the first audited write', async () => {
     const text = await create().registry.metrics();
-    for (const reason of Object.keys(violationReasonDescriptions)) {
+    for (const reason of Object.keys(reasonDescriptions)) {
       expect(text).toContain(`{kind="Endpoints",outcome="Warn",reason="${reason}",enforcement="Warn"} 0`);
       expect(text).toContain(`{kind="Lease",outcome="Allow",reason="${reason}",enforcement="Audit"} 0`);
     }

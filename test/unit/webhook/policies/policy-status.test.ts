@@ -7,7 +7,7 @@ import { KubeError } from '../../../../src/kube-client/errors.ts';
 import { objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import type { PolicyRef } from '../../../../src/policy/policy-ref.ts';
 import { context, logger, server, time, renewFixture } from '../fixture.ts';
-import { standInScopeFromPolicies } from '../../../../src/features/stand-in/scope-of-policies.ts';
+import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-policies.ts';
 import { called, fullyProtected } from '../judge/guards.ts';
 import { LockWatches } from '../../../../src/webhook/replica/lock-watch.ts';
 import { PolicyWatch } from '../../../../src/webhook/policies/policies.ts';
@@ -46,7 +46,7 @@ beforeEach(() => {
   policies.store.putNamespace('team', {});
   policies.store.put({ ref, generation: 1, spec: {} });
   leadership = { leads: true };
-  const standInKeeper = { activeScope: standInScopeFromPolicies(policies.store, 'own') };
+  const standInKeeper = { activeScope: standInScopeOf(policies.store, 'own') };
   const failover = { outlook: () => null, lacksPermission: () => false };
   const unguarded = { ...fullyProtected, whileDown: { by: 'Nothing', gap: null } } as const;
   const protection = {

@@ -2,14 +2,14 @@ import { expect, test } from 'vitest';
 import {
   webhookTlsServerName,
   webhookAddress,
-  webhookCertificateHostnames,
+  certificateHostnames,
 } from '../../../../src/webhook/replica/address.ts';
 import { testConfig } from './context.ts';
 
 test('the Service is registered by default, and named in the certificate', () => {
   const service = { kind: 'service', namespace: 'own', name: 'lockwarden', port: 443, path: '/validate' };
   expect(webhookAddress(testConfig(), 9443)).toEqual(service);
-  expect(webhookCertificateHostnames(testConfig())).toContain('lockwarden.own.svc');
+  expect(certificateHostnames(testConfig())).toContain('lockwarden.own.svc');
   expect(webhookTlsServerName(testConfig())).toBe('lockwarden.own.svc');
 });
 
@@ -19,5 +19,5 @@ test.each([
 ])('with --port %s, the registered URL is %s', (port, url) => {
   const config = testConfig({ webhookUrl: 'https://[::1]:1', port });
   expect(webhookAddress(config, 4711)).toEqual({ kind: 'url', url });
-  expect(webhookCertificateHostnames(config)).toEqual(['::1']);
+  expect(certificateHostnames(config)).toEqual(['::1']);
 });

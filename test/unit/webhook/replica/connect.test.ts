@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { formatMicroTime } from '../../../../src/core/locks/recorded-time.ts';
-import { connectToApiServerAtStartup } from '../../../../src/webhook/replica/connect.ts';
+import { connectAtStartup } from '../../../../src/webhook/replica/connect.ts';
 import { failure } from '../../kube-client/support/fake-api-server.ts';
 import { configure, context, logger, nowMs, server, standalone, time, renewFixture } from '../fixture.ts';
 
@@ -35,13 +35,13 @@ test.each([
     renewTime: formatMicroTime(nowMs() - ageMs),
   };
   void answerAll({ webhooks, spec });
-  const connecting = connectToApiServerAtStartup(configure({ ...flags, replicaName: 'laptop' }), signal);
+  const connecting = connectAtStartup(configure({ ...flags, replicaName: 'laptop' }), signal);
   if (other === undefined) await expect(connecting).resolves.toBeUndefined();
   else await expect(connecting).rejects.toThrow(other);
 });
 
 test('each failure is logged and retried, but a configuration that may not be read is no failure', async () => {
-  const connecting = connectToApiServerAtStartup(context, signal);
+  const connecting = connectAtStartup(context, signal);
   for (const message of ['one', 'two']) {
     (await server.next()).reply(500, failure(500, 'InternalError', message));
     time.advance(await time.asleep(250, 1_000));
@@ -55,5 +55,5 @@ test('each failure is logged and retried, but a configuration that may not be re
 
 test('a defect is not retried', async () => {
   vi.spyOn(server.client, 'request').mockRejectedValue(new TypeError('oops'));
-  await expect(connectToApiServerAtStartup(context, signal)).rejects.toThrow(TypeError);
+  await expect(connectAtStartup(context, signal)).rejects.toThrow(TypeError);
 });

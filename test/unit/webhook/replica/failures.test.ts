@@ -3,10 +3,7 @@ import { beforeEach, expect, it } from 'vitest';
 import type { KubeRequest } from '../../../../src/kube-client/client.ts';
 import { kubeErrorFromStatus } from '../../../../src/kube-client/errors.ts';
 import { failureReasonLengthMax, replicaTaskNames } from '../../../../src/webhook/replica/tasks.ts';
-import {
-  replicaFailuresAsWarnings,
-  replicaFailuresInWarnings,
-} from '../../../../src/webhook/replica/stored-failures.ts';
+import { failuresAsWarnings, failuresInWarnings } from '../../../../src/webhook/replica/stored-failures.ts';
 import { context, server, time, renewFixture } from '../fixture.ts';
 
 beforeEach(renewFixture);
@@ -85,11 +82,11 @@ it.each<[string, KubeRequest, number, string]>([
 });
 
 it('the warnings fit into an answer even if every task fails', () => {
-  const warnings = replicaFailuresAsWarnings(
+  const warnings = failuresAsWarnings(
     replicaTaskNames.map((task) => ({ replica: 'a', task, reason: 'x'.repeat(failureReasonLengthMax) })),
   );
   expect(warnings.join('').length).toBeLessThan(4_096);
-  expect(replicaFailuresInWarnings(warnings).length).toBeGreaterThan(4);
+  expect(failuresInWarnings(warnings).length).toBeGreaterThan(4);
 });
 
 it('the failure in another replica’s answer counts for 30 s, or until that replica reports by itself', () => {

@@ -1,9 +1,9 @@
 /** An outage that silences all replicas must not make the leader take the others for dead, and drop the CA that they still need. */
 import { expect, it } from 'vitest';
 import {
-  nextLastReplicaReportAndOutage,
-  replicaLivenessReferenceTimeMs,
-  type LastReplicaReportAndOutage,
+  nextReportTimes,
+  livenessTimeMs,
+  type ReportTimes,
 } from '../../../../src/webhook/replica/presence.ts';
 
 it.each<[string, readonly number[], number, number]>([
@@ -16,9 +16,9 @@ it.each<[string, readonly number[], number, number]>([
   ['the start of the first of two outages in a row', [0, 5, 40, 80], 81, 5],
   ['the start of the second of two that lie apart', [0, 5, 40, 50, 60, 100], 101, 60],
 ])('replicas are checked as of %s', (_, reportsS, nowS, expectedS) => {
-  const own = reportsS.reduce<LastReplicaReportAndOutage | null>(
-    (before, atS) => nextLastReplicaReportAndOutage(before, atS * 1_000),
+  const own = reportsS.reduce<ReportTimes | null>(
+    (before, atS) => nextReportTimes(before, atS * 1_000),
     null,
   );
-  expect(replicaLivenessReferenceTimeMs(own, nowS * 1_000)).toBe(expectedS * 1_000);
+  expect(livenessTimeMs(own, nowS * 1_000)).toBe(expectedS * 1_000);
 });

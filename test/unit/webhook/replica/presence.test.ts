@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import {
-  recentlyReportingReplicas,
+  livingReplicas,
   readReplicaReports,
-  certRotationPlanToReport,
-  type ReportedCertRotationPlan,
+  planToReport,
+  type ReportedPlan,
   type ReplicaState,
 } from '../../../../src/webhook/replica/presence.ts';
 import type { RotationPlan } from '../../../../src/certificates/plan.ts';
@@ -33,8 +33,8 @@ describe('the list of replicas', () => {
 
   it('counts a replica as dead after three missed reports', () => {
     const replica = { ...state, name: 'a', saidAtMs: now };
-    expect(recentlyReportingReplicas([replica], now + 15_000)).toEqual([replica]);
-    expect(recentlyReportingReplicas([replica], now + 20_000)).toEqual([]);
+    expect(livingReplicas([replica], now + 15_000)).toEqual([replica]);
+    expect(livingReplicas([replica], now + 20_000)).toEqual([]);
   });
 });
 
@@ -47,7 +47,7 @@ const planned = (
   actions: [],
   next: { what, atMs, why: 'API servers are given time' },
 });
-const reported = (atMs: number | null): ReportedCertRotationPlan => ({
+const reported = (atMs: number | null): ReportedPlan => ({
   phase: 'Published',
   next: planned(atMs).next,
 });
@@ -64,7 +64,7 @@ describe('the reported plan', () => {
     ['another step', reported(now), planned(now, 'confirm'), true],
     ['another phase', reported(now), planned(now, 'switch', 'Prepared'), true],
   ])('%s', (_what, before, plan, isNew) => {
-    const after = certRotationPlanToReport(before, plan, now);
+    const after = planToReport(before, plan, now);
     expect(after).toEqual(isNew ? { phase: plan.phase, next: plan.next } : before);
     expect(after === before).toBe(!isNew);
   });

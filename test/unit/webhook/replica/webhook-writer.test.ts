@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { WebhookConfigurationWriter } from '../../../../src/webhook/replica/webhook-writer.ts';
+import { WebhookWriter } from '../../../../src/webhook/replica/webhook-writer.ts';
 import { listAt, objectAt, textAt } from '../../../../src/core/locks/json.ts';
 import { Store } from '../../kube-client/support/store.ts';
 import { failure } from '../../kube-client/support/fake-api-server.ts';
@@ -26,7 +26,7 @@ let store: Store;
 let policies: PolicyStore;
 let term: AbortController;
 let running: Promise<void>;
-let writer: WebhookConfigurationWriter;
+let writer: WebhookWriter;
 let caBundle: string | null;
 const certificates = {
   isServing: true,
@@ -39,7 +39,7 @@ beforeEach(async () => {
   store = new Store(server);
   policies = new PolicyStore('own');
   caBundle = 'one';
-  writer = new WebhookConfigurationWriter({ ...configure(standalone), store: policies, certificates });
+  writer = new WebhookWriter({ ...configure(standalone), store: policies, certificates });
   // The watch is stopped, so that the tests decide when the writer notices a change.
   context.identity.port = 4711;
   writer.start();
@@ -98,7 +98,7 @@ describe('the webhook writer', () => {
   });
 
   it('waits for the initial sync', async () => {
-    writer = new WebhookConfigurationWriter({ ...configure(standalone), store: policies, certificates });
+    writer = new WebhookWriter({ ...configure(standalone), store: policies, certificates });
     await lead();
     expect(store.object).toBeNull();
     await untilListed(context);

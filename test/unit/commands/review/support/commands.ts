@@ -4,10 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { expect, onTestFinished } from 'vitest';
-import {
-  processIoForReviewCommand,
-  type ReviewCommandIo,
-} from '../../../../../src/commands/cli/review-io.ts';
+import { processReviewIo, type ReviewIo } from '../../../../../src/commands/cli/review-io.ts';
 import { runReviewCommand, type ReviewCommandOptions } from '../../../../../src/commands/review/review.ts';
 import type { RejectionRecord } from '../../../../../src/webhook/log/record-schema.ts';
 import { patience } from '../../../../support/patience.ts';
@@ -41,10 +38,10 @@ export function tempFile(...lines: readonly string[]): string {
 export function fakeIo(
   stdin?: readonly string[],
   { isTTY = false, columns = 100, env = {} } = {},
-): { io: ReviewCommandIo; written: Output } {
-  const real = processIoForReviewCommand();
+): { io: ReviewIo; written: Output } {
+  const real = processReviewIo();
   const written = { out: '', err: '' };
-  const io: ReviewCommandIo = {
+  const io: ReviewIo = {
     ...real,
     stdout: { isTTY, columns, write: (text) => (written.out += text) },
     stderr: { write: (text) => (written.err += text) },
@@ -76,7 +73,7 @@ export async function list(...args: Parameters<typeof run>): Promise<Listed> {
 /** Starts `review -f`, and interrupts it after the test. The result waits until exactly these `UID xCOUNT` have been printed. */
 export function follow(
   options: Partial<ReviewCommandOptions>,
-  overrides: Partial<ReviewCommandIo> = {},
+  overrides: Partial<ReviewIo> = {},
 ): (...expected: string[]) => Promise<void> {
   const { io, written } = fakeIo();
   const interrupt = Promise.withResolvers<null>();

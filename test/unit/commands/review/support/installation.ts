@@ -4,21 +4,18 @@ import { objectPath } from '../../../../../src/kube-client/paths.ts';
 import { systemClock } from '../../../../../src/runtime/clock.ts';
 import { runReviewCommand, type ReviewCommandOptions } from '../../../../../src/commands/review/review.ts';
 import { runReviewShowCommand, type ReviewShowOptions } from '../../../../../src/commands/review/show.ts';
-import type { ReviewCommandIo } from '../../../../../src/commands/cli/review-io.ts';
+import type { ReviewIo } from '../../../../../src/commands/cli/review-io.ts';
 import { fencePolicyNamePrefix } from '../../../../../src/features/fences/objects.ts';
 import { messageOf } from '../../../../../src/runtime/errors.ts';
 import { apiVersion } from '../../../../../src/policy/api.ts';
 import type { RejectionRecord } from '../../../../../src/webhook/log/record-schema.ts';
+import { violationLogMessages, processStartLogMessage } from '../../../../../src/webhook/log/record.ts';
 import {
-  violationLogMessageByEnforcement,
-  processStartLogMessage,
-} from '../../../../../src/webhook/log/record.ts';
-import {
-  emptyReplicaActivitySummary,
-  summaryConfigMapDataKey,
+  emptySummary,
+  summaryDataKey,
   summaryConfigMapRef,
-  type ReplicaProcessRun,
-  type ReplicaActivitySummary,
+  type ReplicaRun,
+  type ActivitySummary,
 } from '../../../../../src/features/summary/summary.ts';
 import { kubeconfigText } from '../../../kube-client/support/fake-api-server.ts';
 import { t0 } from '../../../inspect/support/leases.ts';
@@ -46,7 +43,7 @@ export function violationLine(...args: Parameters<typeof violation>): object {
     level: 'info',
     time: fields.lastSeen,
     ...fields,
-    msg: violationLogMessageByEnforcement[fields.enforcement],
+    msg: violationLogMessages[fields.enforcement],
   };
 }
 
@@ -54,7 +51,7 @@ export function violationLine(...args: Parameters<typeof violation>): object {
 export function row(
   minutes: readonly number[],
   more: Partial<RejectionRecord> = {},
-): ReplicaActivitySummary['violations'][number] {
+): ActivitySummary['violations'][number] {
   return {
     record: violation(minutes[0] ?? 0, more),
     tally: minutes.map((each) => [ago(each), ago(each), 1]),
@@ -65,8 +62,8 @@ export function run(
   replica: string,
   from: number,
   saved: number,
-  more: Partial<ReplicaProcessRun> = {},
-): ReplicaProcessRun {
+  more: Partial<ReplicaRun> = {},
+): ReplicaRun {
   const times = { fromMs: ago(from), savedMs: ago(saved), aliveMs: ago(saved) };
   const state = { hasEnded: false, isWatching: true, isLogging: true };
   return { id: `${replica}@${from}`, replica, batch: 1, ...times, ...state, ...more };
@@ -81,7 +78,7 @@ export interface Pod {
 
 export interface Installation {
   readonly pods?: Readonly<Record<string, Pod>>;
-  readonly summary?: Partial<ReplicaActivitySummary> | 'damaged';
+  readonly summary?: Partial<ActivitySummary> | 'damaged';
   /** Policies by their `namespace/name`, or by their name alone. */
   readonly policies?: Readonly<Record<string, object>>;
   readonly isEnforcing?: boolean;
@@ -93,7 +90,7 @@ export interface Installation {
 
 /** Audit-only for over a week. The pod `old` was replaced by `a` an hour ago. */
 export function afterRollout(
-  summary: Partial<ReplicaActivitySummary> = {},
+  summary: Partial<ActivitySummary> = {},
   log: readonly object[] = [],
 ): Installation {
   return {
@@ -131,10 +128,10 @@ export async function install(installation: Installation): Promise<Commands> {
     cluster.lists.set('/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings', [
       { metadata: { name: 'fence' }, spec: { policyName: `${fencePolicyNamePrefix}team.orders` } },
     ]);
-  const text = summary === 'damaged' ? '{' : JSON.stringify({ ...emptyReplicaActivitySummary(), ...summary });
+  const text = summary === 'damaged' ? '{' : JSON.stringify({ ...emptySummary(), ...summary });
   if (summary !== undefined)
     cluster.objects.set(objectPath(summaryConfigMapRef('lockwarden-system')), {
-      data: { [summaryConfigMapDataKey]: text },
+      data: { [summaryDataKey]: text },
     });
 
   const common = { ...sources, cluster: true, kubeconfig: tempFile(kubeconfigText(cluster.server.url)) };
@@ -155,7 +152,7 @@ export async function install(installation: Installation): Promise<Commands> {
 export const clockAtT0 = { ...systemClock(), wallMs: (): number => t0 };
 
 /** A failure is printed and ends with 1, as in the program. */
-async function resultOf(command: (io: ReviewCommandIo) => Promise<number>) {
+async function resultOf(command: (io: ReviewIo) => Promise<number>) {
   const { io, written } = fakeIo();
   const code = await command({ ...io, clock: clockAtT0 }).catch((error: unknown) => {
     written.err += `lockwarden: ${messageOf(error)}\n`;

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import {
-  createControlPlaneComponent,
+  createComponent,
   type ControlPlaneComponent,
 } from '../../../../../src/commands/start/sandbox/component.ts';
 import { Machine } from './machine.ts';
@@ -22,7 +22,7 @@ const pid = (): number => Number(machine.read('pid'));
 const expectEnded = (): void => expect(() => process.kill(pid(), 0)).toThrow('ESRCH');
 
 function componentOf(command: string, isReady = () => Promise.resolve(pid() > 0)): ControlPlaneComponent {
-  return createControlPlaneComponent({
+  return createComponent({
     name: 'server',
     command,
     args: [],

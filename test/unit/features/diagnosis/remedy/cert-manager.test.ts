@@ -1,7 +1,7 @@
 /** The logs of cert-manager's controller in an outage, before and after its remedy. test/fixtures/programs/README.md describes the run. */
 import { createReadStream, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { emptyDiagnosisEvidence } from '../../../../../src/features/diagnosis/evidence.ts';
+import { emptyEvidence } from '../../../../../src/features/diagnosis/evidence.ts';
 import { diagnoseLockLosses } from '../../../../../src/features/diagnosis/incident.ts';
 import { readLogAsEvidence } from '../../../../../src/inspect/logs/log-evidence.ts';
 import type { JsonObject } from '../../../../../src/core/locks/json.ts';
@@ -13,7 +13,7 @@ const { pod, deployment } = JSON.parse(readFileSync(new URL('workload.json', fol
 >;
 
 async function diagnosed(files: readonly string[], leaseMs: number) {
-  const evidence = emptyDiagnosisEvidence();
+  const evidence = emptyEvidence();
   for (const file of files)
     await readLogAsEvidence(evidence, createReadStream(new URL(file, folder)), {
       file,

@@ -1,12 +1,12 @@
 /** The causes and the advice for what real controllers do: freezes, renamed locks, and handovers on request. */
 import { describe, expect, it } from 'vitest';
 import {
-  lockLossWithDefaults,
-  emptyDiagnosisEvidence,
+  newLoss,
+  emptyEvidence,
   type DiagnosisFact,
   type LockLoss,
 } from '../../../../../src/features/diagnosis/evidence.ts';
-import { addLockLossToEvidence } from '../../../../../src/features/diagnosis/incident-record.ts';
+import { addLossEvidence } from '../../../../../src/features/diagnosis/incident-record.ts';
 import { diagnoseLockLosses } from '../../../../../src/features/diagnosis/incident.ts';
 import { diagnosed, klog, startMs, time } from '../support.ts';
 import { ended, expired, incidentOf, outage, textOf, type Case } from './support.ts';
@@ -106,7 +106,7 @@ describe('a handover on request', () => {
 describe('an abandoned lock', () => {
   const workload = 'Deployment/team/app';
   const vacancy = (second: number, seen: number): LockLoss =>
-    lockLossWithDefaults({
+    newLoss({
       ...expired,
       lock: 'lease/team/orders',
       pod: 'team/app-7d9f8b6c5d-bbbbb',
@@ -130,8 +130,8 @@ describe('an abandoned lock', () => {
     ['it is still vacant, and the other lock is not held', [vacancy(0, 400)], [], [0]],
     ['it is still vacant, and the other lock is held', [vacancy(0, 400)], [holds], []],
   ])('in a stored incident is checked anew if %s', (_, losses, facts, outages) => {
-    const evidence = { ...emptyDiagnosisEvidence(), losses: [...losses], facts: [...facts] };
-    addLockLossToEvidence(evidence, { loss: vacancy(0, 40), facts: [holds] });
+    const evidence = { ...emptyEvidence(), losses: [...losses], facts: [...facts] };
+    addLossEvidence(evidence, { loss: vacancy(0, 40), facts: [holds] });
     const { incidents, abandoned } = diagnoseLockLosses(evidence);
     expect(incidents.map((each) => [each.time, each.ongoing])).toEqual(
       outages.map((each) => [time(each), true]),
@@ -146,7 +146,7 @@ describe('an abandoned lock', () => {
   ])('of a deleted workload, for which a request failed %s, is checked by that', (_, second, isAbandoned) => {
     const gone: DiagnosisFact = { kind: 'gone', workload, atMs: at(0), isScaledDown: false };
     const evidence = {
-      ...emptyDiagnosisEvidence(),
+      ...emptyEvidence(),
       losses: [vacancy(0, 1_000)],
       facts: [gone, failed(second)],
     };

@@ -1,13 +1,13 @@
 import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
-import { logPatternsOfElectionLibraries } from '../../../../../src/features/diagnosis/logs/wordings.ts';
+import { libraryWordings } from '../../../../../src/features/diagnosis/logs/wordings.ts';
 import {
-  electionLibraryWithoutDurations,
-  durationOptionNamesByLibrary,
-  knownProgramsWithLeaderElection,
+  libraryWithoutDurations,
+  durationOptions,
+  programProfiles,
 } from '../../../../../src/features/diagnosis/remedy/programs.ts';
 import { jsonValueAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
-import { lockPolicyKindDefinition } from '../../../../../src/policy/api.ts';
+import { lockPolicyDefinition } from '../../../../../src/policy/api.ts';
 import { diagnosed, klog, startMs } from '../support.ts';
 import { expired, flags, incidentOf, outage, settingOf, stepsOf, textOf, type Case } from './support.ts';
 
@@ -173,11 +173,11 @@ describe('the settings', () => {
 
   it('belong to clients that exist', () => {
     const used = [
-      ...knownProgramsWithLeaderElection.flatMap(({ client }) => client ?? []),
-      ...Object.keys(durationOptionNamesByLibrary),
-      electionLibraryWithoutDurations,
+      ...programProfiles.flatMap(({ client }) => client ?? []),
+      ...Object.keys(durationOptions),
+      libraryWithoutDurations,
     ];
-    expect(logPatternsOfElectionLibraries.map(({ name }) => name)).toEqual(expect.arrayContaining(used));
+    expect(libraryWordings.map(({ name }) => name)).toEqual(expect.arrayContaining(used));
   });
 });
 
@@ -191,7 +191,7 @@ describe('the policy', () => {
   it('names the lock and the container, with its price and its limits', () => {
     const policy = policyOf({ container: {} });
     expect(policy).toMatchObject({ kind: 'LockPolicy', metadata: { namespace: 'team' } });
-    expect(lockPolicyKindDefinition.spec.parse(policy['spec'])).toEqual({
+    expect(lockPolicyDefinition.spec.parse(policy['spec'])).toEqual({
       match: { kinds: ['Lease'], names: ['orders'] },
       deadHolder: { action: 'Release', container: 'main' },
     });

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { emptyDiagnosisEvidence } from '../../../../../src/features/diagnosis/evidence.ts';
+import { emptyEvidence } from '../../../../../src/features/diagnosis/evidence.ts';
 import { CandidateLogReader } from '../../../../../src/features/diagnosis/logs/candidate-log.ts';
 import {
   identifyKnownProgram,
-  knownProgramsWithLeaderElection,
+  programProfiles,
 } from '../../../../../src/features/diagnosis/remedy/programs.ts';
 import { diagnosed, klog, startMs } from '../support.ts';
 import {
@@ -91,7 +91,7 @@ it.each<[string, Case]>([
 });
 
 it('sees in one run of a container that it stands again after a pause', () => {
-  const evidence = emptyDiagnosisEvidence();
+  const evidence = emptyEvidence();
   const log = new CandidateLogReader(evidence, { file: null, pod: 'team/a', nowMs: startMs + 60_000 });
   log.read(klog(9, 'failed to renew lease team/orders: timed out'));
   log.read(klog(19, stands));
@@ -139,7 +139,7 @@ describe('a remedy that was applied', () => {
     const tried = cases.map(({ name = 'orders', loss }) =>
       identifyKnownProgram(`lease/team/${name}`, loss?.client, ''),
     );
-    const advised = knownProgramsWithLeaderElection.filter(
+    const advised = programProfiles.filter(
       ({ settings, shrugsOffLoss, harm }) =>
         Object.keys(settings).length > 0 && shrugsOffLoss !== true && harm?.overMs !== 0,
     );

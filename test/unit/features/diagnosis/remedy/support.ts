@@ -1,16 +1,16 @@
 /** One loss of the pod `team/a`, in a cluster that a test describes. */
-import { summarizePodProcesses } from '../../../../../src/kube-client/pod-reports.ts';
+import { podProcessesOf } from '../../../../../src/kube-client/pod-reports.ts';
 import { parseLockRef } from '../../../../../src/core/lock.ts';
 import {
-  lockLossWithDefaults,
-  emptyDiagnosisEvidence,
+  newLoss,
+  emptyEvidence,
   type DiagnosisFact,
   type LockLoss,
 } from '../../../../../src/features/diagnosis/evidence.ts';
 import { diagnoseLockLosses, type LockLossIncident } from '../../../../../src/features/diagnosis/incident.ts';
 import type {
   CurrentLockInCluster,
-  EarlyReleasePrerequisites,
+  ReleaseSetup,
 } from '../../../../../src/features/diagnosis/remedy/subject.ts';
 import type { JsonObject } from '../../../../../src/core/locks/json.ts';
 import { readLock } from '../../../../../src/core/locks/registry.ts';
@@ -33,7 +33,7 @@ export interface Case {
   /** Without it, the lock was not read. */
   readonly lease?: Partial<LeaseState>;
   readonly live?: Partial<CurrentLockInCluster>;
-  readonly setup?: Partial<EarlyReleasePrerequisites>;
+  readonly setup?: Partial<ReleaseSetup>;
   /** Of a policy for this lock. */
   readonly deadHolder?: JsonObject;
 }
@@ -51,7 +51,7 @@ function liveLockOf(
   const spec = { match: { kinds: ['Lease'], names: [ref.name] }, deadHolder };
   if (deadHolder)
     policies.put({ ref: { kind: 'LockPolicy', namespace: 'team', name: 'own' }, generation: 1, spec });
-  const report = summarizePodProcesses(pod, false);
+  const report = podProcessesOf(pod, false);
   return {
     state: readLock('Lease', leaseObject(ref, { holder: `a_${uuid}`, renewed: 60, ...lease })),
     olderKind: null,
@@ -64,7 +64,7 @@ function liveLockOf(
 export function incidentOf(given: Case): LockLossIncident {
   const { name = 'orders', loss, facts = [], container, spec, metadata, storedLeaseMs } = given;
   const known = { lock: `lease/team/${name}`, pod: 'team/a', atMs: startMs, isElection: true };
-  const losses = [lockLossWithDefaults({ ...known, ending: 'gaveUp', gaveUpMs: startMs, ...loss })];
+  const losses = [newLoss({ ...known, ending: 'gaveUp', gaveUpMs: startMs, ...loss })];
   const containers = [{ name: 'main', ...container }];
   const pod = {
     metadata: { namespace: 'team', name: 'a', uid: 'u', ownerReferences: [{ kind: given.podOwner ?? '' }] },
@@ -79,11 +79,7 @@ export function incidentOf(given: Case): LockLossIncident {
     leaseMsOf: () => storedLeaseMs ?? null,
     liveLockOf: ({ lock }: LockLoss) => liveLockOf(lock, pod, given),
   };
-  const [incident] = diagnoseLockLosses(
-    { ...emptyDiagnosisEvidence(), losses, facts: [...facts] },
-    0,
-    site,
-  ).incidents;
+  const [incident] = diagnoseLockLosses({ ...emptyEvidence(), losses, facts: [...facts] }, 0, site).incidents;
   if (incident === undefined) throw new Error('no incident');
   return incident;
 }

@@ -2,7 +2,7 @@ import { beforeEach, expect, test } from 'vitest';
 import type { EventContent } from '../../../../../src/kube-client/event.ts';
 import { LockMemories } from '../../../../../src/webhook/judge/lock-memories.ts';
 import { readLock } from '../../../../../src/core/locks/registry.ts';
-import { NearlyExpiredLeaseReporter } from '../../../../../src/features/diagnosis/warnings/near-misses.ts';
+import { NearMissReporter } from '../../../../../src/features/diagnosis/warnings/near-misses.ts';
 import { lease, orders } from '../../../inspect/support/leases.ts';
 import { context, metric, time, renewFixture } from '../../../webhook/fixture.ts';
 import { trackerOf } from '../../../../support/renewals.ts';
@@ -14,7 +14,7 @@ function watch(steps: readonly (number | 'listed' | 'taken')[], names = ['orders
   const events: EventContent[] = [];
   // Each call is another replica.
   context.metrics.registry.removeSingleMetric('lockwarden_near_misses_total');
-  const nearMisses = new NearlyExpiredLeaseReporter({
+  const nearMisses = new NearMissReporter({
     ...context,
     events: { record: (event) => events.push(event) },
   });

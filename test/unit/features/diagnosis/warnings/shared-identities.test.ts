@@ -4,7 +4,7 @@ import type { Decision } from '../../../../../src/core/decision.ts';
 import type { LockRef } from '../../../../../src/core/lock.ts';
 import { readLock } from '../../../../../src/core/locks/registry.ts';
 import type { ReplicaDependencies } from '../../../../../src/webhook/replica/context.ts';
-import { SharedHolderIdentityReporter } from '../../../../../src/features/diagnosis/warnings/shared-identities.ts';
+import { SharedIdentityReporter } from '../../../../../src/features/diagnosis/warnings/shared-identities.ts';
 import { trackerOf } from '../../../../support/renewals.ts';
 import { lease, orders, type Written } from '../../../inspect/support/leases.ts';
 import { configure, logger, metric, time, renewFixture } from '../../../webhook/fixture.ts';
@@ -14,7 +14,7 @@ beforeEach(renewFixture);
 class Replica {
   readonly events: EventContent[] = [];
   readonly #context: ReplicaDependencies = configure({});
-  readonly #sharing = new SharedHolderIdentityReporter({
+  readonly #sharing = new SharedIdentityReporter({
     ...this.#context,
     events: { record: (event) => this.events.push(event) },
   });

@@ -1,4 +1,4 @@
-/** One `EarlyReleaseController` on fake timers, with the simulation's API server and faults to switch on. */
+/** One `FailoverController` on fake timers, with the simulation's API server and faults to switch on. */
 import { PassThrough } from 'node:stream';
 import { vi } from 'vitest';
 import type {
@@ -11,9 +11,9 @@ import { kubeErrorFromStatus, KubeError } from '../../../../../src/kube-client/e
 import type { PodRef } from '../../../../../src/core/facts.ts';
 import type { LockRef } from '../../../../../src/core/lock.ts';
 import { monotonicMs } from '../../../../../src/core/time.ts';
-import { EarlyReleaseController } from '../../../../../src/features/failover/failover.ts';
+import { FailoverController } from '../../../../../src/features/failover/failover.ts';
 import type { LockFence } from '../../../../../src/features/fences/api.ts';
-import { fencePolicyAndBindings } from '../../../../../src/features/fences/objects.ts';
+import { fenceObjects } from '../../../../../src/features/fences/objects.ts';
 import { LockMemories } from '../../../../../src/webhook/judge/lock-memories.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
 import { readLock } from '../../../../../src/core/locks/registry.ts';
@@ -54,7 +54,7 @@ function sleep(ms: number, signal: AbortSignal): Promise<void> {
 }
 
 export class Bench {
-  readonly failover: EarlyReleaseController;
+  readonly failover: FailoverController;
   readonly outcomes: string[] = [];
   readonly events: string[] = [];
   readonly logged: object[] = [];
@@ -85,7 +85,7 @@ export class Bench {
     };
     const deadHolderFor = ({ name }: LockRef): DeadHolderSettings =>
       name === heartbeat.name ? { action: 'Wait', container: null } : this.deadHolder;
-    this.failover = new EarlyReleaseController({
+    this.failover = new FailoverController({
       client,
       namespace: heartbeat.namespace,
       deadHolderFor,
@@ -196,8 +196,7 @@ export class Bench {
 
   fence(lock = orders, more: Partial<LockFence> = {}): void {
     const fence = { candidates: { serviceAccount: 'op' }, writes: [{ resources: ['configmaps'] }], ...more };
-    for (const object of fencePolicyAndBindings({ ...lock, lock: lock.name, ...fence }))
-      this.#api.etcd.put(object);
+    for (const object of fenceObjects({ ...lock, lock: lock.name, ...fence })) this.#api.etcd.put(object);
   }
 
   deleteFences(): void {

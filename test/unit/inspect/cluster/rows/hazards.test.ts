@@ -1,8 +1,8 @@
 /** The findings that come from other webhooks, each beside the nearest healthy case. */
 import { describe, expect, it } from 'vitest';
 import {
-  describeWebhookRiskToRenewals,
-  type LockForWebhookMatching,
+  describeWebhookRisk,
+  type RenewedLock,
 } from '../../../../../src/inspect/cluster/rows/other-webhooks.ts';
 import type { JsonObject } from '../../../../../src/core/locks/json.ts';
 import { lease, orders } from '../../support/leases.ts';
@@ -14,7 +14,7 @@ describe('a webhook', () => {
   const byName = { key: 'kubernetes.io/metadata.name', operator: 'NotIn', values: ['team'] };
   const unlabelled = { namespaceLabels: null };
 
-  function hazardOf(change: JsonObject, lock: Partial<LockForWebhookMatching> = {}): string | null {
+  function hazardOf(change: JsonObject, lock: Partial<RenewedLock> = {}): string | null {
     const entry = {
       name: 'w.example.com',
       failurePolicy: 'Fail',
@@ -23,10 +23,10 @@ describe('a webhook', () => {
       ...change,
     };
     const renewed = { lock: orders, object: lease(orders), leaseMs: 15_000, namespaceLabels: { a: 'b' } };
-    return describeWebhookRiskToRenewals([{ configuration: 'c', entry }], { ...renewed, ...lock });
+    return describeWebhookRisk([{ configuration: 'c', entry }], { ...renewed, ...lock });
   }
 
-  it.each<[JsonObject, string, Partial<LockForWebhookMatching>?]>([
+  it.each<[JsonObject, string, Partial<RenewedLock>?]>([
     [{}, 'w.example.com (c; fails closed)'],
     [{ failurePolicy: 'Ignore', timeoutSeconds: 5 }, '(c; waits 5 s, with a lease of 15 s)'],
     [rules({ resources: ['leases/*'], scope: 'Namespaced' }), 'fails closed'],
@@ -50,10 +50,10 @@ describe('a webhook', () => {
     const entry = { name: 'w.example.com', failurePolicy: 'Ignore', timeoutSeconds: 3, rules: [rule] };
     const webhooks = types.map((type) => ({ configuration: `${type}webhookconfiguration/c`, entry }));
     const renewed = { lock: orders, object: lease(orders), leaseMs: 15_000, namespaceLabels: {} };
-    expect(describeWebhookRiskToRenewals(webhooks, renewed)?.match(/add up to \d+ s/)?.[0]).toBe(text);
+    expect(describeWebhookRisk(webhooks, renewed)?.match(/add up to \d+ s/)?.[0]).toBe(text);
   });
 
-  it.each<[JsonObject, Partial<LockForWebhookMatching>?]>([
+  it.each<[JsonObject, Partial<RenewedLock>?]>([
     [{ failurePolicy: 'Ignore', timeoutSeconds: 3 }],
     [{ failurePolicy: 'Ignore', timeoutSeconds: 10 }, { leaseMs: 137_000 }],
     [rules({ operations: ['CREATE', 'DELETE'] })],

@@ -2,10 +2,10 @@
 import { describe, expect, it } from 'vitest';
 import { LocksPrinter, type LocksPrinterOptions } from '../../../../../src/commands/locks/locks-table.ts';
 import { LockHistoryStore } from '../../../../../src/inspect/locks/lock-store.ts';
-import { lockWriteFromWatchEvent } from '../../../../../src/inspect/locks/seen-write.ts';
+import { observedWriteOf } from '../../../../../src/inspect/locks/seen-write.ts';
 import { PodIndex } from '../../../../../src/inspect/cluster/pods/pod-index.ts';
 import {
-  problemsOfLockRow,
+  rowProblemsOf,
   lockRowsOf as rowsIn,
   type LockRow,
 } from '../../../../../src/inspect/cluster/rows/lock-rows.ts';
@@ -131,12 +131,12 @@ describe('a listed lock', () => {
     ['kube-system', 'kube-scheduler', ['expired', 'clock-off']],
   ])('%s/%s has the problems %j when its renewals have stopped', (namespace, name, codes) => {
     const row = rowOf({ renewedAgoMs: 50_000, stampedAgoMs: 60_000 }, {}, { ...orders, namespace, name });
-    expect(problemsOfLockRow(row).map(({ code }) => code)).toEqual(codes);
+    expect(rowProblemsOf(row).map(({ code }) => code)).toEqual(codes);
   });
 
   it('is a problem if another program keeps it in lockwarden’s namespace', () => {
     const row = rowOf({}, {}, { ...orders, namespace: 'lockwarden-system' });
-    expect(problemsOfLockRow(row)).toMatchObject([{ code: 'own-namespace' }]);
+    expect(rowProblemsOf(row)).toMatchObject([{ code: 'own-namespace' }]);
     expect(findingsOf(row)).toContain('unguarded: it is not checked: it is in lockwarden’s own namespace');
   });
 
@@ -145,7 +145,7 @@ describe('a listed lock', () => {
     locks.found(lock, { metadata: { annotations: { [leaderAnnotation]: '{"holder' } } }, start);
     const findings = [{ code: 'unreadable' }];
     expect(rowsOf(locks)).toMatchObject([{ holder: null, lease: 'free', renewedAgoMs: null, findings }]);
-    locks.wrote(lockWriteFromWatchEvent(lock, 'UPDATE', { metadata: {} }, start));
+    locks.wrote(observedWriteOf(lock, 'UPDATE', { metadata: {} }, start));
     expect(rowsOf(locks)).toEqual([]);
   });
 });
@@ -231,7 +231,7 @@ describe('a watch', () => {
     for (const [index, holder] of holders.entries()) {
       const atMs = (index + 1) * everyMs;
       const written = { holder, renewedAgoMs: clockBehindMs - atMs, stampedAgoMs: -atMs, version: index + 2 };
-      locks.wrote(lockWriteFromWatchEvent(orders, 'UPDATE', lease(orders, written), monotonicMs(atMs)));
+      locks.wrote(observedWriteOf(orders, 'UPDATE', lease(orders, written), monotonicMs(atMs)));
     }
     return locks;
   }
@@ -266,7 +266,7 @@ describe('a watch', () => {
     const patched = { ...typed, metadata: { ...(typed['metadata'] as JsonObject), managedFields } };
     const [listed, followed] = [lockStore(), watched([], 0)];
     listed.found(orders, patched, monotonicMs(5_000));
-    followed.wrote(lockWriteFromWatchEvent(orders, 'UPDATE', patched, monotonicMs(5_000)));
+    followed.wrote(observedWriteOf(orders, 'UPDATE', patched, monotonicMs(5_000)));
     for (const locks of [listed, followed]) expect(findingsOf(rowsOf(locks, {}, 5_500)[0])).toEqual([]);
   });
 
@@ -291,7 +291,7 @@ describe('a watch', () => {
     for (const lock of ['a', 'b', 'c'].map(named)) locks.found(lock, lease(lock), start);
     locks.listed('Lease', start);
     expect(rowsOf(locks)).toHaveLength(3);
-    locks.wrote(lockWriteFromWatchEvent(named('a'), 'DELETE', null, start));
+    locks.wrote(observedWriteOf(named('a'), 'DELETE', null, start));
     locks.vanished(named('b'), start);
     locks.listed('ConfigMap', start);
     expect(rowsOf(locks)).toMatchObject([{ name: 'c' }]);
