@@ -51,14 +51,19 @@ interface Ran {
   readonly code: number | null;
 }
 
-/** Masks what differs between runs: times, durations, UIDs, the version, white space, and the details that a rejection has only if they fit. */
+/**
+ * Masks what differs between runs: times, durations, UIDs, the version, and the width of columns. A rejection names the lease and the
+ * evidence only if they fit its length limit, which depends on the digits of its times. A warning always names them.
+ */
 function comparable(output: string): string {
   return output
-    .replaceAll(/\s+/g, ' ')
+    .replaceAll(/ +/g, ' ')
     .replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, 'TIME')
     .replaceAll(/\b[\da-f]{8}(-[\da-f]{4,12})+/g, 'UID')
     .replaceAll(/\(\d+\.\d+\.\d[\w.-]*,/g, '(VERSION,')
     .replaceAll(/\b[\d.]+ ?(ms|s|m)\b(( to)? [\d.]+ ?s\b)?/g, 'SPAN')
-    .replaceAll(/ for SPAN at a time| \(as lockwarden observed\)|; last renewed SPAN ago/g, '')
+    .replaceAll(/^Error from server .*/gm, (rejection) =>
+      rejection.replace(/ for SPAN at a time(; last renewed SPAN ago) \(as lockwarden observed\)/, '$1'),
+    )
     .trim();
 }
