@@ -1,5 +1,4 @@
 /** The interfaces that are injected into background tasks (clock, sleep and logger), and timer helpers that are built on them. */
-import { setTimeout as delay } from 'node:timers/promises';
 import type { MonotonicMs } from '../core/time.ts';
 
 /** For code that must not read the wall clock. */
@@ -18,13 +17,18 @@ export interface Logger {
 }
 
 /** Its timer does not keep the process alive. */
-export const timerSleep: Sleep = async (ms, signal) => {
-  try {
-    await delay(ms, undefined, { signal, ref: false });
-  } catch (error) {
-    if (!signal.aborted) throw error;
-  }
-};
+export const timerSleep: Sleep = (ms, signal) =>
+  // Not node:timers/promises, which builds an exception with a stack trace each time that a loop is woken.
+  new Promise((resolve) => {
+    const end = (): void => {
+      clearTimeout(timer);
+      signal.removeEventListener('abort', end);
+      resolve();
+    };
+    const timer = setTimeout(end, ms).unref();
+    if (signal.aborted) end();
+    else signal.addEventListener('abort', end);
+  });
 
 export function untilAborted(signal: AbortSignal): Promise<unknown> {
   return new Promise((resolve) => {
