@@ -19,8 +19,11 @@ import {
   taskTraitsOf,
   type ReplicaTaskFailure,
 } from '../../webhook/replica/tasks.ts';
+import { setInLruMap } from '../../runtime/lru.ts';
 import { whyTheftPassed, type ProtectionGapCause, type ProtectionGap } from './gaps.ts';
+import { likenessOf } from './likeness.ts';
 import {
+  anonymousAccount,
   simulateTheft,
   holderClockLagMs,
   isTheftTargetHeld,
@@ -175,7 +178,7 @@ export function untimedProtectionOf(lock: LockRef, protection: Protection): Prot
   return { state: 'Nothing', gaps: [{ cause: 'Untimed', ways: theftMethodsFor(lock), subjects: [] }] };
 }
 
-/** A cached simulation with its inputs. `rest` joins the small ones into a string to save memory, because every lock has one. */
+/** A cached simulation with its inputs. `rest` joins the small ones into a string to save memory. */
 interface Trial {
   readonly settings: Settings;
   readonly known: SharedLockFacts;
@@ -183,11 +186,28 @@ interface Trial {
   readonly result: Protection;
 }
 
-/** A term's object stays the same while its holder renews, so the thefts are simulated once for each holder. */
+/** A term's object stays the same while its holder renews, so an unusual lock is tried once for each holder. */
 const tried = new WeakMap<ObservedTerm, Trial>();
 const enforcing: Protection = { state: 'Enforcing', gaps: [] };
 
+/** LIMIT: a cluster has a handful of lease durations, but a tenant can write any number. */
+const likenessesMax = 256;
+const triedAlike = new WeakMap<Settings, Map<string, Protection>>();
+
 export function protectionWhileCalled(target: TheftTarget, settings: Settings): Protection {
+  const thief = likeliestThiefOf(target, settings);
+  const likeness = likenessOf(target, settings, thief);
+  if (likeness === null) return tryOnceInTerm(target, settings, thief);
+  const results = triedAlike.get(settings) ?? new Map<string, Protection>();
+  const known = results.get(likeness);
+  if (known !== undefined) return known;
+  const result = tryAll(target, settings, thief);
+  setInLruMap(results, likeness, result, likenessesMax);
+  triedAlike.set(settings, results);
+  return result;
+}
+
+function tryOnceInTerm(target: TheftTarget, settings: Settings, thief: Requester): Protection {
   const { stored, known } = target.memory;
   // No caching for a missing lock, nor for a held lock without a renew time, whose protection may change as time passes.
   if (
@@ -196,7 +216,7 @@ export function protectionWhileCalled(target: TheftTarget, settings: Settings): 
       stored.renewTime === null &&
       lockRecordOf(stored.state)?.leaseDurationMs != null)
   )
-    return tryAll(target, settings);
+    return tryAll(target, settings, thief);
   const { holder, leaseDurationMs, renewTime } = victimRecordOf(target);
   const flags = [
     holder === stored.holder,
@@ -208,13 +228,12 @@ export function protectionWhileCalled(target: TheftTarget, settings: Settings): 
   const earlier = tried.get(stored.term);
   if (earlier?.settings === settings && earlier.known === known && earlier.rest === rest)
     return earlier.result;
-  const result = tryAll(target, settings);
+  const result = tryAll(target, settings, thief);
   tried.set(stored.term, { settings, known, rest, result });
   return result;
 }
 
-function tryAll(target: TheftTarget, settings: Settings): Protection {
-  const thief = likeliestThiefOf(target, settings);
+function tryAll(target: TheftTarget, settings: Settings, thief: Requester): Protection {
   const passing = (ways: readonly TheftMethod[]) =>
     ways
       .map((way) => ({ way, ...attemptAsCandidate(way, target, settings, thief) }))
@@ -284,7 +303,7 @@ export function likeliestThiefOf(
     holder === null
       ? exempt.usernames.map(asThief).filter((each) => serviceAccountOf(each)?.namespace === namespace)
       : [{ ...asThief(holder.username), groups: holder.groups }];
-  const ordinary = asThief(`system:serviceaccount:${namespace}:-`);
+  const ordinary = asThief(`system:serviceaccount:${namespace}:${anonymousAccount}`);
   const all = [...(candidates.usernames?.map(asThief) ?? peers), ordinary];
   return all.find((each) => isExempt(each, exempt)) ?? all[0] ?? ordinary;
 }

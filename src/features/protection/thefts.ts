@@ -102,6 +102,13 @@ export function simulatedPodRequester(username: string, name: string): Requester
   return { username, groups, pod: { name, uid: `uid of ${name}`, node: 'another-node' } };
 }
 
+/** No ServiceAccount can have this name, so no policy and no known program names it. */
+export const anonymousAccount = '-';
+
+export function isAnonymousThief({ username }: Requester): boolean {
+  return username.endsWith(`:${anonymousAccount}`);
+}
+
 /** Whether the lock has a holder who may still lead. */
 export function isTheftTargetHeld({ memory, now, holderProcess }: TheftTarget): boolean {
   const { verdict } = expiryOf(memory.stored?.state ?? null, null, now, 0);

@@ -1,0 +1,105 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import type { PodRef } from '../../../../src/core/facts.ts';
+import { lockKinds } from '../../../../src/core/lock.ts';
+import { builtInDefaults, type Settings } from '../../../../src/core/settings.ts';
+import { oneSecondIntervalFrom } from '../../../../src/core/time.ts';
+import { likenessOf } from '../../../../src/features/protection/likeness.ts';
+import { likeliestThiefOf, protectionWhileCalled } from '../../../../src/features/protection/protection.ts';
+import type { TheftTarget } from '../../../../src/features/protection/thefts.ts';
+import type { LockPolicySpec } from '../../../../src/policy/api.ts';
+import { record, stored, t0 } from '../../../support/locks.ts';
+import { lock, storeWith, team } from '../../policy/policies.ts';
+import { memoryOf } from '../../webhook/judge/guards.ts';
+
+const uuid = '3f2b8c1e-7a4d-4e6f-9b0a-5c1d2e3f4a5b';
+const now = oneSecondIntervalFrom(t0);
+const podNamed = (name: string, isFound = false): PodRef => ({
+  namespace: lock.namespace,
+  name,
+  uid: `uid-${name}`,
+  ...(isFound && { isFound }),
+});
+
+const specs: readonly LockPolicySpec[] = [
+  {},
+  { profile: 'Strict' },
+  { enforcement: 'Audit' },
+  { tolerance: '0s', deletion: 'Deny' },
+  { rules: [{ reason: 'ForeignRelease', enforcement: 'Warn' }] },
+  { rules: [{ reason: 'DuplicateIdentity', enforcement: 'Deny' }] },
+  { exempt: { users: ['system:serviceaccount:team:operator'] } },
+];
+const someSettings: readonly Settings[] = [
+  ...specs.flatMap((spec) => storeWith(team(spec)).effectiveFor(lock)?.settings ?? []),
+  { ...builtInDefaults, exempt: { usernames: [], groups: ['system:serviceaccounts:team'] } },
+];
+
+const names = fc.constantFrom('web-0', 'web-2', 'db', 'thief', 'api-7d4b9c8f6d-bbbbb', 'another-node');
+const identities = fc.constantFrom<(name: string) => string>(
+  (name) => name,
+  (name) => `${name}_${uuid}`,
+  (name) => `${name}.team.svc`,
+  (name) => `${name}-web-4`,
+  (name) => `${name}_${'x'.repeat(300)}`,
+  () => uuid,
+  () => 'node-1',
+);
+const mostly = <T>(usual: T, ...others: readonly T[]) =>
+  fc.constantFrom(usual, usual, usual, usual, ...others);
+
+const targets: fc.Arbitrary<TheftTarget> = fc
+  .record({
+    kind: fc.constantFrom(...lockKinds),
+    namespace: fc.constantFrom('team', 'longhorn-system'),
+    name: names,
+    identity: identities,
+    pod: fc.constantFrom('unknown', 'seen', 'found'),
+    durationS: mostly(15, 1, 2, 3, 137, null),
+    transitions: mostly(3, 0, null),
+    ageMs: mostly(0, 2_000, 14_000, 60_000),
+    clockMs: mostly(0, -600_000, 600_000),
+    manager: mostly('client', 'other', null),
+    terminating: mostly(false, true),
+    holderProcess: mostly('running', 'ended', 'abandoned', 'outlived', 'unknown') as fc.Arbitrary<'running'>,
+  })
+  .map(({ kind, namespace, name, identity, pod, ageMs, clockMs, manager, terminating, ...rest }) => {
+    const { holderProcess, ...fields } = rest;
+    const written = record({ ...fields, holder: identity(name), renewed: t0 - ageMs + clockMs });
+    const state = { ...stored(written, t0 - ageMs, manager), terminating };
+    const memory = memoryOf(state, pod === 'unknown' ? null : podNamed(name, pod === 'found'));
+    return { lock: { kind, namespace, name }, memory, now, holderProcess };
+  });
+
+const likeness = (target: TheftTarget, settings: Settings) =>
+  likenessOf(target, settings, likeliestThiefOf(target, settings));
+
+describe('like locks', () => {
+  it('have the protection that a trial of their own finds', () => {
+    let shared = 0;
+    fc.assert(
+      fc.property(targets, fc.constantFrom(...someSettings), (target, settings) => {
+        if (likeness(target, settings) !== null) shared += 1;
+        // Nothing has been tried with a copy of the settings.
+        expect(protectionWhileCalled(target, settings)).toEqual(
+          protectionWhileCalled(target, { ...settings }),
+        );
+      }),
+      { numRuns: 3_000 },
+    );
+    expect(shared).toBeGreaterThan(150);
+  }, 60_000);
+
+  it('may be in different namespaces, with different holders and times', () => {
+    const [one, other] = ['web-0', 'api-7d4b9c8f6d-bbbbb'].map((name, index) => {
+      const state = stored(
+        record({ holder: `${name}_${uuid}`, renewed: t0 - 2_000 * index }),
+        t0 - 2_000 * index,
+      );
+      const memory = memoryOf(state, podNamed(name));
+      return likeness({ lock: { ...lock, namespace: name, name }, memory, now }, builtInDefaults);
+    });
+    expect(one).not.toBeNull();
+    expect(other).toBe(one);
+  });
+});
