@@ -42,8 +42,11 @@ export interface AuditEvent extends AuditRequest {
   readonly annotations: JsonObject;
 }
 
-/** Any object, a list, a patch, DeleteOptions or a Status. `readLock` validates locks later. */
-export type AuditBody = Unchecked<LockObjectFields & Record<'items' | 'dryRun' | 'message', unknown>>;
+/** Any object, a list, a patch, DeleteOptions, an Eviction or a Status. `readLock` validates locks later. */
+export type AuditBody = Unchecked<
+  LockObjectFields &
+    Record<'items' | 'dryRun' | 'message', unknown> & { readonly deleteOptions: { readonly dryRun: unknown } }
+>;
 
 export type RawAuditEvent = Unchecked<AuditEvent & Record<'kind' | 'apiVersion', string>>;
 

@@ -38,7 +38,7 @@ const verbs: readonly string[] = ['create', 'update', 'patch', 'delete', 'delete
 
 /** The items of an EventList may omit `kind` and `apiVersion`. */
 export function isAuditEvent({ kind, apiVersion, auditID, stage }: RawAuditEvent): boolean {
-  if (kind === undefined) return auditID !== '' && asText(stage) !== '';
+  if (kind === undefined) return asText(auditID) !== '' && asText(stage) !== '';
   return kind === 'Event' && asText(apiVersion).startsWith('audit.k8s.io/');
 }
 
@@ -174,12 +174,12 @@ function isTerminating({ metadata }: AuditBody): boolean {
   return asText(metadata?.deletionTimestamp) !== '' && asList(metadata?.finalizers).length > 0;
 }
 
-/** A deletion may carry `dryRun` in its DeleteOptions instead of the URL. */
-export function isDryRun(event: AuditEvent): boolean {
-  return (
-    /[?&]dryRun=All(&|$)/.test(event.requestURI) ||
-    (event.verb.startsWith('delete') && asList(event.requestObject?.dryRun).includes('All'))
-  );
+/** A deletion or an eviction may carry `dryRun` in its DeleteOptions instead of the URL. The level Metadata does not log them. */
+export function isDryRun({ verb, objectRef, requestURI, requestObject }: AuditEvent): boolean {
+  if (/[?&]dryRun=All(&|$)/.test(requestURI)) return true;
+  if (objectRef.subresource === 'eviction')
+    return asList(requestObject?.deleteOptions?.dryRun).includes('All');
+  return verb.startsWith('delete') && asList(requestObject?.dryRun).includes('All');
 }
 
 function lockOf(event: AuditEvent, kind: LockKind, object: JsonObject | null): LockRef {

@@ -144,7 +144,8 @@ function withoutData(object: AuditBody | null): AuditBody | null {
 function withoutContent(object: AuditBody | null): AuditBody | null {
   if (object === null) return null;
   const { name, resourceVersion } = metadataOf(object);
-  return { metadata: { name, resourceVersion }, dryRun: object.dryRun };
+  const deleteOptions = object.deleteOptions && { dryRun: object.deleteOptions.dryRun };
+  return { metadata: { name, resourceVersion }, dryRun: object.dryRun, deleteOptions };
 }
 
 function objectKeyOf({ objectRef, responseObject }: AuditEvent): string {

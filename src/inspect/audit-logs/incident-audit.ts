@@ -9,7 +9,7 @@ import { workloadKey, workloadKindOfResource } from '../../features/diagnosis/ab
 import { AuditEvidenceCollector, type AuditedTiming } from '../../features/diagnosis/audited-locks.ts';
 import type { DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
 import type { AuditEvent } from './audit-check.ts';
-import { auditedKindOf, auditedWritesOf } from './audit-event.ts';
+import { auditedKindOf, auditedWritesOf, isDryRun } from './audit-event.ts';
 import { auditedClientOf, AuditHistories, stageLatencyMs } from './audit-history.ts';
 
 /** LIMIT: as many locks as `replay` tracks. */
@@ -28,10 +28,10 @@ export class IncidentAudit {
   }
 
   read(event: AuditEvent): void {
-    const { stageTimestamp, requestReceivedTimestamp, responseStatus, requestURI, objectRef } = event;
+    const { stageTimestamp, requestReceivedTimestamp, responseStatus, objectRef } = event;
     const doneMs = parseTimestampMs(stageTimestamp || requestReceivedTimestamp) ?? 0;
     const status = responseStatus.code;
-    if (doneMs <= 0 || status === null || requestURI.includes('dryRun=All')) return;
+    if (doneMs <= 0 || status === null || isDryRun(event)) return;
     this.#lastMs = Math.max(this.#lastMs, doneMs);
     if (status >= 400) this.#failed(event, status, doneMs);
     else if (objectRef.resource === 'pods') this.#podDeleted(event, doneMs);

@@ -93,6 +93,7 @@ describe('an audit event', () => {
     [{ responseStatus: { code: 403, message: rejection } }, 'refusedByLockwarden'],
     ...[403, 422, 500].map((code) => [{ responseStatus: { code } }, 'refusedByOthers'] as const),
     [{ apiVersion: 'v1' }, 'notEvents'],
+    [{ kind: undefined, auditID: undefined }, 'notEvents'],
     [{ requestReceivedTimestamp: 'soon' }, 'notEvents'],
     ...garbage.map((text) => [text, 'notEvents'] as const),
   ])('%j is counted as %s', (change, reason) => {

@@ -45,7 +45,7 @@ export class Scene {
   readonly #locks = new Set<string>();
   readonly #level: string;
 
-  /** `level` is that of Leases. Everything else is logged at Metadata. */
+  /** `level` is that of Leases, and of requests with a body. Everything else is logged at Metadata. */
   constructor(level: string) {
     this.#level = level;
   }
@@ -85,8 +85,8 @@ export class Scene {
   }
 
   /** A request of an administrator. */
-  does(second: number, verb: string, object: string): this {
-    this.#add('', second, object, { verb });
+  does(second: number, verb: string, object: string, body?: JsonObject): this {
+    this.#add('', second, object, { verb }, body);
     return this;
   }
 
