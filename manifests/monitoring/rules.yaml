@@ -216,9 +216,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A lock changes its holder too often.
+          summary: The holders of a lock keep losing it.
           description: >-
-            {{ $value }} locks of kind {{ $labels.kind }} changed hands four times or more within ten minutes: their programs lead in turns
+            {{ $value }} locks of kind {{ $labels.kind }} were lost four times or more within ten minutes: their programs lead in turns
             and get little done. Look at the candidates: crash loops, API servers that are slow to answer, leases that are too short.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockflapping
       - alert: LockwardenNearMisses

@@ -104,7 +104,7 @@ const rows: readonly Row[] = [
       ),
       stat(
         'Flapping locks',
-        'Locks that changed hands four times or more within ten minutes.',
+        'Locks that their holders lost four times or more within ten minutes.',
         'short',
         `sum(max by (kind) (lockwarden_flapping_locks{${selector}}))`,
         { at: 1 },

@@ -194,7 +194,7 @@ data:
           "id": 7,
           "type": "stat",
           "title": "Flapping locks",
-          "description": "Locks that changed hands four times or more within ten minutes.",
+          "description": "Locks that their holders lost four times or more within ten minutes.",
           "gridPos": { "x": 20, "y": 1, "w": 4, "h": 4 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
           "fieldConfig": {

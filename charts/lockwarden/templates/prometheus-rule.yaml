@@ -178,9 +178,9 @@ spec:
             severity: warning
         - alert: LockwardenLockFlapping
           annotations:
-            description: "{{ "{{" }} $value }} locks of kind {{ "{{" }} $labels.kind }} changed hands four times or more within ten minutes: their programs lead in turns and get little done. Look at the candidates: crash loops, API servers that are slow to answer, leases that are too short."
+            description: "{{ "{{" }} $value }} locks of kind {{ "{{" }} $labels.kind }} were lost four times or more within ten minutes: their programs lead in turns and get little done. Look at the candidates: crash loops, API servers that are slow to answer, leases that are too short."
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockflapping
-            summary: A lock changes its holder too often.
+            summary: The holders of a lock keep losing it.
           expr: max by (cluster, namespace, kind) (lockwarden_flapping_locks) > 0
           for: 5m
           labels:

@@ -47,7 +47,7 @@ export class FlappingLockReporter {
     this.#options = options;
     const gauge = options.metrics.registry.computed(
       'lockwarden_flapping_locks',
-      'Locks whose holder changed four times or more in the last ten minutes.',
+      'Locks that their holders lost four times or more in the last ten minutes. Releases and replaced or completed pods do not count.',
       'kind',
     );
     for (const kind of lockKinds) gauge.follow(() => this.#count(kind), { kind });
