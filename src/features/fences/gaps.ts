@@ -4,7 +4,7 @@
  */
 import { quoteUntrustedText, releaseCommandLine } from '../../core/message.ts';
 import type { FieldPath } from '../../text/input/yaml.ts';
-import { didYouMean } from '../lint/finding.ts';
+import { spellingAdvice } from '../lint/finding.ts';
 import { fenceWorkloadOf, type FenceEntry, type LockFence } from './api.ts';
 import type { FenceLockHolder, FenceLeases } from './lease-facts.ts';
 import { fencesConflict } from './overlaps.ts';
@@ -178,7 +178,7 @@ function resourceGaps(
     const names = groups.map((group) => `\`${kubectlResourceName(group, name)}\``).join(' or ');
     const known = groups.flatMap((group) => [...(served.get(group)?.keys() ?? [])]);
     const suggestion =
-      didYouMean(name, known) ??
+      spellingAdvice(name, known) ??
       'give a plural name from `kubectl api-resources`, and its group in `apiGroups`';
     return { ...gap, path, why: `it has no effect on ${names}, which does not exist`, suggestion };
   });

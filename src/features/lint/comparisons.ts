@@ -6,7 +6,7 @@ import type { LockWriteKind } from '../../core/transition.ts';
 import type { FieldPath } from '../../text/input/yaml.ts';
 import { subexpressionsOf } from '../../policy/expression.ts';
 import type { Policy } from '../../policy/policy.ts';
-import { didYouMean, quotedList, type LintRemark } from './finding.ts';
+import { spellingAdvice, quotedList, type LintRemark } from './finding.ts';
 
 /** A `holderExpression` checks only these transitions (docs/semantics.md, P3). */
 const acquisitions: readonly LockWriteKind[] = ['create-held', 'acquire', 'takeover'];
@@ -51,7 +51,7 @@ function* remarksOn(
       rule: 'ImpossibleComparison',
       path,
       message: `\`${variable}\` is never \`${text}\`${values.includes(text) ? ' where this expression is asked' : ''}`,
-      suggestion: didYouMean(text, possible) ?? `it is one of ${quotedList(possible)}`,
+      suggestion: spellingAdvice(text, possible) ?? `it is one of ${quotedList(possible)}`,
     };
   }
 }

@@ -7,7 +7,7 @@ import type { JsonSchema } from '../../text/input/json-schema.ts';
 import { jsonSchemaOfKind } from '../../policy/json-schema.ts';
 import { formatFieldPath, type PolicyValidationError } from '../../policy/policy.ts';
 import { labelKeyRegex, labelValueRegex } from '../../policy/selector.ts';
-import { didYouMean, quotedList, type LintRemark } from './finding.ts';
+import { spellingAdvice, quotedList, type LintRemark } from './finding.ts';
 
 const schemas = {
   LockPolicy: jsonSchemaOfKind(lockPolicyDefinition),
@@ -99,7 +99,7 @@ function advice(name: string, parent: FieldPath, kind: Kind): string {
   const known = Object.keys(schemaAt(schemas[kind], parent)?.properties ?? {});
   const place = properPlace(schemas[kind], parent, name);
   const moved = place && `did you mean \`${formatFieldPath([...place, name])}\`?`;
-  return didYouMean(name, known) ?? moved ?? `it has ${quotedList(known)}`;
+  return spellingAdvice(name, known) ?? moved ?? `it has ${quotedList(known)}`;
 }
 
 /** Finds duplicates in lists that the API server treats as sets or keyed maps. */
@@ -153,7 +153,9 @@ function faultRemark(
 
 function oneOf(found: unknown, values: readonly string[]): string {
   const completions = typeof found === 'string' ? values.filter((each) => each.startsWith(found)) : [];
-  return didYouMean(found, values) ?? `it takes ${quotedList(completions.length > 0 ? completions : values)}`;
+  return (
+    spellingAdvice(found, values) ?? `it takes ${quotedList(completions.length > 0 ? completions : values)}`
+  );
 }
 
 /** Falls back to the nearest parent with a description; `spec` always has one. */

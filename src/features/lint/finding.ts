@@ -111,7 +111,7 @@ export function lintFindingAt(
 }
 
 /** Null if no known name is similar. */
-export function didYouMean(name: unknown, known: readonly string[]): string | null {
+export function spellingAdvice(name: unknown, known: readonly string[]): string | null {
   const meant = typeof name === 'string' ? nearestName(name, known) : null;
   return meant === null ? null : `did you mean \`${meant}\`?`;
 }

@@ -5,7 +5,7 @@ import { apiGroup, apiVersion } from '../../policy/api.ts';
 import { parsePolicy, type Policy } from '../../policy/policy.ts';
 import type { PolicyRef } from '../../policy/policy-ref.ts';
 import { lintFields } from './fields.ts';
-import { didYouMean, type LintRemark } from './finding.ts';
+import { spellingAdvice, type LintRemark } from './finding.ts';
 import { isValidName } from '../../policy/names.ts';
 
 export interface PolicyFromFile extends Policy {
@@ -74,7 +74,11 @@ function refOf(value: Manifest['value'], defaultNamespace: string): PolicyRef | 
   if (!isKind(kind)) {
     const message =
       kind === undefined ? 'the policy has no `kind`' : `${quoteValue(kind)} is no kind of policy`;
-    return invalid(['kind'], message, didYouMean(kind, kinds) ?? 'it is `LockPolicy` or `ClusterLockPolicy`');
+    return invalid(
+      ['kind'],
+      message,
+      spellingAdvice(kind, kinds) ?? 'it is `LockPolicy` or `ClusterLockPolicy`',
+    );
   }
   if (version !== apiVersion)
     return invalid(

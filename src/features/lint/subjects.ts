@@ -1,7 +1,7 @@
 /** Lints `exempt` and `candidates` for names that probably match nobody. It only warns, because lint cannot know all names. */
 import { quoteUntrustedText } from '../../core/message.ts';
 import type { Policy } from '../../policy/policy.ts';
-import { didYouMean, type LintRemark } from './finding.ts';
+import { spellingAdvice, type LintRemark } from './finding.ts';
 import { isValidName } from '../../policy/names.ts';
 
 type Mistake = readonly [why: string, suggestion: string];
@@ -40,7 +40,7 @@ export function* lintMisspeltCandidates(
     if (accounts.has(account)) continue;
     const prefix = account.slice(0, account.indexOf('/') + 1);
     const others = [...accounts].filter((each) => each.startsWith(prefix) && !listed.includes(each));
-    const suggestion = didYouMean(
+    const suggestion = spellingAdvice(
       account.slice(prefix.length),
       others.map((each) => each.slice(prefix.length)),
     );

@@ -167,7 +167,7 @@ class Candidacy {
   readonly #evidence: DiagnosisEvidence;
   readonly #lock: string;
   readonly #process: KnownProcess;
-  readonly #isHeartbeat: boolean;
+  readonly #isSystemLease: boolean;
   /** When it last acquired the lock; null while it does not lead. */
   #heldMs: number | null = null;
   #gaveUp: DatedRemark | null = null;
@@ -193,11 +193,11 @@ class Candidacy {
   /** The last line that shows it waiting, and the holder that it has heard of. Null once it has acquired the lock or given up. */
   #standby: { readonly atMs: number; readonly waitsFor: string | null } | null = null;
 
-  constructor(evidence: DiagnosisEvidence, lock: string, process: KnownProcess, isHeartbeat: boolean) {
+  constructor(evidence: DiagnosisEvidence, lock: string, process: KnownProcess, isSystem: boolean) {
     this.#evidence = evidence;
     this.#lock = lock;
     this.#process = process;
-    this.#isHeartbeat = isHeartbeat;
+    this.#isSystemLease = isSystem;
   }
 
   take(remark: DatedRemark, stoppingMs: number): void {
@@ -279,7 +279,7 @@ class Candidacy {
    * other pods may follow.
    */
   #recordStandby(): void {
-    if (this.#standby === null || this.#isHeartbeat) return;
+    if (this.#standby === null || this.#isSystemLease) return;
     const { id: process, pod, isGiven, toMs } = this.#process;
     const [atMs, waitsFor] = [isGiven ? this.#standby.atMs : toMs, truncatedIdentity(this.#standby.waitsFor)];
     this.#evidence.facts.push({ kind: 'stands', atMs, lock: this.#lock, pod, process, waitsFor });
@@ -403,7 +403,7 @@ class Candidacy {
 
   /** Returns the index in `evidence.losses`. A node's or an API server's Lease gets no loss, and -1. */
   #lost(known: Pick<LockLoss, 'ending' | 'atMs'> & Partial<LockLoss>): number {
-    if (this.#isHeartbeat) return -1;
+    if (this.#isSystemLease) return -1;
     const { id: process, pod, client, container } = this.#process;
     const origin = {
       pod,
