@@ -1,6 +1,5 @@
 /** Wires the webhook's components together. Each is created once, gets the earlier ones that it needs, and joins a group of `components.ts`. */
 import type { ReloadableTlsServer } from '../certificates/serving-certificate.ts';
-import type { LockRef } from '../core/lock.ts';
 import type { Clock } from '../runtime/clock.ts';
 import { periodicTask, untilAborted } from '../runtime/ports.ts';
 import { ApiServerProber } from './canary/prober.ts';
@@ -11,7 +10,6 @@ import type { Replica } from './feature.ts';
 import { HeartbeatRenewer } from './heartbeat/heartbeat.ts';
 import type { Readiness } from './https/readiness.ts';
 import type { DecisionListener, PolicyWarnings } from './judge/handler.ts';
-import type { ObservedLock } from './judge/lock-table.ts';
 import { pauseCheckMs } from './judge/pauses.ts';
 import { DecisionReporter, type RecordListener } from './log/decision-reporter.ts';
 import type { Log } from './log/logger.ts';
@@ -245,11 +243,6 @@ export class Server<Features = unknown> {
    */
   start(): Promise<void> {
     return this.#components.start(this.#stopping.signal);
-  }
-
-  shown(lock: LockRef): ObservedLock | null {
-    const { memories, clock } = this.#context;
-    return memories.shown(lock, clock.monotonicMs());
   }
 
   /** A second call cuts the shutdown short. */

@@ -152,7 +152,7 @@ describe('a well-behaved election', () =>
     expect(lock.offences).toEqual([]);
 
     const read = await startPreflight({
-      auditLog: controlPlane.auditLog ?? '',
+      auditLog: [controlPlane.auditLog ?? ''],
       namespace: namespace.name,
     }).end();
     expect(read.exitCode).toBe(0);
@@ -192,7 +192,7 @@ describe('a rogue that takes a lock', () => {
     expect(report.limits.join()).toContain('not who wrote it');
 
     const read = await startPreflight({
-      auditLog: controlPlane.auditLog ?? '',
+      auditLog: [controlPlane.auditLog ?? ''],
       namespace: namespace.name,
     }).end();
     expect(read.exitCode).toBe(3);
@@ -230,7 +230,7 @@ describe('a rogue that takes a lock', () => {
     );
     await running.untilCaughtUp('configmaps');
     const audited = await startPreflight({
-      auditLog: controlPlane.auditLog ?? '',
+      auditLog: [controlPlane.auditLog ?? ''],
       namespace: namespace.name,
     }).end();
     expect(lockOf(audited.report, 'legacy', 'ConfigMap')).toMatchObject({ denied: 1 });
@@ -252,7 +252,7 @@ describe('a client whose clock is behind by more than its lease', () =>
       await locks.put('leases', 'slow', (object) => withSpec(object, { renewTime: renewTime() }));
     await running.untilCaughtUp('leases');
     const read = await startPreflight({
-      auditLog: controlPlane.auditLog ?? '',
+      auditLog: [controlPlane.auditLog ?? ''],
       namespace: namespace.name,
     }).end();
     for (const { report } of [await running.end(), read]) {

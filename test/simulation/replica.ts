@@ -19,7 +19,7 @@ import type { Readiness, ReadyzDetailName } from '../../src/webhook/https/readin
 import type { Cluster } from './cluster.ts';
 import { podUser } from './pod.ts';
 import { Process, type Machine } from './process.ts';
-import { addFeatures } from '../../src/features/all.ts';
+import { addTestFeatures, type TestFeatures } from '../support/features.ts';
 
 export const ownNamespace = 'lockwarden-system';
 export const webhookHost = 'lockwarden.invalid';
@@ -69,7 +69,7 @@ export class Replica {
   readonly name: string;
   readonly process: Process;
   readonly machine: Machine = { aheadMs: 0 };
-  readonly server: Server<ReturnType<typeof addFeatures>>;
+  readonly server: Server<TestFeatures>;
   readonly metrics: Metrics;
   readonly lifetimes: CertificateLifetimes;
   /** Whether its certificate comes from somebody else. */
@@ -94,7 +94,7 @@ export class Replica {
     this.server = new Server(config, {
       log: this.#logger(),
       clock,
-      addFeatures,
+      addFeatures: addTestFeatures,
       metrics: this.metrics,
       platform: this.#platform(),
     });

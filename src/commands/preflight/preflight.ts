@@ -29,7 +29,7 @@ export interface PreflightOptions extends KubeconfigFlags {
   /** How long to watch, such as `1m`. */
   readonly for: string;
   /** Read instead of a cluster; `-` is standard input. */
-  readonly auditLog?: string | readonly string[];
+  readonly auditLog?: readonly string[];
   readonly output: 'table' | 'wide' | 'json' | 'yaml' | 'policies';
   /** Where lockwarden is or will be installed. The locks there are excluded. */
   readonly lockwardenNamespace: string;
@@ -52,7 +52,7 @@ export async function runPreflightCommand(
   const scope = { namespace, ownNamespace: await ownNamespaceOf(options, options.lockwardenNamespace) };
   const report = await (auditLog === undefined
     ? fromCluster(options, forMs, scope, io)
-    : fromLogs([auditLog].flat(), output, scope, io));
+    : fromLogs(auditLog, output, scope, io));
   if (output === 'policies') io.stdout.write(await writePolicyFiles(report));
   else if (isData(output)) io.stdout.write(formatData(report, output));
   else {

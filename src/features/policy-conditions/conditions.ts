@@ -27,7 +27,7 @@ export interface ConditionSources {
   readonly failover: Pick<FailoverController, 'outlook' | 'lacksPermission'>;
   readonly standInKeeper: Pick<StandInReconciler, 'activeScope'>;
   readonly protection: Pick<ProtectionReporter, 'installation' | 'of'>;
-  readonly checks?: Pick<PolicyChecker, 'beginPass' | 'mistakesIn' | 'warningsAbout' | 'missingAccountsOf'>;
+  readonly checks: Pick<PolicyChecker, 'beginPass' | 'mistakesIn' | 'warningsAbout' | 'missingAccountsOf'>;
 }
 
 interface Options extends ConditionSources, PickDependencies<'controls' | 'memories' | 'nowMs'> {
@@ -60,7 +60,7 @@ export class PolicyDescriber implements PolicyConditions {
   async count(pacer: TimeSlicer): Promise<void> {
     const { protection, checks, memories } = this.#options;
     const { installation } = protection;
-    const reelectionOf = checks?.beginPass() ?? ((): null => null);
+    const reelectionOf = checks.beginPass();
     this.#tallies.clear();
     await pacer.forEach(memories.locks(), (lock) => this.#countLock(lock, installation, reelectionOf));
   }
@@ -68,7 +68,7 @@ export class PolicyDescriber implements PolicyConditions {
   async of(policy: StoredPolicy, pacer: TimeSlicer): Promise<NextStatus> {
     const { checks } = this.#options;
     const coverage = this.#tallies.get(describePolicy(policy.ref)) ?? new LockTally();
-    if (checks && policy.inForce) coverage.warnings = await checks.warningsAbout(policy.inForce, pacer);
+    if (policy.inForce) coverage.warnings = await checks.warningsAbout(policy.inForce, pacer);
     return (before, rejections) => this.#status(policy, coverage, rejections, before);
   }
 
@@ -138,7 +138,7 @@ export class PolicyDescriber implements PolicyConditions {
     coverage: LockTally,
   ): Pick<PolicyStatusInputs, 'reelections' | 'mistakes' | 'warnings'> {
     const { checks } = this.#options;
-    if (inForce === null || checks === undefined) return {};
+    if (inForce === null) return {};
     const { rejectedHolders: refused, unknownHolders: unknown } = coverage;
     const reelections = { refused, unknown, missingAccounts: checks.missingAccountsOf(inForce) };
     return {

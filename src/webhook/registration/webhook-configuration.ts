@@ -65,8 +65,6 @@ export interface WebhookConfigurationOptions {
   readonly reviewsFences?: boolean;
   /** If set, no webhook for Leases fails closed unless a policy asks for it. */
   readonly canaryFailsOpen?: boolean;
-  /** For a label. */
-  readonly version?: string;
   /** The replica's `--enforcement`, for a label that commands read. */
   readonly enforcement?: Enforcement;
 }
@@ -83,12 +81,8 @@ const kindsOf = { leases: specLockKinds, records: annotationLockKinds };
 export function desiredWebhookConfiguration(
   options: WebhookConfigurationOptions,
 ): WebhookConfiguration & { readonly webhooks: readonly Webhook[] } {
-  const { version, enforcement } = options;
-  const labels = {
-    ...managedByLabels,
-    ...(version !== undefined && { 'app.kubernetes.io/version': version }),
-    ...(enforcement !== undefined && { [flagLabel]: enforcement }),
-  };
+  const { enforcement } = options;
+  const labels = { ...managedByLabels, ...(enforcement !== undefined && { [flagLabel]: enforcement }) };
   const forLocks = [...lockEntries('leases', options), ...lockEntries('records', options)];
   return {
     apiVersion,

@@ -12,7 +12,7 @@ import { failureOf, leaderAnnotation } from '../../unit/kube-client/support/clus
 import { reachesWebhook, staleRecord } from './webhook-probe.ts';
 import { clientFor, createOwnNamespace, ownNamespace } from './requests.ts';
 import { untilInCharge } from './serve-process.ts';
-import { addFeatures } from '../../../src/features/all.ts';
+import { addTestFeatures, type TestFeatures } from '../../support/features.ts';
 
 export interface LogLine {
   readonly level: number;
@@ -25,7 +25,7 @@ export interface InProcessServer {
   lines(): readonly LogLine[];
   /** The rejections in its log so far. */
   rejections(): readonly RejectionRecord[];
-  readonly shown: Server['shown'];
+  readonly shown: TestFeatures['shown'];
   stop(): Promise<void>;
 }
 
@@ -50,7 +50,7 @@ export async function startInProcessServer(
   return {
     lines: () => lines,
     rejections: () => lines.filter(isRejection),
-    shown: (lock) => server.shown(lock),
+    shown: server.features.shown,
     stop: () => server.stop(),
   };
 }
@@ -63,7 +63,7 @@ function isRejection(line: LogLine): line is LogLine & RejectionRecord {
 export function createRecordedServer(
   options: Partial<RawServeFlags> & { readonly kubeconfig: string },
   { clock = systemClock(), level = 'debug' } = {},
-): { readonly server: Server; readonly lines: readonly LogLine[] } {
+): { readonly server: Server<TestFeatures>; readonly lines: readonly LogLine[] } {
   const lines: LogLine[] = [];
   const write = (line: string): void => {
     lines.push(JSON.parse(line) as LogLine);
@@ -78,7 +78,7 @@ export function createRecordedServer(
     logLevel: level,
     ...options,
   });
-  return { server: new Server(config, { log, clock, addFeatures }), lines };
+  return { server: new Server(config, { log, clock, addFeatures: addTestFeatures }), lines };
 }
 
 /** The canary needs this namespace. Another test may have created it already. */

@@ -98,7 +98,7 @@ export class Bypasses implements Check {
     const replaced = Number(textAt(attempt.oldObject, 'metadata', 'resourceVersion'));
     const hasSeen = ({ process, server }: Replica): boolean =>
       watches.some((each) => each.process === process && network.watches.has(each)) &&
-      (server.shown(lock)?.state.version ?? Infinity) > replaced;
+      (server.features.shown(lock)?.state.version ?? Infinity) > replaced;
     const witnesses: Replica[] = [];
     scheduler.after(showsMs, () => witnesses.push(...replicas.filter(hasSeen)));
     return witnesses;

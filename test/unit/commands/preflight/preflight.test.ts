@@ -24,7 +24,7 @@ const honest = linesOf(eventsOf('go-lease'));
 
 describe('lockwarden preflight --audit-log', () => {
   it('ends with 0 if nothing would be denied', async () => {
-    const { exitCode, text } = await run({ auditLog: fileOf(honest) });
+    const { exitCode, text } = await run({ auditLog: [fileOf(honest)] });
     expect(exitCode).toBe(0);
     expect(text).toMatch(
       /^lockwarden would deny nothing that was seen, 2 changes of holder[^]*\nNext: install it with the defaults/,
@@ -35,15 +35,15 @@ describe('lockwarden preflight --audit-log', () => {
 
   it('says how many of the writes were dry runs', async () => {
     const events = withTheft('go-lease').map(eventOf);
-    const auditLog = fileOf(
-      linesOf([...events.slice(0, -1), { ...events.at(-1), requestURI: '/x?dryRun=All' }]),
-    );
+    const auditLog = [
+      fileOf(linesOf([...events.slice(0, -1), { ...events.at(-1), requestURI: '/x?dryRun=All' }])),
+    ];
     expect((await run({ auditLog })).text).toContain('1 checked write was a dry run');
-    expect((await run({ auditLog: fileOf(stolen) })).text).not.toContain('dry run');
+    expect((await run({ auditLog: [fileOf(stolen)] })).text).not.toContain('dry run');
   });
 
   it('ends with 3 if something would be, and says what, who, and what to do', async () => {
-    const { exitCode, text } = await run({ auditLog: fileOf(stolen) });
+    const { exitCode, text } = await run({ auditLog: [fileOf(stolen)] });
     expect(exitCode).toBe(3);
     expect(text).toMatch(
       /^lockwarden would have denied 1 takeover on 1 lock[^]*\nNext: install it audit-only first/,
@@ -52,19 +52,19 @@ describe('lockwarden preflight --audit-log', () => {
     expect(text).toContain('by eve:');
     expect(text).toContain('[lockwarden U15 PrematureTakeover, built-in defaults]');
     expect(text).not.toContain('kind: ClusterLockPolicy');
-    expect((await run({ auditLog: fileOf(stolen), output: 'wide' })).text).toContain(
+    expect((await run({ auditLog: [fileOf(stolen)], output: 'wide' })).text).toContain(
       'kind: ClusterLockPolicy',
     );
   });
 
   it('reads standard input', async () => {
-    const { exitCode, text } = await run({ auditLog: '-' }, { input: stolen });
+    const { exitCode, text } = await run({ auditLog: ['-'] }, { input: stolen });
     expect(exitCode).toBe(3);
     expect(text).toContain('of standard input');
   });
 
   it('says the same as JSON and as YAML', async () => {
-    const auditLog = fileOf(stolen);
+    const auditLog = [fileOf(stolen)];
     const json: unknown = JSON.parse((await run({ auditLog, output: 'json' })).text);
     expect(json).toMatchObject({
       conclusion: { startWith: 'audit-only', denied: 1 },
@@ -77,7 +77,7 @@ describe('lockwarden preflight --audit-log', () => {
     ['a theft', stolen, ['preflight', 'preflight-el-go-lease-453f'], 'audit: PrematureTakeover'],
     ['no theft', honest, ['preflight', 'preflight-strict-el-go-lease-453f'], 'deny: PrematureTakeover'],
   ])('writes policies for a log with %s, and tests that pass', async (_, log, names, expected) => {
-    const auditLog = fileOf(log);
+    const auditLog = [fileOf(log)];
     const root = process.cwd();
     process.chdir(folder);
     onTestFinished(() => process.chdir(root));
@@ -94,7 +94,7 @@ describe('lockwarden preflight --audit-log', () => {
   });
 
   it('shows more columns on request, and colours on a terminal only', async () => {
-    const auditLog = fileOf(honest);
+    const auditLog = [fileOf(honest)];
     const wide = await run({ auditLog, output: 'wide' });
     expect(wide.text).toContain('LONGEST GAP');
     expect(wide.text).toContain('profile: Strict');
@@ -107,7 +107,7 @@ describe('lockwarden preflight --audit-log', () => {
   });
 
   it('looks at one namespace on request', async () => {
-    const auditLog = fileOf(stolen);
+    const auditLog = [fileOf(stolen)];
     const { exitCode, text } = await run({ auditLog, namespace: 'another' });
     expect(exitCode).toBe(0);
     expect(text).toContain('the audit log holds no write to a lock in the namespace another');
@@ -116,21 +116,21 @@ describe('lockwarden preflight --audit-log', () => {
   it('says at which level writes must be recorded', async () => {
     const withoutObjects = { level: 'Metadata', requestObject: undefined, responseObject: undefined };
     const atMetadata = eventsOf('go-lease').map((event) => ({ ...event, ...withoutObjects }));
-    await expect(run({ auditLog: fileOf(linesOf(atMetadata)) })).rejects.toMatchObject({
+    await expect(run({ auditLog: [fileOf(linesOf(atMetadata))] })).rejects.toMatchObject({
       code: 'StorageFailed',
       message: expect.stringMatching(
         /without their objects \(\d+ of leases at Metadata\).*RequestResponse/,
       ) as string,
     });
     const mixed = linesOf([...atMetadata.slice(0, 2), ...eventsOf('python-lease')]);
-    const { exitCode, text } = await run({ auditLog: fileOf(mixed) });
+    const { exitCode, text } = await run({ auditLog: [fileOf(mixed)] });
     expect(exitCode).toBe(0);
     expect(text).toContain('writes were recorded without what could be checked (1 of leases at Metadata)');
   });
 
   it('escapes untrusted text', async () => {
     const text = stolen.replaceAll('thief-0', 'thief\\u001b[31m');
-    const { text: printed } = await run({ auditLog: fileOf(text) });
+    const { text: printed } = await run({ auditLog: [fileOf(text)] });
     expect(printed).not.toContain('\u001b');
     expect(printed).toContain('thief\\u{1b}[31m');
   });

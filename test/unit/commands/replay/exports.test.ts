@@ -234,7 +234,7 @@ describe('a gate', () => {
     [/holds no audit events: it looks like Kubernetes objects/, '{\n  "kind": "Pod"\n}\n'],
   ])('fails with %s', async (why, input) => {
     await expect(run(input)).rejects.toThrow(why);
-    const options = { auditLog: '-', for: '1m', output: 'table', lockwardenNamespace } as const;
+    const options = { auditLog: ['-'], for: '1m', output: 'table', lockwardenNamespace } as const;
     await expect(runPreflightCommand(options, testIo({ input }))).rejects.toThrow(why);
   });
 

@@ -12,6 +12,9 @@ import { called, fullyProtected } from '../judge/guards.ts';
 import { LockWatches } from '../../../../src/webhook/replica/lock-watch.ts';
 import { PolicyWatch } from '../../../../src/webhook/policies/policies.ts';
 import { PolicyDescriber } from '../../../../src/features/policy-conditions/conditions.ts';
+import { HolderPodResolver } from '../../../../src/webhook/facts/holders.ts';
+import { PolicyChecker } from '../../../../src/features/lint/policy-checks.ts';
+import { ServiceAccountWatch } from '../../../../src/features/lint/service-accounts.ts';
 
 beforeEach(renewFixture);
 
@@ -53,9 +56,12 @@ beforeEach(() => {
     installation: called,
     of: ({ kind }: LockRef) => (kind === 'Lease' ? fullyProtected : unguarded),
   };
+  const { store } = policies;
+  const [holders, accounts] = [new HolderPodResolver(context), new ServiceAccountWatch(context)];
+  const checks = new PolicyChecker({ ...context, store, holders, accounts });
   writer = new PolicyStatusWriter({ ...context, policies, leadership });
   writer.describeWith(
-    new PolicyDescriber({ ...context, store: policies.store, standInKeeper, failover, protection }),
+    new PolicyDescriber({ ...context, store, standInKeeper, failover, protection, checks }),
   );
   observe({});
 });

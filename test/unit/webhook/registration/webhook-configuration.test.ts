@@ -111,7 +111,7 @@ describe('the webhook configuration', () => {
 
   test('addresses a Service inside the cluster', () => {
     const address = { kind: 'service', namespace: 'a', name: 'b', port: 443, path: '/admit' } as const;
-    const [entry] = desiredWebhookConfiguration({ ...options, address, version: '1.2.3' }).webhooks;
+    const [entry] = desiredWebhookConfiguration({ ...options, address }).webhooks;
     expect(entry?.clientConfig).toEqual({
       service: { namespace: 'a', name: 'b', port: 443, path: '/admit' },
       caBundle: btoa('PEM\n'),
