@@ -36,13 +36,24 @@ export function createBufferedLogger({ level, fd, pretty, onDrop }: LoggerOption
     base: null,
     timestamp: stdTimeFunctions.isoTime,
     formatters: { level: (label) => ({ level: label }) },
-    redact: { paths: secretKeys.flatMap((key) => [key, `*.${key}`, `*.*.${key}`]), censor: '[secret]' },
   };
-  const log = pino(options, { write: (line) => sink.write(render(withoutSecrets(line))) });
+  const log = pino(options, {
+    write: (line) => sink.write(render(withoutSecrets(withoutSecretFields(line)))),
+  });
   return { log, close: () => sink.close(), flush: () => sink.flush() };
 }
 
 const secretKeys = ['token', 'authorization', 'Authorization', 'password', 'keyPem', 'clientKey', 'bearer'];
+const secretField = new RegExp(`"(?:${secretKeys.join('|')})":`);
+
+/** Not pino's `redact`, which walks every field of every line, and takes three quarters of the time of logging. */
+function withoutSecretFields(line: string): string {
+  if (!secretField.test(line)) return line;
+  const fields: unknown = JSON.parse(line, (key, value: unknown) =>
+    secretKeys.includes(key) ? '[secret]' : value,
+  );
+  return `${JSON.stringify(fields)}\n`;
+}
 
 /**
  * Redacts what looks like a credential, in any field, because an error message may quote an HTTP header. INVARIANT: no pattern matches the
