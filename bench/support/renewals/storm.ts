@@ -1,12 +1,10 @@
 /** The end of an outage of the control plane: every lease has expired, and all locks change hands at once. */
-import { Agent } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createSecureContext } from 'node:tls';
 
 import { median, quantile } from '../statistics.ts';
 import type { Feed } from './feed.ts';
 import type { Lease } from './leases.ts';
-import { isAllowed, takenOver } from './takeovers.ts';
+import { startSender } from './sender.ts';
 
 export const stormLocks = 1_000;
 export const stormLeaseSeconds = 5;
@@ -15,12 +13,6 @@ const stormMs = 2_000;
 const [thiefEvery, thiefAfterMs] = [5, 100];
 /** After this time the API server stores the write unchecked. */
 const timeoutMs = 2_000;
-
-/**
- * An API server has 200 writes in flight at most, keeps 25 idle connections to a webhook, and resumes no TLS session.
- * SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/transport/cache.go (idleConnsPerHost)
- */
-const connections = { keepAlive: true, maxSockets: 200, maxFreeSockets: 25, maxCachedSessions: 0 };
 
 export interface Storm {
   readonly takeovers: number;
@@ -32,21 +24,15 @@ export interface Storm {
   readonly maxMs: number;
 }
 
-/** Lets the leases expire, and then takes them over. A latency includes the wait for a connection. */
+/** Lets the leases expire, and then takes them over. */
 export async function storm(feed: Feed, url: string): Promise<Storm> {
+  using sender = await startSender(url);
   await sleep(1_000 * (stormLeaseSeconds + 2));
-  const agent = new Agent({
-    ...connections,
-    secureContext: createSecureContext(),
-    rejectUnauthorized: false,
-  });
   const took: number[] = [];
   const take = async (before: Lease): Promise<Lease | null> => {
-    const [after, startMs] = [takenOver(before), performance.now()];
-    const isAnsweredYes = await isAllowed(agent, url, before, after);
-    const tookMs = performance.now() - startMs;
+    const { after, isAllowed, tookMs } = await sender.takeOver(before);
     took.push(tookMs);
-    if (!isAnsweredYes && tookMs < timeoutMs) return null;
+    if (!isAllowed && tookMs < timeoutMs) return null;
     feed.store([after]);
     return after;
   };
@@ -60,6 +46,6 @@ export async function storm(feed: Feed, url: string): Promise<Storm> {
     counts.thefts += 1;
     if ((await take(feed.leases[lease.index] ?? held)) !== null) counts.theftsPassed += 1;
   });
-  await Promise.all(turns).finally(() => agent.destroy());
+  await Promise.all(turns);
   return { ...counts, p50Ms: median(took), p99Ms: quantile(took, 0.99), maxMs: Math.max(...took) };
 }

@@ -1,13 +1,10 @@
 /** Takes over expired Leases of a feed, as its API server would: a review, and then the event. The replica shares facts about each. */
-import { Agent, request } from 'node:https';
-import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { termMarksOf } from '../../../src/core/shared-facts.ts';
 import { lockRecordOf } from '../../../src/core/stamps.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
-import type { JsonObject } from '../../../src/core/locks/json.ts';
 import { readLease } from '../../../src/core/locks/lease.ts';
 import {
   buildFactShard,
@@ -15,50 +12,30 @@ import {
   mergeFactsIntoLines,
   type LockWithSharedFacts,
 } from '../../../src/webhook/facts/fact-shard.ts';
-import { review } from '../bodies.ts';
 import type { Feed } from './feed.ts';
-import { asJson, nameOf, namespaceOf, podOf, podUidOf, uidOf, type Lease } from './leases.ts';
+import { nameOf, namespaceOf, podOf, podUidOf, uidOf, type Lease } from './leases.ts';
+import { objectOf, startSender } from './sender.ts';
 
 /** LIMIT: 1,200 a minute, as when a node pool is replaced. A round of fifteen seconds has enough of them for a 99th percentile. */
 export const takeoversPerSecond = 20;
 /** LIMIT: each is taken every five seconds. Its lease is one second, and the rest allows for stamps and clocks. */
 export const expiredLocks = 5 * takeoversPerSecond;
 
-const objectOf = (lease: Lease): JsonObject => JSON.parse(asJson(lease)) as JsonObject;
-
-/** The certificate is that of a replica on the loopback interface, which this process has started. */
-const agent = new Agent({ keepAlive: true, rejectUnauthorized: false });
 let next = 0;
 
 /** Resolves to the latencies in milliseconds. A late answer does not delay the next review. @throws Error if one is rejected */
 export async function takeOver(feed: Feed, url: string, seconds: number): Promise<readonly number[]> {
+  using sender = await startSender(url);
   const turns = Array.from({ length: seconds * takeoversPerSecond }, async (_, turn) => {
     await sleep((1_000 * turn) / takeoversPerSecond);
     const before = feed.leases[next++ % expiredLocks];
     if (before === undefined) throw new Error('there are too few locks');
-    const [after, startMs] = [takenOver(before), performance.now()];
-    if (!(await isAllowed(agent, url, before, after))) throw new Error('a takeover was rejected');
-    const tookMs = performance.now() - startMs;
+    const { after, isAllowed, tookMs } = await sender.takeOver(before);
+    if (!isAllowed) throw new Error('a takeover was rejected');
     feed.store([after]);
     return tookMs;
   });
-  return Promise.all(turns);
-}
-
-export function takenOver(before: Lease): Lease {
-  return { ...before, term: before.term + 1, acquiredMs: Date.now(), renewedMs: Date.now() };
-}
-
-/** Asks a webhook about the write of a new holder. */
-export async function isAllowed(via: Agent, url: string, before: Lease, after: Lease): Promise<boolean> {
-  const options = { method: 'POST', agent: via, headers: { 'content-type': 'application/json' } };
-  const answer = await new Promise<string>((resolve, reject) => {
-    request(`${url}?timeout=2s`, options, (response) => resolve(text(response)))
-      .on('error', reject)
-      .end(review(objectOf(before), objectOf(after), '', podOf(after), podUidOf(after)));
-  });
-  if (!answer.includes('"allowed":')) throw new Error(`this is no answer to a review: ${answer}`);
-  return answer.includes('"allowed":true');
+  return await Promise.all(turns);
 }
 
 /** Replaces the shared facts by those that replicas would have about all Leases. They would need minutes, because they limit their rate. */
