@@ -5,6 +5,7 @@ import {
   asList,
   asText,
   fieldsOf,
+  isObject,
   stringFieldsOf,
   type JsonObject,
   type Unchecked,
@@ -15,7 +16,7 @@ import type { AuditBody, AuditEvent, RawAuditEvent } from './audit-check.ts';
 /** Takes a single event, or the rows of a query result. Null if it is neither. */
 export function exportedEventsOf(value: JsonObject): readonly RawAuditEvent[] | null {
   if (isAuditEvent(value)) return [value];
-  const event = fromRow(value) ?? fromGoogle(value);
+  const event = fromRow(value) ?? fromGoogle(value) ?? fromRecording(value);
   return event === null ? fromTable(value) : [event];
 }
 
@@ -149,5 +150,30 @@ function fromGoogle(entry: Unchecked<GoogleEntry>): RawAuditEvent | null {
     responseObject: payload.response,
     requestReceivedTimestamp: entry.timestamp,
     annotations: entry.labels,
+  };
+}
+
+/** One API request in the compact format of the test fixtures, which record the traffic of real leader-election clients. */
+type Recording = Pick<AuditEvent, 'objectRef'> &
+  Record<'at' | 'done' | 'uri' | 'code', unknown> &
+  Record<'request' | 'response', AuditBody>;
+
+function fromRecording(value: Unchecked<Recording>): RawAuditEvent | null {
+  const { objectRef, uri, code, request, response, ...rest } = value;
+  const [arrived, done] = [asText(value.at), asText(value.done)];
+  if ('kind' in value || arrived === '' || done === '' || !isObject(objectRef)) return null;
+  return {
+    ...rest,
+    level: 'RequestResponse',
+    stage: 'ResponseComplete',
+    // Recordings have no audit ID. No two requests for one object arrive in the same microsecond.
+    auditID: `${arrived} ${asText(objectRef.name)}`,
+    objectRef,
+    requestURI: uri,
+    responseStatus: { code, message: asText(response?.message) },
+    requestObject: request,
+    responseObject: response,
+    requestReceivedTimestamp: arrived,
+    stageTimestamp: done,
   };
 }

@@ -97,8 +97,16 @@ describe('a theft', () => {
     expect(found(replayed([{ kind: 'EventList', apiVersion: 'audit.k8s.io/v1', items }]))).toEqual(oneTheft);
   });
 
-  it('gets a record that fits the published schema', () => {
-    const record = mergePatch(replayed(stolen).records[0]!, { agent: null, manager: null });
+  it('is found in the short format of client recordings', () => {
+    const lines = stolen.map(({ verb, user, objectRef, responseStatus, ...event }) => {
+      const { requestReceivedTimestamp: at, stageTimestamp: done, requestURI: uri } = event;
+      const { requestObject: request, responseObject: response } = event;
+      return { at, done, verb, uri, user, objectRef, request, response, ...(responseStatus as JsonObject) };
+    });
+    const report = replayed(lines);
+    expect(found(report)).toEqual(oneTheft);
+    expect(report.left.notEvents).toBe(0);
+    const record = mergePatch(report.records[0]!, { agent: null, manager: null });
     expect(rejectionRecordSchema.parse(record)).toEqual(record);
   });
 });
