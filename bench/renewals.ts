@@ -170,6 +170,7 @@ async function storming(): Promise<object[]> {
   await shareFacts(plane.client, ownNamespace, leases);
   await using peer = await startControllerRuntime();
   const feed = await Feed.start(plane, leases);
+  feed.hasPods = true;
   const replica = await startLockwarden(feed);
   try {
     await settle(feed, replica);

@@ -14,7 +14,7 @@ import { listAt, textAt } from '../../../src/core/locks/json.ts';
 import { ownNamespace } from '../../../test/integration/support/stand-in.ts';
 import { issueServingCertificate } from '../../../test/support/serving-certificate.ts';
 import type { ConnectedPlane } from '../control-plane.ts';
-import { json, protobuf, type Encoding, type Lease } from './leases.ts';
+import { json, podAt, protobuf, type Encoding, type Lease } from './leases.ts';
 
 /** LIMIT: with 1,000 renewals a second, each of 100,000 locks is renewed after 100 s. None may look lost. */
 const leaseSeconds = 400;
@@ -33,6 +33,8 @@ export function newLeases(count: number, expired: number, liveSeconds = leaseSec
 }
 
 export class Feed {
+  /** Whether the holders' pods run. Otherwise they are gone, as when a node pool is replaced. */
+  hasPods = false;
   readonly leases: Lease[];
   readonly caPem: string;
   readonly #server: Server;
@@ -59,6 +61,11 @@ export class Feed {
         feed.#answer(request, response);
         if (feed.#watch?.response === response && feed.#watch.encoding === json)
           addOwnLeases(plane, agent, response);
+        return;
+      }
+      const pod = feed.hasPods ? podAt(url) : null;
+      if (pod !== null) {
+        response.end(pod);
         return;
       }
       const outgoing = forward(

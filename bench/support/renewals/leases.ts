@@ -16,12 +16,15 @@ const fields =
   '{"f:spec":{"f:acquireTime":{},"f:holderIdentity":{},"f:leaseDurationSeconds":{},"f:leaseTransitions":{},"f:renewTime":{}}}';
 const createdMs = Date.parse('2026-01-01T00:00:00Z');
 
-export const namespaceOf = ({ index }: Lease): string => `bench-${index % 100}`;
-export const nameOf = ({ index }: Lease): string => `elector-${index}`;
-export const podOf = (lease: Lease): string => `${nameOf(lease)}-7d4b9c6f5-x${lease.term}`;
-export const uidOf = ({ index }: Lease): string =>
+type Holder = Pick<Lease, 'index' | 'term'>;
+
+export const namespaceOf = ({ index }: Holder): string => `bench-${index % 100}`;
+export const nameOf = ({ index }: Holder): string => `elector-${index}`;
+export const podOf = (lease: Holder): string => `${nameOf(lease)}-7d4b9c6f5-x${lease.term}`;
+export const uidOf = ({ index }: Holder): string =>
   `d3a0a5e6-42a4-4ab3-8ac6-${String(index).padStart(12, '0')}`;
-export const podUidOf = (lease: Lease): string => String(lease.term).padStart(8, '0') + uidOf(lease).slice(8);
+export const podUidOf = (lease: Holder): string =>
+  String(lease.term).padStart(8, '0') + uidOf(lease).slice(8);
 const holderOf = (lease: Lease): string => `${podOf(lease)}_${uidOf(lease)}`;
 
 /** Written as text, because the feed must cost less than those who read it. */
@@ -30,6 +33,21 @@ export function asJson(lease: Lease): string {
   const metadata = `{"name":"${nameOf(lease)}","namespace":"${namespaceOf(lease)}","uid":"${uidOf(lease)}","resourceVersion":"${lease.version}","creationTimestamp":"2026-01-01T00:00:00Z","managedFields":[${stamp}]}`;
   const spec = `{"holderIdentity":"${holderOf(lease)}","leaseDurationSeconds":${lease.seconds},"acquireTime":"${formatMicroTime(lease.acquiredMs)}","renewTime":"${formatMicroTime(lease.renewedMs)}","leaseTransitions":${lease.term}}`;
   return `{"kind":"Lease","apiVersion":"${apiVersion}","metadata":${metadata},"spec":${spec}}`;
+}
+
+/** The running pod of a holder, by its API path. Null for any other path. */
+export function podAt(path: string): string | null {
+  const [, index, term] = /\/pods\/elector-(\d+)-\w+-x(\d+)$/.exec(path) ?? [];
+  if (term === undefined) return null;
+  const holder = { index: Number(index), term: Number(term) };
+  const since = formatMetaV1Time(createdMs);
+  const names = { name: podOf(holder), namespace: namespaceOf(holder), uid: podUidOf(holder) };
+  const container = { name: 'manager', restartCount: 0, state: { running: { startedAt: since } } };
+  return JSON.stringify({
+    metadata: { ...names, resourceVersion: '1', creationTimestamp: since },
+    spec: { serviceAccountName: 'controller', containers: [{ name: container.name }] },
+    status: { phase: 'Running', containerStatuses: [container] },
+  });
 }
 
 /** The bytes of an answer, one in each character. */
