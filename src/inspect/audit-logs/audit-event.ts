@@ -106,6 +106,21 @@ function contentsOf(event: AuditEvent, kind: LockKind, isCreate: boolean): reado
   return fromResponse(event, kind) ?? fromRequest(event, kind, isCreate) ?? `${level} without the object`;
 }
 
+/**
+ * Of an update whose result is logged, only the request's precondition is needed. Thousands of events are held back at a time, and each
+ * garbage collection copies them.
+ */
+export function withoutUnusedRequest(event: AuditEvent): AuditEvent {
+  const { level, verb, responseStatus, requestObject } = event;
+  const isStored = level === 'RequestResponse' && verb === 'update' && responseStatus.code === 200;
+  const kind = isStored && requestObject !== null ? auditedKindOf(event) : null;
+  if (kind === null || fromResponse(event, kind) === null) return event;
+  return {
+    ...event,
+    requestObject: { metadata: { resourceVersion: metadataOf(requestObject).resourceVersion } },
+  };
+}
+
 function fromResponse(event: AuditEvent, kind: LockKind): readonly Content[] | null {
   const { verb, responseObject: response } = event;
   if (response === null) return null;

@@ -4,7 +4,7 @@ import { sortLines, sortNearlySorted } from '../../text/input/sort-lines.ts';
 import { asList, asText, isObject } from '../../core/locks/json.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { readResourceVersion } from '../../core/locks/version.ts';
-import { isTruncated, auditedKindOf } from './audit-event.ts';
+import { isTruncated, auditedKindOf, withoutUnusedRequest } from './audit-event.ts';
 import type { AuditLineOutline } from './audit-line.ts';
 import { auditLevels } from './audit-repair.ts';
 import { podNameKey } from '../../core/locks/write.ts';
@@ -62,7 +62,7 @@ export async function sortAuditEvents(
       const lineNumber = Number(line.slice(line.indexOf('#') + 1, start));
       for (const event of lineNumber === 0 ? [JSON.parse(text) as AuditEvent] : parse(text, lineNumber))
         if (seen.isRepeated(event, times)) onRepeated();
-        else window.push(event);
+        else window.push(withoutUnusedRequest(event));
     }
   window.flush();
 }
