@@ -25,6 +25,7 @@ import type { KnownLockState } from '../../locks/seen-write.ts';
 import { currentHolderOf, type HolderPodClues } from '../pods/holder.ts';
 import type { HolderPod } from '../pods/pod-index.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import type { Lockout } from '../../../features/lockouts/lockout.ts';
 import { currentLockoutsIn, failoverIn, protectionIn } from './claims.ts';
 import { rowFindingsOf, durationlessFindingsOf } from './row-findings.ts';
 
@@ -67,7 +68,8 @@ type PlainRow = Omit<LockRow, keyof ShownProtection | 'ifHolderDies'>;
 
 /** Sorted by namespace, name and kind. */
 export function lockRowsOf(snapshot: ClusterSnapshot): readonly LockRow[] {
-  return locksIn(snapshot).flatMap((lock) => lockRowOf(snapshot, lock) ?? []);
+  const lockouts = currentLockoutsIn(snapshot);
+  return locksIn(snapshot).flatMap((lock) => lockRowOf(snapshot, lock, lockouts) ?? []);
 }
 
 /** In the order of the rows. */
@@ -89,22 +91,25 @@ function locksIn({ locks, context }: SeenLocks): readonly LockRef[] {
 }
 
 /** Null if the object does not exist or is not a lock. */
-export function lockRowOf(snapshot: ClusterSnapshot, lock: LockRef): LockRow | null {
+export function lockRowOf(
+  snapshot: ClusterSnapshot,
+  lock: LockRef,
+  lockouts = currentLockoutsIn(snapshot),
+): LockRow | null {
   const row = plainRowOf(snapshot, lock, snapshot.objects.configuration.kind !== 'missing');
   return (
     row && {
       ...row,
-      findings: findingsWithLockout(snapshot, row),
+      findings: findingsWithLockout(row, lockouts),
       ifHolderDies: failoverIn(snapshot, lock),
       ...shownProtection(snapshot, lock),
     }
   );
 }
 
-function findingsWithLockout(snapshot: ClusterSnapshot, row: PlainRow): readonly LockFinding[] {
+function findingsWithLockout(row: PlainRow, lockouts: readonly Lockout[]): readonly LockFinding[] {
   const isVacant = row.lease === 'free' || row.lease === 'expired';
-  if (!isVacant || !currentLockoutsIn(snapshot).some(({ lock }) => lock === describeLock(row)))
-    return row.findings;
+  if (!isVacant || !lockouts.some(({ lock }) => lock === describeLock(row))) return row.findings;
   const kept = row.findings.filter(({ code }) => !claimsNobodyStands(code));
   return kept.some(({ code }) => code === 'expired')
     ? kept
