@@ -38,7 +38,7 @@ cluster.objects.setList(
   leases,
   Array.from({ length: 200 }, (_, index) => lease({ ...orders, name: `lock-${index}` }, { holder: 'a-0' })),
 );
-const env = { ...process.env, KUBECONFIG: join(folder, 'kubeconfig') };
+const env = { ...process.env, KUBECONFIG: join(folder, 'kubeconfig'), LOCKWARDEN_CACHE: folder };
 
 async function measure([command = '', ...args]: readonly string[]): Promise<object> {
   const before = await cpuSecondsOfChildren();

@@ -3,7 +3,8 @@ import { createHash } from 'node:crypto';
 import { readFile, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { cacheFolder, ensureCacheEntry } from '../src/commands/start/sandbox/cache-entry.ts';
+import { ensureCacheEntry } from '../src/commands/start/sandbox/cache-entry.ts';
+import { cacheFolder } from '../src/commands/start/sandbox/cache-folder.ts';
 import {
   findGo,
   goBuild,

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 
-import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, inject, it, onTestFinished } from 'vitest';
 
 import { createKubeClient } from '../../src/kube-client/client.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
@@ -53,6 +53,17 @@ describe('the program of the image', () => {
   it('lints the bundled policies', async () => {
     expect(await lockwarden('lint', join(root, 'policies'))).toMatchObject({ code: 0, stderr: '' });
     expect(await lockwarden('lint', join(root, 'nothing'))).toMatchObject({ code: 2 });
+  });
+
+  it('keeps its compiled code in the cache', async () => {
+    const cache = await mkdtemp(join(tmpdir(), 'lockwarden-cache-'));
+    onTestFinished(() => rm(cache, { recursive: true }));
+    const env = ['-i', `LOCKWARDEN_CACHE=${cache}`, process.execPath];
+    expect(await run('env', [...env, ...nodeArgs(), '--version'], folder)).toMatchObject({
+      code: 0,
+      stderr: '',
+    });
+    expect(globSync('lockwarden/compiled/*/*/*', { cwd: cache }).length).toBeGreaterThan(5);
   });
 
   it('tests policies offline', async () => {

@@ -3,7 +3,8 @@ import { spawnSync } from 'node:child_process';
 import { readFile, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { cacheFolder, ensureCacheEntry } from '../../src/commands/start/sandbox/cache-entry.ts';
+import { ensureCacheEntry } from '../../src/commands/start/sandbox/cache-entry.ts';
+import { cacheFolder } from '../../src/commands/start/sandbox/cache-folder.ts';
 import { runCommand } from '../../src/commands/start/sandbox/run-command.ts';
 import { root } from '../project/style/tree.ts';
 

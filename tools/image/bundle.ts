@@ -1,4 +1,5 @@
 /** Bundles the program. A pod then reads a few files instead of a thousand, and neither commands nor images carry unused code. */
+import { isBuiltin } from 'node:module';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 import { build, type BuildOptions, type Metafile, type Plugin } from 'esbuild';
@@ -12,7 +13,7 @@ const requireForCommonJs =
   "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);";
 
 const chunks: BuildOptions = {
-  entryPoints: { lockwarden: 'tools/image/entry.ts' },
+  entryPoints: { lockwarden: 'tools/image/packed.ts' },
   format: 'esm',
   splitting: true,
   // Chunks must be next to the entry point, because src/runtime/version.ts looks for package.json one folder up.
@@ -49,6 +50,19 @@ export const replacing: Plugin = {
   },
 };
 
+/** To import one of its own modules, Node evaluates all its lazy exports. For `node:http`, that loads undici. */
+const lazyBuiltIns: Plugin = {
+  name: 'lazy built-ins',
+  setup(builder) {
+    builder.onResolve({ filter: /^[\w:/]+$/ }, ({ path, kind }) =>
+      kind === 'import-statement' && isBuiltin(path) ? { path, namespace: 'built-in' } : undefined,
+    );
+    builder.onLoad({ filter: /./, namespace: 'built-in' }, ({ path }) => ({
+      contents: `module.exports = require('${path}');`,
+    }));
+  },
+};
+
 /** Writes `lockwarden.js`, its chunks and their source maps to `folder`. Resolves to esbuild's list of inputs and outputs. */
 export async function bundle(folder: string, { isOneFile = false } = {}): Promise<Metafile> {
   const { metafile } = await build({
@@ -60,7 +74,7 @@ export async function bundle(folder: string, { isOneFile = false } = {}): Promis
     target: 'node22',
     // The `main` of jsonc-parser is a UMD module, whose imports a bundler cannot follow.
     mainFields: ['module', 'main'],
-    plugins: [replacing],
+    plugins: [replacing, lazyBuiltIns],
     // Comments and indentation go, but names stay for stack traces. `NODE_OPTIONS=--enable-source-maps` gives lines, too.
     minifyWhitespace: true,
     // Node prints the whole line of an uncaught error.

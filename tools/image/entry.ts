@@ -1,4 +1,4 @@
-/** The entry point of the bundle. Unlike bin/lockwarden.js, it does not check the Node version, because the image has its own Node. */
+/** Runs the program, in a checkout and in the bundle. */
 import { main } from '../../src/commands/main.ts';
 
 process.exitCode = await main(process.argv.slice(2));

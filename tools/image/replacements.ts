@@ -14,8 +14,11 @@ const clientNode = '@kubernetes/client-node';
 export const replacements: readonly Replacement[] = [
   { importer: null, specifier: clientNode, file: 'client-node.ts' },
   { importer: `${clientNode}/dist/config.js`, specifier: './gen/index.js', file: 'no-models.ts' },
-  { importer: `${clientNode}/dist/config.js`, specifier: './oidc_auth.js', file: 'no-oidc.ts' },
   { importer: `${clientNode}/dist/config.js`, specifier: 'undici', file: 'no-undici.ts' },
+  { importer: `${clientNode}/dist/config.js`, specifier: './oidc_auth.js', file: 'no-providers.ts' },
+  { importer: `${clientNode}/dist/config.js`, specifier: './azure_auth.js', file: 'no-providers.ts' },
+  { importer: `${clientNode}/dist/config.js`, specifier: './gcp_auth.js', file: 'no-providers.ts' },
+  { importer: `${clientNode}/dist/config.js`, specifier: 'js-yaml', file: 'no-yaml.ts' },
   { importer: `${clientNode}/dist/portforward.js`, specifier: './gen/index.js', file: 'no-models.ts' },
   { importer: 'zod/v4/classic/external.js', specifier: '../locales/index.js', file: 'no-locales.ts' },
   { importer: 'zod/v4/core/index.js', specifier: '../locales/index.js', file: 'no-locales.ts' },

@@ -5,12 +5,12 @@
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import fs from 'node:fs/promises';
-import { homedir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 
 import { objectAt } from '../../../core/locks/json.ts';
 import { LockwardenError, messageOf } from '../../../runtime/errors.ts';
+import { cacheFolder } from './cache-folder.ts';
 import { withCacheLock, type CacheLockOptions } from './cache-lock.ts';
 
 export interface BinaryCacheEntry {
@@ -21,12 +21,6 @@ export interface BinaryCacheEntry {
 }
 
 const manifestName = 'manifest.json';
-
-/** Outside the checkout, so that a fresh clone need not build anything. */
-export function cacheFolder(env: NodeJS.ProcessEnv): string {
-  const configured = [env['LOCKWARDEN_CACHE'], env['XDG_CACHE_HOME']].find(Boolean);
-  return resolve(configured ?? join(homedir(), '.cache'), 'lockwarden');
-}
 
 /** Deletes the log of the previous attempt, and returns its path. */
 export async function resetBuildLog(env: NodeJS.ProcessEnv, name: string): Promise<string> {

@@ -6,7 +6,8 @@ import { access, constants } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 
 import { LockwardenError, messageOf } from '../../../runtime/errors.ts';
-import { cacheFolder, ensureCacheEntry, findCacheEntry, type BinaryCacheEntry } from './cache-entry.ts';
+import { ensureCacheEntry, findCacheEntry, type BinaryCacheEntry } from './cache-entry.ts';
+import { cacheFolder } from './cache-folder.ts';
 import { findConda, installFromConda } from './conda-forge.ts';
 import { downloadEnvtest, type EnvtestDownloadOptions } from './envtest-release.ts';
 import { gibibyte, requireFreeSpace } from './free-space.ts';
