@@ -45,7 +45,7 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
   ];
   const startedMs = performance.now();
   const child = spawn(process.execPath, [...nodeFlags, ...args, 'serve', ...flags], {
-    env: { ...process.env, ...productionVariables() },
+    env: { ...process.env, ...productionVariables(), NODE_DISABLE_COMPILE_CACHE: '1' },
     stdio: ['ignore', 'ignore', 'inherit'],
   });
   const { pid = NaN } = child;

@@ -22,7 +22,7 @@ export async function writeResult(name: string, figures: object): Promise<void> 
 /** Prints a row of results on one line, and returns it. */
 export function printRow(row: object): object {
   const shown = (value: unknown): string =>
-    String(typeof value === 'number' ? Number(value.toFixed(2)) : value);
+    String(typeof value === 'number' ? Number(value.toFixed(value < 1 ? 3 : 2)) : value);
   const cells = Object.entries(row).map(([name, value]) => `${name} ${shown(value)}`);
   process.stdout.write(`${cells.join(', ')}\n`);
   return row;
