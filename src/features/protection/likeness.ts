@@ -13,22 +13,35 @@ import { containsNodeName, containsPodName, hostInIdentity, isSameWorkload } fro
 import type { Settings } from '../../core/settings.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 import { holderPodsOf } from '../../core/stored.ts';
-import { isAnonymousThief, type TheftTarget } from './thefts.ts';
+import { isAnonymousThief, isTheftTargetHeld, victimRecordOf, type TheftTarget } from './thefts.ts';
 
 export function likenessOf(target: TheftTarget, settings: Settings, thief: Requester): string | null {
-  const { lock, memory, holderProcess = 'running' } = target;
-  const { stored, known } = memory;
-  const record = lockRecordOf(stored?.state ?? null);
-  if (stored?.holder == null || record === null || holderProcess !== 'running') return null;
-  if (!isAtRest(memory) || !isRenewedInTime(target) || !hasPlainRules(settings, thief)) return null;
-  const holder = holderLikenessOf(stored.holder, holderPodsOf(stored, known.asserted), thief);
-  return holder && `${lock.kind} ${record.leaseDurationMs} ${record.transitions === null} ${holder}`;
+  if (!isAtRest(target.memory) || !hasPlainRules(settings, thief)) return null;
+  const likeness = isTheftTargetHeld(target) ? heldLikenessOf(target, thief) : vacantLikenessOf(target);
+  return likeness && `${target.lock.kind} ${likeness}`;
 }
 
-/** Nothing is under way, nothing has ended early, and no other replica is ahead. */
-function isAtRest({ stored, ending, admitted, known }: LockMemory): boolean {
-  if (stored === null || stored.state.terminating || ending !== null || admitted.length > 0) return false;
-  return known.deleted === null && known.asserted.every(({ version }) => version <= stored.version);
+/** It has stamps, no write is under way, and no other replica is ahead. */
+function isAtRest({ stored, admitted, known }: LockMemory): boolean {
+  if (stored === null || stored.state.terminating || stored.state.stamps.count === 0) return false;
+  return admitted.length === 0 && known.asserted.every(({ version }) => version <= stored.version);
+}
+
+/** Its thefts are tried on a made-up next holder, who leaves nothing of the last one. */
+function vacantLikenessOf(target: TheftTarget): string | null {
+  const { holder, leaseDurationMs } = victimRecordOf(target);
+  const record = lockRecordOf(target.memory.stored?.state ?? null);
+  return record === null || record.holder === holder || leaseDurationMs === null ? null : 'vacant';
+}
+
+function heldLikenessOf(target: TheftTarget, thief: Requester): string | null {
+  const { memory, holderProcess = 'running' } = target;
+  const { stored, ending, known } = memory;
+  if (stored?.holder == null || ending !== null || known.deleted !== null) return null;
+  if (holderProcess !== 'running' || !isRenewedInTime(target)) return null;
+  const { leaseDurationMs, transitions } = victimRecordOf(target);
+  const holder = holderLikenessOf(stored.holder, holderPodsOf(stored, known.asserted), thief);
+  return holder && `${leaseDurationMs} ${transitions === null} ${holder}`;
 }
 
 function isRenewedInTime({ memory, now }: TheftTarget): boolean {

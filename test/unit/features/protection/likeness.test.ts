@@ -1,9 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { PodRef } from '../../../../src/core/facts.ts';
+import { nextLockMemory } from '../../../../src/core/lock-memory.ts';
 import { lockKinds } from '../../../../src/core/lock.ts';
 import { builtInDefaults, type Settings } from '../../../../src/core/settings.ts';
-import { oneSecondIntervalFrom } from '../../../../src/core/time.ts';
+import { monotonicMs, oneSecondIntervalFrom } from '../../../../src/core/time.ts';
 import { likenessOf } from '../../../../src/features/protection/likeness.ts';
 import { likeliestThiefOf, protectionWhileCalled } from '../../../../src/features/protection/protection.ts';
 import type { TheftTarget } from '../../../../src/features/protection/thefts.ts';
@@ -44,6 +45,7 @@ const identities = fc.constantFrom<(name: string) => string>(
   (name) => `${name}_${'x'.repeat(300)}`,
   () => uuid,
   () => 'node-1',
+  () => 'next_00000000-0000-4000-8000-000000000000',
 );
 const mostly = <T>(usual: T, ...others: readonly T[]) =>
   fc.constantFrom(usual, usual, usual, usual, ...others);
@@ -61,13 +63,17 @@ const targets: fc.Arbitrary<TheftTarget> = fc
     clockMs: mostly(0, -600_000, 600_000),
     manager: mostly('client', 'other', null),
     terminating: mostly(false, true),
+    isReleased: mostly(false, true),
     holderProcess: mostly('running', 'ended', 'abandoned', 'outlived', 'unknown') as fc.Arbitrary<'running'>,
   })
   .map(({ kind, namespace, name, identity, pod, ageMs, clockMs, manager, terminating, ...rest }) => {
-    const { holderProcess, ...fields } = rest;
+    const { holderProcess, isReleased, ...fields } = rest;
     const written = record({ ...fields, holder: identity(name), renewed: t0 - ageMs + clockMs });
     const state = { ...stored(written, t0 - ageMs, manager), terminating };
-    const memory = memoryOf(state, pod === 'unknown' ? null : podNamed(name, pod === 'found'));
+    const held = memoryOf(state, pod === 'unknown' ? null : podNamed(name, pod === 'found'));
+    const released = { ...stored({ ...written, holder: null }, t0, 'other', state), version: 9 };
+    const shown = { kind: 'shown', source: 'watch', at: monotonicMs(1), serverNow: now } as const;
+    const memory = isReleased ? nextLockMemory(held, { ...shown, state: released }) : held;
     return { lock: { kind, namespace, name }, memory, now, holderProcess };
   });
 
@@ -76,10 +82,10 @@ const likeness = (target: TheftTarget, settings: Settings) =>
 
 describe('like locks', () => {
   it('have the protection that a trial of their own finds', () => {
-    let shared = 0;
+    const likenesses = new Set<string | null>();
     fc.assert(
       fc.property(targets, fc.constantFrom(...someSettings), (target, settings) => {
-        if (likeness(target, settings) !== null) shared += 1;
+        likenesses.add(likeness(target, settings));
         // Nothing has been tried with a copy of the settings.
         expect(protectionWhileCalled(target, settings)).toEqual(
           protectionWhileCalled(target, { ...settings }),
@@ -87,7 +93,8 @@ describe('like locks', () => {
       }),
       { numRuns: 3_000 },
     );
-    expect(shared).toBeGreaterThan(150);
+    for (const each of ['vacant', '15000 false unknown', '15000 false seen', '15000 false found'])
+      expect(likenesses).toContain(`Lease ${each}`);
   }, 60_000);
 
   it('may be in different namespaces, with different holders and times', () => {
