@@ -1,3 +1,4 @@
+import type { LockRef } from '../../core/lock.ts';
 import { defaultDeadHolder } from '../../policy/policy.ts';
 import type { Replica } from '../../webhook/feature.ts';
 import { initAtZero } from '../../webhook/metrics/registry.ts';
@@ -14,11 +15,15 @@ export function addFailover({ context, store, lockEvents, lead }: Replica): Fail
   initAtZero(outcomes, {
     outcome: ['released', 'recorded', 'unproven', 'conflict', 'prevented', 'wrong'],
   });
-  const isOn = (): boolean => !controls.isTurnedOff && controls.suspension === null;
+  // Each renewal asks, so the lock's own settings are looked up only where a policy has the field.
+  const isOn = ({ namespace }: LockRef): boolean =>
+    store.policiesFor(namespace).some(({ spec }) => spec.deadHolder !== undefined) &&
+    !controls.isTurnedOff &&
+    controls.suspension === null;
   const failover = new FailoverController({
     ...context,
     namespace: context.ownNamespace,
-    deadHolderFor: (lock) => (isOn() ? store.effectiveFor(lock)?.deadHolder : null) ?? defaultDeadHolder,
+    deadHolderFor: (lock) => (isOn(lock) ? store.effectiveFor(lock)?.deadHolder : null) ?? defaultDeadHolder,
     holderPodOf: (lock) => memories.holderPod(lock),
     olderKindOf: (lock) =>
       dualLockKindOf(lock, (it) => memories.shown(it, clock.monotonicMs())?.state ?? null),
