@@ -60,6 +60,9 @@ const timeoutMs = 5_000;
 /** LIMIT: parsing a full shard takes 30 ms, so all 64 in one page would block the replica for longer than an admission request may take. */
 const pageObjects = 4;
 
+/** LIMIT: with 100,000 locks, looking for the lines of deleted ones takes two thirds of a write. */
+const sweepMs = 30_000;
+
 const notWrittenYet = 'shared facts not written yet';
 const cannotWrite =
   'shared facts cannot be written, so other replicas and a restart do not know what this one saw';
@@ -78,6 +81,7 @@ interface Shard {
   marks?: LabelsAndAnnotations;
   broken: number;
   watchedVersion: string;
+  sweptAt?: MonotonicMs;
   /** This replica's last write until the watch delivers it, and when its facts were queued. Only for a metric. */
   written: { readonly version: string; readonly since: readonly MonotonicMs[] } | null;
 }
@@ -260,11 +264,11 @@ export class SharedFactsSyncer {
   }
 
   async #writeOnce(name: string, batch: Batch): Promise<void> {
-    const { client, config, memories, clock } = this.#options;
+    const { client, config, clock } = this.#options;
     const at = clock.monotonicMs();
-    const { version = '', lines: known = new Map(), marks } = this.#shards.get(name) ?? {};
-    const serverMs = memories.serverTimeAt(at)?.min ?? -Infinity;
-    const needed = withoutGoneLocks(known, (lock) => memories.isGone(lock), at, serverMs);
+    const shard = this.#shards.get(name);
+    const { version = '', marks } = shard ?? {};
+    const needed = shard === undefined ? new Map() : this.#neededLines(shard, at);
     const { lines, dropped } = mergeFactsIntoLines(needed, batch.values(), at);
     const body = buildFactShard(name, config.namespace, lines, version, marks);
     const bytes = Buffer.byteLength(shardTextOf(body));
@@ -283,16 +287,26 @@ export class SharedFactsSyncer {
       this.#metrics.writes.inc();
       this.#metrics.bytesWritten.inc(bytes);
       this.#drop('room', dropped);
-      const shard = this.#receive(stored);
-      const since = [...(shard.written?.since ?? []), ...[...batch.values()].map((each) => each.since)];
-      shard.written = { version: stored.resourceVersion, since: since.slice(-batchMax) };
-      this.#measureWindow(shard);
+      const after = this.#receive(stored);
+      const since = [...(after.written?.since ?? []), ...[...batch.values()].map((each) => each.since)];
+      after.written = { version: stored.resourceVersion, since: since.slice(-batchMax) };
+      this.#measureWindow(after);
     } catch (error) {
       this.#metrics.writeFailures.inc();
       throw error;
     } finally {
       this.#sending = null;
     }
+  }
+
+  #neededLines(shard: Shard, at: MonotonicMs): FactLines {
+    const { memories } = this.#options;
+    if (at - (shard.sweptAt ?? -Infinity) < sweepMs) return shard.lines;
+    const serverMs = memories.serverTimeAt(at)?.min ?? -Infinity;
+    const needed = withoutGoneLocks(shard.lines, (lock) => memories.isGone(lock), at, serverMs);
+    // The lines stay until a write has succeeded, so a sweep that has found some is repeated.
+    if (needed.size === shard.lines.size) shard.sweptAt = at;
+    return needed;
   }
 
   async #read(name: string): Promise<void> {
