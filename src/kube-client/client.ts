@@ -9,6 +9,7 @@ import * as https from 'node:https';
 import { setTimeout as delay } from 'node:timers/promises';
 import { monotonicMs } from '../core/time.ts';
 import { messageOf, systemErrorCodeOf } from '../runtime/errors.ts';
+import { chunksOf } from './chunks.ts';
 import { ConnectionPool } from './connections.ts';
 import { RequestDeadline } from './deadline.ts';
 import { kubeErrorFromStatus, kubeErrorFromNetwork, KubeError } from './errors.ts';
@@ -196,7 +197,7 @@ function createTransport(
       try {
         const response = await open(request, deadline);
         deadline.clearTimeout();
-        return { chunks: chunksOf(response, deadline, asKubeError), close };
+        return { chunks: chunksOf(response, () => deadline.dispose(), asKubeError), close };
       } catch (error) {
         deadline.dispose();
         throw asKubeError(error);
@@ -217,20 +218,6 @@ async function errorOfResponse(
   const { statusCode: status = 0 } = response;
   const body = await readJson(response, request);
   return kubeErrorFromStatus(status, body, retryAfterMsOf(response), warningsOf(response), impersonated);
-}
-
-async function* chunksOf(
-  response: AsyncIterable<Buffer>,
-  deadline: RequestDeadline,
-  explain: (error: unknown) => KubeError,
-): AsyncGenerator<Buffer> {
-  try {
-    yield* response;
-  } catch (error) {
-    throw explain(error);
-  } finally {
-    deadline.dispose();
-  }
 }
 
 /**
