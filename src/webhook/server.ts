@@ -63,7 +63,7 @@ function addState(context: ReplicaDependencies, { add }: ReplicaComponents) {
   const { store } = policies;
   const facts = add('background', new SharedFactsSyncer(context));
   memories.onFacts((lock, ownFacts) => facts.publish(lock, ownFacts));
-  const holders = add('background', new HolderPodResolver({ ...context, sleep: context.rush.sleep }));
+  const holders = add('background', new HolderPodResolver(context));
   add('background', createPodAccessCheck(context));
   const tested = new TestedLocks({ ...context, store });
   return { events, lockEvents, locks, policies, store, holders, tested };
@@ -91,7 +91,6 @@ function addReports(context: ReplicaDependencies, { add }: ReplicaComponents, st
   const hearers: { listener: DecisionListener; withTests: boolean }[] = [];
   const onDecision: Replica['onDecision'] = (listener, { withTests } = { withTests: false }) =>
     void hearers.push({ listener, withTests });
-  onDecision((_, decision) => context.rush.decided(decision));
   onDecision((write, decision) => holders.decided(write, decision), { withTests: true });
   onDecision((...review) => reporter.report(...review));
   const report: DecisionListener = (write, decision, reviewUid) => {

@@ -43,14 +43,7 @@ export function addDiagnosis(replica: Replica, bypasses: BypassMonitor, summary:
   };
   const incidents = add(
     'background',
-    new LockLossInvestigator({
-      ...context,
-      sleep: context.rush.sleep,
-      renewals,
-      bypasses,
-      reporter,
-      onOrderlyEnd,
-    }),
+    new LockLossInvestigator({ ...context, renewals, bypasses, reporter, onOrderlyEnd }),
   );
   renewals.onChange((change) => incidents.changed(change));
   replica.recent.subscribe(({ record }) => incidents.refused(record));

@@ -7,7 +7,6 @@ export function addProtection(replica: Replica, standInKeeper: StandInReconciler
   const { context, store, holders, roster, webhookWriter, heartbeat, canary } = replica;
   const protection = new ProtectionReporter({
     ...context,
-    sleep: context.rush.sleep,
     store,
     holders,
     rounds: replica.lead(new HolderRounds(context)),

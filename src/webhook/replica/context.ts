@@ -13,7 +13,6 @@ import { LockMemories, locksMaxForHeap } from '../judge/lock-memories.ts';
 import { Readiness } from '../https/readiness.ts';
 import { TaskFailureTracker } from './failures.ts';
 import { InitialSync } from './initial-sync.ts';
-import { Rush } from './rush.ts';
 import { ApiServerTimeEstimator } from './server-time.ts';
 
 export interface ReplicaDependencies {
@@ -42,7 +41,6 @@ export interface ReplicaDependencies {
   readonly memories: LockMemories;
   readonly serverTime: ApiServerTimeEstimator;
   readonly sleep: Sleep;
-  readonly rush: Rush;
 }
 
 type Part = Exclude<keyof ReplicaDependencies, 'config'>;
@@ -86,7 +84,6 @@ export function createReplicaDependencies(
     memories,
     serverTime,
     sleep,
-    rush: new Rush(environment.clock, sleep),
   };
 }
 

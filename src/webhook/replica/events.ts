@@ -3,11 +3,10 @@ import type { CommonDependencyKeys, PickDependencies } from './context.ts';
 
 /** Each recorder has a queue of its own, so a flood of Events in one cannot displace those of another. */
 export function createEventRecorder(
-  options: PickDependencies<CommonDependencyKeys | 'metrics' | 'nowMs' | 'rush', 'replicaName'>,
+  options: PickDependencies<CommonDependencyKeys | 'metrics' | 'nowMs', 'replicaName'>,
 ): EventRecorder {
   return new EventRecorder(options.client, {
     ...options,
-    sleep: options.rush.sleep,
     instance: options.config.replicaName,
     onDrop: (cause) => options.metrics.eventsDropped.inc({ cause }),
   });
