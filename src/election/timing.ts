@@ -42,7 +42,7 @@ export const jitterFactor = 1.2;
  * faster. Under NTP, clock rates differ by 0.05 %, or by a few percent during a correction.
  */
 const marginRatio = 1 / 20;
-/** LIMIT: as in client-go, the timeout is otherwise half the renew deadline, so that a hung request can be retried. */
+/** LIMIT: the shortest timeout. As in client-go, it is otherwise half the renew deadline, so that a hung request can be retried. */
 const requestTimeoutMinMs = 1_000;
 
 export interface StateMachineConfig {

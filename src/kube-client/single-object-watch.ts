@@ -105,8 +105,8 @@ export class SingleObjectWatch<T> {
   }
 
   /**
-   * A direct list, in case the watch hangs. It needs only the `list` permission, and calls `onChange` only after a change. @throws
-   * KubeError
+   * A direct list, in case the watch hangs. It needs only the `list` permission, and calls `onChange` only after a change.
+   * @throws KubeError
    */
   async poll(limits: Pick<KubeRequest, 'timeoutMs' | 'signal'>): Promise<void> {
     const before = this.#changes;

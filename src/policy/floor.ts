@@ -62,7 +62,7 @@ export function mildestAllowedEnforcement(floor: FloorSpec, reason: ViolationRea
   );
 }
 
-/** LockPolicies cannot relax this. */
+/** The enforcement that LockPolicies cannot relax. */
 export function keptEnforcement({ floor, cluster }: UnderFloor, reason: ViolationReason): Enforcement {
   return milderEnforcement(cluster.rules[reason], floorEnforcementOf(floor, reason));
 }
@@ -120,9 +120,9 @@ export const floorLimiters: {
     return holdsFully(under, 'LiveLockDeleted') ? 'Deny' : team.deletion;
   },
   exempt: ({ floor, cluster }) => (floor.exemptions === 'Allowed' ? undefined : cluster.exempt),
-  // Under any floor, because a renewal that never reaches the webhook cannot even be recorded.
+  // No floor lets a LockPolicy turn this off, because a renewal that never reaches the webhook cannot even be recorded.
   inspectRenewals: ({ cluster, team }) => (cluster.inspectRenewals && !team.inspectRenewals) || undefined,
-  // Only if the floor demands `Deny` for some rule, because failing closed cannot merely warn.
+  // `Fail` is kept only if the floor demands `Deny` for some rule, because failing closed cannot merely warn.
   failurePolicy({ floor, cluster, team }) {
     const isRelaxed = cluster.failurePolicy === 'Fail' && team.failurePolicy !== 'Fail';
     return isRelaxed && allViolationReasons.some((reason) => floorEnforcementOf(floor, reason) === 'Deny')

@@ -43,8 +43,8 @@ const takeoversMax = 6;
 const query = { dryRun: 'All', fieldManager: identity };
 
 /**
- * Takeovers of unexpired Leases, and creations of a Lease with a renew time in the past, which work even if no lock exists. @throws
- * KubeError
+ * Takeovers of unexpired Leases, and creations of a Lease with a renew time in the past, which work even if no lock exists.
+ * @throws KubeError
  */
 export async function chooseTheftDryRuns(
   client: KubeClient,
