@@ -9,7 +9,7 @@
  * The JSON middleware of express is not used, because it answers errors in HTML and decompresses bodies.
  */
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
-import express from 'express';
+import express, { type Request, type Response } from 'express';
 import type { Clock } from '../../runtime/clock.ts';
 import { canaryLeaseName } from '../../core/canary.ts';
 import type { WebhookMetrics, MalformedRequestCause } from '../metrics/metrics.ts';
@@ -48,18 +48,19 @@ const bodyFailures = {
 
 export function createAdmissionApp(options: AdmissionAppOptions): RequestListener {
   const bodies = new BodyReader(options.limits);
-  const app = express().disable('x-powered-by').disable('etag').set('query parser', false);
-  app.post('/validate', (_request, response) => {
+  // An express application would swap the prototype of each request and response, which slows down Node's HTTP code.
+  const router = express.Router();
+  router.post('/validate', (_request, response) => {
     serve(options, bodies, response).catch(() => response.destroy());
   });
-  app.all('/validate', (_request, response) => {
+  router.all('/validate', (_request, response) => {
     response.setHeader('Allow', 'POST');
     reject(options, response, 'method', { uid: '', status: 405, message: 'reviews are sent with POST' });
   });
-  app.use((_request, response) => {
-    reject(options, response, 'path', { uid: '', status: 404, message: 'reviews are sent to /validate' });
-  });
-  return app;
+  return (request, response) =>
+    router(request as Request, response as Response, () =>
+      reject(options, response, 'path', { uid: '', status: 404, message: 'reviews are sent to /validate' }),
+    );
 }
 
 async function serve(
