@@ -211,6 +211,26 @@ describe('published facts', () => {
     expect(await time.asleep(26, 1_000)).toBeCloseTo(textOf(write).length / 2_097.152);
   });
 
+  it('lose the lines of deleted locks, which are looked for twice a minute', async () => {
+    const line = encodeFactLine(sameShard[0]!, facts(3));
+    await start([configMap(90, [line])]);
+    const isKept: boolean[] = [];
+    for (const [version, waitMs] of [
+      [91, 50_000],
+      [92, 20_000],
+      [93, 20_000],
+    ] as const) {
+      time.advance(waitMs);
+      shared.publish(lock, facts(version));
+      let write = await server.next();
+      for (; write.url.searchParams.has('dryRun'); write = await server.next()) write.reply(200, {});
+      isKept.push(textOf(write).includes(line!));
+      write.reply(200, configMap(version, textOf(write).split('\n').slice(0, -1)));
+      await time.asleep(1, 25);
+    }
+    expect(isKept).toEqual([true, true, false]);
+  });
+
   it('are batched by ConfigMap', async () => {
     await start();
     const same = Array.from({ length: 2000 }, (_, i) => named(`l${i}`)).filter(
