@@ -45,11 +45,9 @@ export async function shareFacts(
   leases: readonly Lease[],
 ): Promise<void> {
   const path = `/api/v1/namespaces/${namespace}/configmaps`;
-  await client.request({
-    method: 'DELETE',
-    path,
-    query: { labelSelector: 'lockwarden.dev/component=facts' },
-  });
+  const query = { labelSelector: 'lockwarden.dev/component=facts' };
+  // The answer has all that was deleted.
+  await client.request({ method: 'DELETE', path, query, bytesMax: Infinity });
   for (const [name, facts] of Map.groupBy(leases.map(factsOf), ({ lock }) => shardNameOf(lock))) {
     const body = buildFactShard(name, namespace, mergeFactsIntoLines(new Map(), facts, monotonicMs(0)).lines);
     await client.request({ method: 'POST', path, body });
