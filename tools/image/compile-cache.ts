@@ -1,9 +1,9 @@
 /** Node's compile cache for the bundle. Node runs what it finds there, and its default folder is in /tmp, where others could plant code. */
 import { existsSync, lstatSync, mkdirSync, readdirSync, realpathSync, rmSync, statSync } from 'node:fs';
 import { enableCompileCache } from 'node:module';
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, isAbsolute, join } from 'node:path';
 
-import { cacheFolder } from '../../src/commands/start/sandbox/cache-folder.ts';
+import { cacheFolder, cacheHome } from '../../src/commands/start/sandbox/cache-folder.ts';
 
 /** LIMIT: a few megabytes each. Somebody may use a version for each of several clusters. */
 const installationsMax = 4;
@@ -14,6 +14,8 @@ export function useCompileCache(program: URL): void {
   const { env } = process;
   if (env['NODE_DISABLE_COMPILE_CACHE'] !== undefined || env['NODE_COMPILE_CACHE']) return;
   try {
+    // A relative path would leave a cache in every folder in which a command runs.
+    if (!isAbsolute(cacheHome(env))) return;
     const own = cacheFolder(env);
     // A missing home is not created.
     const above = realpathSync(dirname(dirname(own)));

@@ -54,6 +54,13 @@ it.each(['missing', 'program.mjs'])('does without a cache if the home is `%s`', 
   expect(fs.readdirSync(home)).toEqual(['program.mjs']);
 });
 
+it.each([{ HOME: '' }, { XDG_CACHE_HOME: 'relative' }])(
+  'puts none into the working folder with %j',
+  (env) => {
+    expect(cacheOf(env)).toBeNull();
+  },
+);
+
 it.each([
   ['.', 0o1777],
   ['.', 0o770],
