@@ -289,7 +289,11 @@ function takeoverSentence(
   if (outcome === 'Deny') return `${what} now would be rejected:${reasons}${byHand}`;
   const requirements = onlyIf.map((requirement) => `\n  ${requirement}`).join('');
   const unless = requirements === '' ? '' : `\nThe policy lets nobody take it unless${requirements}`;
-  if (outcome === 'Warn') return `${what} now would pass, with a warning:${reasons}${unless}${byHand}`;
+  // The command knows only the lock's stamps.
+  const isInDoubt = messages.some((message) => message.includes('UncertainExpiry'));
+  const doubt = isInDoubt ? '\nA replica that has seen the last renewal may know better, and reject it.' : '';
+  if (outcome === 'Warn')
+    return `${what} now would pass, with a warning:${reasons}${doubt}${unless}${byHand}`;
   if (outcome === 'Allow') return `${what} now would pass.${unless}`;
   if (unreadable !== null)
     return `lockwarden lets anybody replace it, but a client that cannot read it may not try.${unless}`;

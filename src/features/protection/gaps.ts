@@ -33,7 +33,7 @@ const causes = {
   ],
   NoRecord: [
     'it has no election record that can be read',
-    'no setting helps: only its program can write one',
+    'no setting helps: only its program can write the record',
   ],
   ShortLease: ['the lease is too short to prove that a takeover is early', 'use a lease of 3 s or more'],
   NoStamps: [

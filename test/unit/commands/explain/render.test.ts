@@ -13,6 +13,7 @@ describe('explain', () => {
     ['\nFences: lockfence/team/operator (Deny).\n', { fences }],
     ['\nFences: lockfence/team/operator (Deny).\n', { fences, namespace: 'kube-system' }],
     ['While lockwarden is down, the stand-in rejects', {}],
+    ['\nA replica that has seen the last renewal may know better', { afterMs: 14_500 }],
     ['While lockwarden is down, a policy fails closed', { whileDown: 'Closed' }],
     ['While lockwarden is down, whoever may', { whileDown: 'Nothing' }],
     ['Its record cannot be read (it is not JSON)', { state: unreadable }],
@@ -32,6 +33,7 @@ describe('explain', () => {
 
   it.each<[RegExp | string, Situation]>([
     ['Fences', {}],
+    ['may know better', { afterMs: 20_000 }],
     ['If its holder died now', { holderProcess: 'ended' }],
     [/Nobody holds it|anybody may acquire/, { state: unreadable }],
     ['While lockwarden is down', { whileDown: 'Unknown' }],
