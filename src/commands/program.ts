@@ -29,6 +29,10 @@ const tasks: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     review: 'Show which writes were rejected, and why',
     suspend: 'Stop all rejections in an emergency',
   },
+  'Install:': {
+    install: 'Install lockwarden in a cluster, or upgrade it',
+    uninstall: 'Remove lockwarden from a cluster',
+  },
   'Operate:': {
     resume: 'End a suspension',
     explain: 'Show how one lock is protected, and by which policy',
