@@ -81,7 +81,7 @@ export function assignmentsOf(
     );
 }
 
-function assignmentIn(text: string): readonly [name: string, value: string] {
+export function assignmentIn(text: string): readonly [name: string, value: string] {
   const [name = '', ...value] = text.split('=');
   return [name, value.join('=')];
 }
