@@ -18,6 +18,8 @@ import { parseFence } from '../../src/features/fences/parse.ts';
 import { readSuspension, suspensionRoleBinding } from '../../src/webhook/judge/suspension.ts';
 import { defaultEnforcementOf } from '../../src/policy/built-in.ts';
 import type { Labels } from '../../src/policy/selector.ts';
+import { PolicyStore } from '../../src/policy/store.ts';
+import { testMarkPrefix } from '../../src/policy/test-namespaces.ts';
 import { bypassAnnotation, parseBypass } from '../../src/features/bypasses/bypass.ts';
 import { recentBypasses } from '../../src/features/bypasses/bypasses.ts';
 import { parseFactLine } from '../../src/webhook/facts/fact-entry.ts';
@@ -214,12 +216,30 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
 
   if (format < 8) return;
 
+  const testNamespace = format < 9 ? null : textAt(object('Namespace-of-test'), 'metadata', 'name');
+
   it('the mark of a lock that a test uses', () => {
     const stored = object('Namespace-lockwarden-system-testing');
     const marks = readTestMarks(objectAt(stored, 'metadata', 'labels') as Labels);
-    const key = testMarkKey({ kind: 'Lease', namespace: 'kube-system', name: 'tested' });
-    expect([...marks.keys()]).toEqual([key]);
+    const key = testMarkKey({ kind: 'Lease', namespace: testNamespace ?? 'kube-system', name: 'tested' });
+    const ofNamespace = testNamespace === null ? [] : [testMarkPrefix + testNamespace];
+    expect(new Set(marks.keys())).toEqual(new Set([key, ...ofNamespace]));
     expect(marks.get(key)).toBeGreaterThan(recordedAtMs(stored));
     expect(marks.get(key)).toBeLessThan(recordedAtMs(stored) + 900_000);
+  });
+
+  if (testNamespace === null) return;
+
+  it('the namespace of a test, in which only the policy of that test applies', () => {
+    const labelsOf = (name: string) => objectAt(object(name), 'metadata', 'labels') as Labels;
+    const store = new PolicyStore('lockwarden-system');
+    store.putNamespace('lockwarden-system', labelsOf('Namespace-lockwarden-system-testing'));
+    store.putNamespace(testNamespace, labelsOf('Namespace-of-test'));
+    const { metadata, spec } = object('ClusterLockPolicy-of-test');
+    const ref = { kind: 'ClusterLockPolicy', name: textAt(metadata, 'name'), namespace: '' } as const;
+    store.put({ ref, generation: 1, spec });
+    store.put({ ref: { ...ref, name: 'of-the-cluster' }, generation: 1, spec: {} });
+    expect(store.standsFor(testNamespace)).toBe('kube-system');
+    expect(store.policiesFor(testNamespace).map((each) => each.ref)).toEqual([ref]);
   });
 });

@@ -15,15 +15,15 @@ export interface Release {
   /**
    * The version of its stored format. Version 2 adds LockFences, `deadHolder`, and the enforcement label of lockwarden's namespace.
    * Version 3 adds suspensions, and the Events and log lines of incidents. Version 4 adds the summary, version 5 the bypasses,
-   * version 6 the failing tasks, version 7 the CAs that each replica needs, and version 8 the marks of tests.
+   * version 6 the failing tasks, version 7 the CAs that each replica needs, version 8 the marks of tests, and version 9 their namespaces.
    */
-  readonly format: 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8;
+  readonly format: 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9;
 }
 
 export const lastRelease: Release = {
-  name: 'a5f0ad41',
-  commit: 'a5f0ad417f38f373d25d89d2daf866bdf4a67070',
-  format: 8,
+  name: 'df65d006',
+  commit: 'df65d00682c111689010c0021abe070aca4ede48',
+  format: 9,
 };
 
 /** The releases from which an upgrade must work, oldest first. A rollback must work to the last one. */
@@ -35,6 +35,7 @@ export const releases: readonly Release[] = [
   { name: '9c5f35d0', commit: '9c5f35d0b0a5ceff44b2e5c3297a0a1c923186e2', format: 5 },
   { name: 'bff09ab3', commit: 'bff09ab3ed3afacea3206171c89bbaa410ca1382', format: 6 },
   { name: '64b93ffd', commit: '64b93ffd3fbdc90c251a387ffc800b5f5af03573', format: 7 },
+  { name: 'a5f0ad41', commit: 'a5f0ad417f38f373d25d89d2daf866bdf4a67070', format: 8 },
   lastRelease,
 ];
 
