@@ -26,7 +26,7 @@ export async function buildGoProgramIfNotCached(
   program: GoProgram,
   options: GoBuildOptions = {},
 ): Promise<string> {
-  const { name } = program;
+  const { name, os = process.platform } = program;
   const make = async (folder: string): Promise<string> => {
     const { version } = await findGo(program.moduleDir, options);
     await withElapsedTime(`building ${name} with ${version}`, options, () =>
@@ -34,7 +34,8 @@ export async function buildGoProgramIfNotCached(
     );
     return 'build';
   };
-  const entry = { name: `${name}-${await sourcesDigest(program)}`, files: [name], make };
+  const system = os === process.platform ? '' : `-${os}`;
+  const entry = { name: `${name}${system}-${await sourcesDigest(program)}`, files: [name], make };
   return join(await ensureCacheEntry(cacheFolder(options.env ?? process.env), entry, options), name);
 }
 

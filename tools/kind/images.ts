@@ -35,12 +35,15 @@ const clients = [
   { name: 'manager', moduleDir: join(root, 'test/programs/controller-runtime'), packagePath: '.' },
 ];
 
-/** Static binaries and nothing else. */
+/** Static binaries and nothing else. They run in kind's nodes, which are Linux also on a Mac. */
 async function buildElector(env: NodeJS.ProcessEnv): Promise<void> {
   const context = join(stateFolder, 'elector');
   await mkdir(context, { recursive: true });
   for (const client of clients)
-    await copyFile(await buildGoProgramIfNotCached(client, { env }), join(context, client.name));
+    await copyFile(
+      await buildGoProgramIfNotCached({ ...client, os: 'linux' }, { env }),
+      join(context, client.name),
+    );
   await writeFile(
     join(context, 'Dockerfile'),
     'FROM scratch\nCOPY elector manager /\nUSER 65532:65532\nENTRYPOINT ["/elector"]\n',

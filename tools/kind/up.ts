@@ -43,13 +43,11 @@ async function up(env: NodeJS.ProcessEnv, progress: ProgressSink): Promise<void>
     mode: 0o600,
   });
   await withElapsedTime('building the images', { progress }, () => buildImages(engine));
-  await withElapsedTime('loading the images', { progress }, () =>
-    run(
-      kind,
-      ['load', 'docker-image', '--name', cluster, images.lockwarden, images.next, images.elector],
-      engine.env,
-    ),
-  );
+  await withElapsedTime('loading the images', { progress }, async () => {
+    // kind saves all images of one call together, and Podman then gives all their names to one image.
+    for (const image of Object.values(images))
+      await run(kind, ['load', 'docker-image', '--name', cluster, image], engine.env);
+  });
   await withElapsedTime('installing lockwarden', { progress }, () => install(engine));
   progress(`up; export KUBECONFIG=${kubeconfig}`);
 }

@@ -48,7 +48,12 @@ test('an engine that answers is used as it is, with the images that a person nam
   expect(said).toEqual([]);
 });
 
-test('without one, a lab is brought up, and tells how it is reached and which images it has', async () => {
+test('by default, the images are the pinned base and the node image of kind', async () => {
+  await program('docker', 'exit 0');
+  expect(await find({ LOCKWARDEN_KIND_LAB: '' })).toMatchObject({ base: null, nodeImage: null });
+});
+
+test('without an engine, a lab is brought up, and tells how it is reached and which images it has', async () => {
   await program('docker', labsDocker);
   const lab = await program(
     'lab',

@@ -14,6 +14,8 @@ export interface GoProgram {
   readonly moduleDir: string;
   /** Such as `./elector`. */
   readonly packagePath: string;
+  /** The system on which it runs. Default: this machine's. */
+  readonly os?: 'linux';
 }
 
 export interface GoBuildOptions extends ProgressOptions {
@@ -53,13 +55,13 @@ export async function findGo(
 
 /** Dependencies are verified against go.sum, whatever `GOFLAGS` and `GOPROXY` say. @throws LockwardenError `ToolFailed` */
 export async function goBuild(
-  { name, moduleDir, packagePath, linkerFlags = '-s -w' }: GoProgram & { readonly linkerFlags?: string },
+  { name, moduleDir, packagePath, os, linkerFlags = '-s -w' }: GoProgram & { readonly linkerFlags?: string },
   folder: string,
   { env = process.env, signal, advice = missingGoAdvice }: GoBuildOptions,
 ): Promise<void> {
   const logFile = await resetBuildLog(env, name);
   const flags = ['-mod=readonly', '-trimpath', '-buildvcs=false', `-ldflags=${linkerFlags}`];
-  const inModule = { env: { ...env, ...hostSettings }, cwd: moduleDir, signal, logFile };
+  const inModule = { env: { ...env, ...hostSettings, GOOS: os ?? '' }, cwd: moduleDir, signal, logFile };
   const result = await runCommand('go', ['build', ...flags, '-o', join(folder, name), packagePath], inModule);
   if (result.exitCode === 0) return;
   const problem = `building \`${packagePath}\` failed (${lastLine(result)}; log in \`${logFile}\`)`;

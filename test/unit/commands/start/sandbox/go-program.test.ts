@@ -1,5 +1,5 @@
 import { dirname } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { Machine } from './machine.ts';
 import { buildGoProgramIfNotCached } from '../../../../../tools/go-program.ts';
 
@@ -24,3 +24,23 @@ it('a Go program is built once for each version of its sources, and only the bui
   expect(await buildGoProgramIfNotCached(program, machine)).not.toBe(first);
   expect(machine.builds).toBe(2);
 });
+
+it.each([
+  ['darwin', 2],
+  ['linux', 1],
+] as const)(
+  'on %s, a program for this machine and one for Linux take %d builds',
+  async (platform, builds) => {
+    const mock = vi.spyOn(process, 'platform', 'get').mockReturnValue(platform);
+    onTestFinished(() => mock.mockRestore());
+    const machine = new Machine();
+    machine.env['GOOS'] = 'windows';
+    const moduleDir = dirname(machine.write('module/go.mod', 'module example\n'));
+    const program = { name: 'elector', moduleDir, packagePath: '.' };
+    await buildGoProgramIfNotCached({ ...program, os: 'linux' }, machine);
+    expect(machine.read('built-for')).toBe('linux');
+    await buildGoProgramIfNotCached(program, machine);
+    expect(machine.read('built-for')).toBe(builds === 1 ? 'linux' : '');
+    expect(machine.builds).toBe(builds);
+  },
+);
