@@ -26,7 +26,7 @@ export const minimumKubernetesVersion = { major: 1, minor: 30 } as const;
 
 export const missingGoAdvice = `install Go >= ${minimumGoVersion.major}.${minimumGoVersion.minor}`;
 
-export const missingBinariesAdvice = `${missingGoAdvice}, or set \`KUBEBUILDER_ASSETS\` to a folder with kube-apiserver and etcd, or install micromamba, mamba or conda, or allow downloads from github.com, raw.githubusercontent.com and release-assets.githubusercontent.com, directly or through \`HTTPS_PROXY\``;
+export const missingBinariesAdvice = `${missingGoAdvice}, or set \`KUBEBUILDER_ASSETS\` to a folder with kube-apiserver and etcd, or install micromamba, mamba or conda, or allow downloads from github.com, raw.githubusercontent.com and release-assets.githubusercontent.com, directly or through \`HTTPS_PROXY\` (if your proxy has its own CA, name its file in \`NODE_EXTRA_CA_CERTS\`)`;
 
 export function goModuleFolder(name: 'kube-apiserver' | 'etcd'): string {
   return packageFilePath(`src/commands/start/go-${name}`);
