@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { run } from './run.ts';
+import { outputOf, run } from './run.ts';
 
 /** Writes all that is in `folder` to `file`, compressed if its name ends with `gz`. It resets the times of the files. */
 export function writeArchive(folder: string, file: string, { withFolders = true } = {}): void {
@@ -12,7 +12,9 @@ export function writeArchive(folder: string, file: string, { withFolders = true 
     .map((entry) => join(entry.parentPath, entry.name).slice(join(folder, '/').length))
     .sort();
   for (const path of paths) utimesSync(join(folder, path), 0, 0);
-  const owner = process.platform === 'darwin' ? ['--uid=0', '--gid=0'] : ['--owner=0', '--group=0'];
+  // A Mac comes with BSD's tar, but may have GNU's earlier in the path.
+  const isBsd = outputOf('tar', ['--version']).includes('bsdtar');
+  const owner = isBsd ? ['--uid=0', '--gid=0'] : ['--owner=0', '--group=0'];
   const flags = ['--format=ustar', '--no-recursion', '--numeric-owner', ...owner];
   run('tar', ['-cf', file, ...flags, ...paths], { cwd: folder });
   if (file.endsWith('gz')) writeFileSync(file, gzipSync(readFileSync(file)));

@@ -99,10 +99,10 @@ function settingsOf(dockerfile: Dockerfile, base: string): readonly string[] {
   const variables = { ...imageArguments(), PATH: path };
   const last = (name: string): string => inImage(dockerfile, name).at(-1) ?? '';
   return [
-    // crane rejects empty labels, such as the source of a checkout.
+    // crane rejects empty labels, such as the source of a checkout. It keeps the base's annotations, which some tools prefer to labels.
     ...assignmentsOf(dockerfile, 'LABEL', variables)
       .filter((each) => !each.endsWith('='))
-      .map((each) => `--label=${each}`),
+      .flatMap((each) => [`--label=${each}`, `--annotation=${each}`]),
     ...assignmentsOf(dockerfile, 'ENV', variables).map((each) => `--env=${each}`),
     ...entrypointOf(dockerfile).map((word) => `--entrypoint=${word}`),
     ...(JSON.parse(last('CMD')) as readonly string[]).map((word) => `--cmd=${word}`),

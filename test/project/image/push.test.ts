@@ -1,15 +1,17 @@
 /** The image that crane builds without Docker, in a registry on loopback. */
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ownVersion } from '../../../src/runtime/version.ts';
-import { entrypointOf, ownDockerfile } from '../../../tools/image/dockerfile.ts';
+import { entrypointOf, ownDockerfile, pinnedBase } from '../../../tools/image/dockerfile.ts';
 import { imagesIn, pushImage, type PushedImage } from '../../../tools/image/push.ts';
 import { startRegistry, type Registry } from '../../../tools/image/registry.ts';
 import { isInstalled, outputOf, run } from '../../../tools/run.ts';
+import { mockInternet } from '../../support/internet.ts';
 
 describe.skipIf(!isInstalled('crane'))('the image without Docker', { timeout: 60_000 }, () => {
   let registry: Registry;
@@ -38,6 +40,7 @@ describe.skipIf(!isInstalled('crane'))('the image without Docker', { timeout: 60
         `--set-platform=linux/${each}`,
         '-e',
         'PATH=/bin',
+        '--annotation=org.opencontainers.image.source=https://example.com/node',
         '-t',
         base(each),
       ]);
@@ -71,6 +74,46 @@ describe.skipIf(!isInstalled('crane'))('the image without Docker', { timeout: 60
     utimesSync(join(folder, 'program/bin/lockwarden.js'), 1_000, 1_000);
     expect(push('all').index).toBe(index);
   });
+
+  it('names its own source and version in its annotations, and not those of its base', () => {
+    vi.stubEnv('SOURCE', 'https://example.com/lockwarden');
+    onTestFinished(() => void vi.unstubAllEnvs());
+    expect(
+      JSON.parse(outputOf('crane', ['manifest', push('amd64').images.get('amd64') ?? ''])),
+    ).toMatchObject({
+      annotations: {
+        'org.opencontainers.image.source': 'https://example.com/lockwarden',
+        'org.opencontainers.image.version': ownVersion(),
+      },
+    });
+  });
+
+  // On a Mac, Go trusts only the system's CAs. And no mock can have the digest of the real base.
+  it.runIf(process.platform === 'linux' && !pinnedBase().includes('@'))(
+    'takes the pinned base from Docker Hub by default',
+    async () => {
+      const hub = await startRegistry();
+      onTestFinished(() => hub.stop());
+      run('crane', ['copy', base('all'), `${hub.host}/library/${pinnedBase()}`]);
+      const internet = await mockInternet(['index.docker.io'], (incoming, response) => {
+        const { method, url = '' } = incoming;
+        const onward = request(`http://${hub.host}${url}`, { method, agent: false }, (answer) =>
+          answer.pipe(response.writeHead(answer.statusCode ?? 500, answer.headers)),
+        );
+        incoming.pipe(onward);
+      });
+      const options = { program: join(folder, 'program'), repository: `${registry.host}/by-default` };
+      const script = `import { pushImage } from './tools/image/push.ts';
+console.log(pushImage(${JSON.stringify(options)}).index);`;
+      const { stdout, lastLines } = await internet.runScript(script, {
+        PATH: process.env['PATH'],
+        HOME: folder,
+      });
+      expect(stdout, lastLines.join('\n')).toContain(`${options.repository}@sha256:`);
+      expect([...internet.reached]).toEqual(['index.docker.io']);
+      expect([...imagesIn(stdout.trim()).keys()]).toEqual(['amd64', 'arm64']);
+    },
+  );
 
   it('reaches a registry with a password after `crane auth login`', async () => {
     const workerData = { registry: registry.host, login: 'team:only-for-this-test' };
