@@ -6,6 +6,7 @@ import { addCompletionCommands } from './completion/command.ts';
 import { addDiagnoseCommand } from './diagnose/flags.ts';
 import { addExplainCommand } from './explain/flags.ts';
 import { addFenceCommands } from './fence/flags.ts';
+import { addInstallCommand } from './install/flags.ts';
 import { addLintCommand } from './lint/flags.ts';
 import { addLocksCommand } from './locks/flags.ts';
 import { addPreflightCommand } from './preflight/flags.ts';
@@ -19,6 +20,7 @@ import { addStatusCommand } from './status/flags.ts';
 import { addSuspendCommands } from './suspend/flags.ts';
 import { addTestCommand } from './test/flags.ts';
 import { addUiCommand } from './ui/flags.ts';
+import { addUninstallCommand } from './uninstall/flags.ts';
 
 /** The subcommands as `--help` lists them. */
 const tasks: Readonly<Record<string, Readonly<Record<string, string>>>> = {
@@ -87,6 +89,8 @@ export function buildCommandTree(version: string): CliCommand {
     .addHelpText('after', examples);
   addServeCommand(program);
   addStartCommand(program);
+  addUninstallCommand(program);
+  addInstallCommand(program);
   addStatusCommand(program);
   addSuspendCommands(program);
   addPreflightCommand(program);

@@ -1,0 +1,40 @@
+/** Lists the objects of groups. It reads only metadata, and so never the content of a Secret. */
+import type { KubeClient } from '../../kube-client/client.ts';
+import type { KubeObject, ObjectMeta } from '../../kube-client/objects.ts';
+import type { ObjectLocation } from '../../kube-client/paths.ts';
+import { forEachListed } from '../../inspect/cluster/read.ts';
+import type { ObjectGroup, UninstallStep } from './parts.ts';
+
+export interface FoundObject extends ObjectLocation<KubeObject> {
+  readonly metadata: ObjectMeta;
+}
+
+/** Without `namespace`, it looks in the whole cluster. @throws KubeError */
+export async function findGroup(
+  client: KubeClient,
+  { resource, has }: ObjectGroup,
+  namespace?: string,
+): Promise<readonly FoundObject[]> {
+  const found: FoundObject[] = [];
+  await forEachListed(client, { ...resource, namespace, metadataOnly: true }, ({ name, object }) => {
+    const { metadata = {} } = object;
+    if (has(metadata)) found.push({ ...resource, namespace: metadata.namespace, name, metadata });
+  });
+  return found;
+}
+
+/** In the order of their deletion. @throws KubeError */
+export async function findStep(
+  client: KubeClient,
+  { groups, isInNamespace }: UninstallStep,
+  namespaces: readonly string[],
+): Promise<readonly FoundObject[]> {
+  const places = isInNamespace ? namespaces : [undefined];
+  const lists = groups.flatMap((group) => places.map((each) => findGroup(client, group, each)));
+  return (await Promise.all(lists)).flat();
+}
+
+/** As kubectl takes it, such as `secrets/registry`. */
+export function describeFound({ plural, name }: Pick<FoundObject, 'plural' | 'name'>): string {
+  return `${plural}/${name}`;
+}

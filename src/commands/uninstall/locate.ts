@@ -1,0 +1,98 @@
+/** Finds the namespaces that lockwarden is removed from, and the reasons to leave an installation alone. */
+import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
+import { leaseRecordFromSpec } from '../../election/record.ts';
+import type { KubeClient } from '../../kube-client/client.ts';
+import { list } from '../../kube-client/list.ts';
+import type { KubeObject } from '../../kube-client/objects.ts';
+import { ownerOf, sourceOf } from '../../kube-client/owner.ts';
+import { get } from '../../kube-client/requests.ts';
+import { deployments, namespaces } from '../../kube-client/resources.ts';
+import { usageError } from '../../runtime/errors.ts';
+import { joinWords } from '../../text/print/words.ts';
+import { webhookConfigurationPlace } from '../../webhook/registration/webhook-configuration.ts';
+import { heartbeatLocation, readServerTimeMs } from '../../inspect/cluster/installation.ts';
+import {
+  ownBindingLocation,
+  selectorNamespaceOf,
+  serviceNamespaceOf,
+} from '../../inspect/cluster/own-namespace.ts';
+
+/** Marks lockwarden's namespace during its removal, because the first steps delete the objects that name it. */
+export const uninstallingLabel = 'lockwarden.dev/uninstalling';
+
+export interface WantedNamespace {
+  readonly namespace: string;
+  /** False if it is only the default. */
+  readonly isGiven: boolean;
+}
+
+export interface InstallationPlace {
+  /** Several if an earlier installation has left objects in another. */
+  readonly names: readonly string[];
+  /** Why nothing may be deleted, and what to do instead. */
+  readonly obstacle: string | null;
+}
+
+/** @throws KubeError; LockwardenError `UsageInvalid` if the user has named another namespace than lockwarden's */
+export async function locateInstallation(
+  client: KubeClient,
+  { namespace, isGiven }: WantedNamespace,
+): Promise<InstallationPlace> {
+  const configuration = await get(client, webhookConfigurationPlace);
+  const binding = await get(client, ownBindingLocation);
+  const marked = await list(client, { ...namespaces, labelSelector: uninstallingLabel });
+  const registered = serviceNamespaceOf(configuration) ?? selectorNamespaceOf(configuration);
+  const accounts = (binding?.subjects ?? []).filter(({ name }) => name === 'lockwarden');
+  const all = [
+    registered,
+    ...accounts.map((each) => each.namespace),
+    ...marked.map((each) => each.metadata?.name),
+  ];
+  const known = [...new Set(all.flatMap((each) => each ?? []))];
+  const names = known.length > 0 ? known : [namespace];
+
+  const read = names.map((each) => get(client, { ...deployments, namespace: each, name: 'lockwarden' }));
+  const running = (await Promise.all(read)).filter((each) => each !== null);
+  const homes = running.map(({ metadata }) => metadata?.namespace ?? '');
+  if (homes.length > 1) return { names, obstacle: twoInstallations(homes) };
+  const [home = names[0] ?? namespace] = homes;
+  if (isGiven && !(homes.length > 0 ? homes : names).includes(namespace))
+    throw usageError(
+      `lockwarden is installed in \`${home}\`, not in \`${namespace}\`, so nothing was deleted. This command is for the whole cluster: leave out -n`,
+    );
+
+  const url = configuration?.webhooks?.[0]?.clientConfig?.url;
+  if (url !== undefined && homes.length === 0 && (await isHeartbeatLive(client, registered ?? home)))
+    return { names, obstacle: `A replica outside the cluster runs at ${url}. ${stopReplica}` };
+  const obstacle =
+    managedByTool(running[0] ?? null, ['spec', 'template'], home) ??
+    managedByTool(binding, ['subjects'], home);
+  return { names, obstacle };
+}
+
+export const stopReplica = 'Stop that process, and run this command again.';
+
+function twoInstallations(homes: readonly string[]): string {
+  const where = joinWords(homes.map((each) => `\`${each}\``));
+  return `lockwarden is installed in ${where}, and these installations share all cluster-wide objects. Keep one first (docs/install-options.md#two-installations).`;
+}
+
+/** @param field one that only the installer writes; Kubernetes' own controllers write others */
+function managedByTool(object: KubeObject | null, field: readonly string[], home: string): string | null {
+  const owner = ownerOf(object, field);
+  if (owner === null) return null;
+  const { 'meta.helm.sh/release-name': release, 'meta.helm.sh/release-namespace': namespace = home } =
+    object?.metadata?.annotations ?? {};
+  const first =
+    owner.name === 'Helm' && release !== undefined
+      ? `Run \`helm uninstall ${release} -n ${namespace}\``
+      : `It comes from ${sourceOf(owner)}. Do the first three steps of docs/install-options.md#step-by-step`;
+  return `${owner.name} manages this installation. ${first}. Then \`lockwarden uninstall -n ${home}\` removes what is left.`;
+}
+
+async function isHeartbeatLive(client: KubeClient, namespace: string): Promise<boolean> {
+  const lease = await get(client, heartbeatLocation(namespace));
+  const { holder, renewTime, durationSeconds } = leaseRecordFromSpec(lease?.spec);
+  const endsMs = (parseTimestampMs(renewTime) ?? 0) + durationSeconds * 1000;
+  return holder !== '' && endsMs > (await readServerTimeMs(client));
+}

@@ -1,0 +1,168 @@
+/**
+ * Says which objects are lockwarden's, and in which order they are deleted. Pure.
+ *
+ * INVARIANT: labels alone never make an object lockwarden's, because users copy them with the manifests. A test compares the names with
+ * those of all components.
+ */
+import { caSecretName } from '../../certificates/secret-store.ts';
+import { canaryLeaseName } from '../../core/canary.ts';
+import { lockFenceResource } from '../../features/fences/api.ts';
+import { fencePolicyNamePrefix } from '../../features/fences/objects.ts';
+import type { KubeObject, ObjectMeta } from '../../kube-client/objects.ts';
+import type { Resource } from '../../kube-client/paths.ts';
+import * as kube from '../../kube-client/resources.ts';
+import { apiGroup, policyResources } from '../../policy/api.ts';
+import { factShardNames } from '../../webhook/facts/fact-shard.ts';
+import { heartbeatLeaseName } from '../../webhook/heartbeat/heartbeat-record.ts';
+import { anchorName, fenceAnchorName } from '../../webhook/registration/anchors.ts';
+import { suspensionName } from '../../webhook/registration/suspension.ts';
+import { webhookConfigurationName } from '../../webhook/registration/webhook-configuration.ts';
+import {
+  bypassesConfigMapName,
+  lockoutsConfigMapName,
+  ownElectionLeaseName,
+  standInPolicyNames,
+  summaryConfigMapName,
+} from '../../webhook/replica/names.ts';
+import { replicasConfigMapName } from '../../webhook/replica/presence.ts';
+
+type Test = (metadata: ObjectMeta) => boolean;
+
+/** Some of the objects of one resource. */
+export interface ObjectGroup {
+  readonly resource: Resource<KubeObject>;
+  readonly has: Test;
+}
+
+export interface UninstallStep {
+  readonly title: string;
+  /** Whether its objects are in lockwarden's namespace. Otherwise they are cluster-wide. */
+  readonly isInNamespace?: true;
+  readonly groups: readonly ObjectGroup[];
+}
+
+const group = (resource: Resource<KubeObject>, ...tests: readonly Test[]): ObjectGroup => ({
+  resource,
+  has: (metadata) => tests.some((test) => test(metadata)),
+});
+const of = (apiVersion: string, plural: string): Resource<KubeObject> => ({ apiVersion, plural });
+const named =
+  (...names: readonly string[]): Test =>
+  ({ name = '' }) =>
+    names.includes(name);
+/** `lockwarden`, and `lockwarden-SUFFIX` for each suffix. */
+const own = (...suffixes: readonly string[]): Test =>
+  named('lockwarden', ...suffixes.map((each) => `lockwarden-${each}`));
+
+const isComponent = ({ labels = {} }: ObjectMeta, component: string): boolean =>
+  labels['app.kubernetes.io/component'] === component;
+const ownerName = ({ ownerReferences = [] }: ObjectMeta, kind: string): string | undefined =>
+  ownerReferences.find((each) => each.kind === kind)?.name;
+
+const isReplicaSet: Test = (metadata) => ownerName(metadata, 'Deployment') === 'lockwarden';
+const isReplica: Test = (metadata) =>
+  ownerName(metadata, 'ReplicaSet') === `lockwarden-${metadata.labels?.['pod-template-hash'] ?? ''}`;
+const isProgram: Test = (metadata) =>
+  metadata.name?.startsWith('lockwarden-') === true &&
+  metadata.labels?.['app.kubernetes.io/part-of'] === 'lockwarden' &&
+  isComponent(metadata, 'program');
+const isCertificate = named('lockwarden-ca', 'lockwarden-tls');
+/** Without cert-manager, a Secret of such a name has a user's own certificate. */
+const isIssued: Test = (metadata) =>
+  isCertificate(metadata) && metadata.annotations?.['cert-manager.io/certificate-name'] === metadata.name;
+const isReleaseStop: Test = ({ name = '' }) => name.split('.')[0] === 'lockwarden-early-release-stopped';
+
+const isFence: Test = (metadata) =>
+  metadata.name?.startsWith(fencePolicyNamePrefix) === true && isComponent(metadata, 'fence');
+const isGeneratedFence: Test = (metadata) =>
+  isFence(metadata) && metadata.labels?.['lockwarden.dev/kept-by'] === 'lockwarden';
+
+const isStandIn = named(...Object.values(standInPolicyNames));
+const isLimit = named('lockwarden-limits', 'lockwarden-release-only');
+const isService = own('metrics', 'review');
+const boundRoles = ['fences', 'fence-reader', 'read-api'];
+const flowControl = 'flowcontrol.apiserver.k8s.io/v1';
+
+const calls = [group(kube.webhookConfigurations, named(webhookConfigurationName))];
+const standIn = [group(kube.admissionPolicyBindings, isStandIn)];
+
+/** The permissions go before the admission policies that limit them. */
+const clusterWide = [
+  group(kube.clusterRoleBindings, own(...boundRoles)),
+  group(
+    kube.clusterRoles,
+    own(...boundRoles, 'failover', 'policies-view', 'policies-admin', 'review-reader'),
+  ),
+  group(of(flowControl, 'flowschemas'), own('leases', 'lookups', 'facts')),
+  group(of(flowControl, 'prioritylevelconfigurations'), own()),
+  group(kube.admissionPolicyBindings, isLimit),
+  group(kube.admissionPolicies, isLimit, isStandIn),
+];
+
+const namespaced = [
+  // Without these, replicas that still run can recreate nothing.
+  group(kube.roleBindings, own()),
+  group(kube.roles, own()),
+  // The pods go before their Deployment, because a kubelet may keep to the grace period of a pod's first deletion. Without the
+  // ServiceAccount, their ReplicaSet cannot replace them.
+  group(kube.serviceAccounts, own()),
+  group(kube.pods, isReplica),
+  group(kube.deployments, own()),
+  group(kube.replicaSets, isReplicaSet),
+  group(of('v1', 'services'), isService),
+  group(kube.endpoints, isService),
+  group(of('policy/v1', 'poddisruptionbudgets'), own()),
+  group(of('networking.k8s.io/v1', 'networkpolicies'), own()),
+  group(of('v1', 'resourcequotas'), named('lockwarden-critical-pods')),
+  group(of('monitoring.coreos.com/v1', 'servicemonitors'), own()),
+  group(of('monitoring.coreos.com/v1', 'prometheusrules'), own()),
+  group(of('cert-manager.io/v1', 'certificates'), isCertificate),
+  group(of('cert-manager.io/v1', 'issuers'), own('selfsigned')),
+  group(kube.secrets, named(caSecretName), isProgram, isIssued),
+  group(
+    kube.configMaps,
+    named(replicasConfigMapName, summaryConfigMapName, lockoutsConfigMapName, bypassesConfigMapName),
+    named('lockwarden-dashboard', ...factShardNames),
+    isReleaseStop,
+  ),
+  group(kube.leases, named(ownElectionLeaseName, canaryLeaseName, heartbeatLeaseName)),
+  // A suspension ends last, because fences then reject again until the next step.
+  group(kube.roleBindings, named(suspensionName)),
+  group(kube.roles, named(suspensionName)),
+];
+
+const fences = (test: Test) => [
+  group(kube.admissionPolicyBindings, test),
+  group(kube.admissionPolicies, test),
+];
+
+/** The resources of the users' policies and fences, by kind. */
+export const policyKinds = { ...policyResources, LockFence: lockFenceResource };
+
+const crds = group(
+  of('apiextensions.k8s.io/v1', 'customresourcedefinitions'),
+  named(...Object.values(policyKinds).map(({ plural }) => `${plural}.${apiGroup}`)),
+);
+
+export const anchors = group(kube.admissionPolicies, named(anchorName, fenceAnchorName));
+
+/** What `lockwarden fence` has printed. It works without lockwarden, and no later installation would bring it back. */
+export const handAppliedFences = group(
+  kube.admissionPolicies,
+  (each) => isFence(each) && !isGeneratedFence(each),
+);
+
+/** The steps of docs/install-options.md#step-by-step. */
+export function uninstallSteps(deletesPolicies: boolean): readonly UninstallStep[] {
+  return [
+    { title: 'Stop the calls', groups: calls },
+    { title: 'Remove the stand-in', groups: standIn },
+    { title: 'Delete the cluster-wide objects', groups: clusterWide },
+    { title: 'Delete the replicas and their objects', groups: namespaced, isInNamespace: true },
+    {
+      title: 'Delete the admission policies of fences',
+      groups: fences(deletesPolicies ? isFence : isGeneratedFence),
+    },
+    { title: 'Delete the CRDs, with all policies and fences', groups: deletesPolicies ? [crds] : [] },
+  ];
+}

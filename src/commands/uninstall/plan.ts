@@ -1,0 +1,91 @@
+/** Reads what `lockwarden uninstall` would delete and keep. It changes nothing. */
+import type { KubeClient } from '../../kube-client/client.ts';
+import { get } from '../../kube-client/requests.ts';
+import { namespaces } from '../../kube-client/resources.ts';
+import { apiGroup } from '../../policy/api.ts';
+import { findGroup, findStep, type FoundObject } from './find.ts';
+import { ownLabelsOf, reasonToKeep } from './namespace.ts';
+import { anchors, handAppliedFences, policyKinds, uninstallSteps, type UninstallStep } from './parts.ts';
+
+export interface PlannedStep extends UninstallStep {
+  readonly objects: readonly FoundObject[];
+}
+
+export interface PlannedNamespace {
+  readonly name: string;
+  /** Null if it is deleted. */
+  readonly keptBecause: string | null;
+  /** The keys of the labels that it loses if it is kept. */
+  readonly labels: readonly string[];
+  readonly hasPodSecurity: boolean;
+}
+
+export interface UninstallPlan {
+  readonly steps: readonly PlannedStep[];
+  /** Those that have something of lockwarden's. */
+  readonly namespaces: readonly PlannedNamespace[];
+  readonly deletesPolicies: boolean;
+  /** The users' policies and LockFences, such as `LockPolicy team/orders`. */
+  readonly policies: readonly string[];
+  readonly handAppliedFences: readonly string[];
+  readonly anchors: readonly string[];
+}
+
+/** @throws KubeError */
+export async function readPlan(
+  client: KubeClient,
+  names: readonly string[],
+  deletesPolicies: boolean,
+): Promise<UninstallPlan> {
+  const steps: PlannedStep[] = [];
+  for (const step of uninstallSteps(deletesPolicies))
+    steps.push({ ...step, objects: await findStep(client, step, names) });
+  const planned = await Promise.all(names.map((name) => planNamespace(client, name, steps, deletesPolicies)));
+  return {
+    steps,
+    namespaces: planned.filter((each) => each !== null),
+    deletesPolicies,
+    policies: await findPolicies(client),
+    handAppliedFences: (await findGroup(client, handAppliedFences)).map(({ name }) => name),
+    anchors: (await findGroup(client, anchors)).map(({ name }) => name),
+  };
+}
+
+export function isEmptyPlan({ steps, namespaces }: UninstallPlan): boolean {
+  return namespaces.length === 0 && steps.every(({ objects }) => objects.length === 0);
+}
+
+async function planNamespace(
+  client: KubeClient,
+  name: string,
+  steps: readonly PlannedStep[],
+  deletesPolicies: boolean,
+): Promise<PlannedNamespace | null> {
+  const namespace = await get(client, { ...namespaces, name });
+  if (namespace === null) return null;
+  const labels = ownLabelsOf(namespace);
+  const { groups = [], objects = [] } = steps.find((each) => each.isInNamespace) ?? {};
+  if (labels.length === 0 && !objects.some((each) => each.namespace === name)) return null;
+  // It goes by the groups, because a replica may have created an object since they were listed.
+  const isDeleted = ({ apiVersion, plural, metadata }: FoundObject): boolean =>
+    (deletesPolicies && groupOf(apiVersion) === apiGroup) ||
+    groups.some(
+      ({ resource, has }) =>
+        resource.plural === plural && groupOf(resource.apiVersion) === groupOf(apiVersion) && has(metadata),
+    );
+  const hasPodSecurity = namespace.metadata?.labels?.['pod-security.kubernetes.io/enforce'] !== undefined;
+  return { name, labels, hasPodSecurity, keptBecause: await reasonToKeep(client, namespace, isDeleted) };
+}
+
+export function groupOf(apiVersion: string): string {
+  return apiVersion.split('/').at(-2) ?? '';
+}
+
+async function findPolicies(client: KubeClient): Promise<readonly string[]> {
+  const lists = Object.entries(policyKinds).map(async ([kind, resource]) =>
+    (await findGroup(client, { resource, has: () => true })).map(
+      ({ namespace, name }) => `${kind} ${namespace ? `${namespace}/` : ''}${name}`,
+    ),
+  );
+  return (await Promise.all(lists)).flat().sort();
+}

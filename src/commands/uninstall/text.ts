@@ -1,0 +1,46 @@
+/** Says what a plan deletes and keeps. Pure. */
+import { countWithNoun } from '../../text/print/words.ts';
+import type { PlannedNamespace, UninstallPlan } from './plan.ts';
+import { someOf } from './words.ts';
+
+export function describePlan(plan: UninstallPlan): readonly string[] {
+  return [...describeDeleted(plan), ...describeKept(plan)];
+}
+
+function describeDeleted(plan: UninstallPlan): readonly string[] {
+  const count = plan.steps.flatMap(({ objects }) => objects).length;
+  const policies = plan.deletesPolicies ? [...plan.policies, ...plan.handAppliedFences] : [];
+  return section('It deletes:', [
+    count > 0 && `${countWithNoun(count, 'object')} of lockwarden`,
+    ...plan.namespaces.map(({ name, keptBecause }) =>
+      keptBecause === null ? `the namespace \`${name}\`` : `lockwarden’s labels on the namespace \`${name}\``,
+    ),
+    policies.length > 0 && `all your policies and fences: ${someOf(policies)}`,
+  ]);
+}
+
+function describeKept(plan: UninstallPlan): readonly string[] {
+  const { deletesPolicies, policies, handAppliedFences, anchors } = plan;
+  const users = [
+    policies.length > 0 &&
+      `${someOf(policies)}, without effect until the next installation (--delete-policies deletes them)`,
+    handAppliedFences.length > 0 &&
+      `fences that were applied by hand, and go on rejecting late writes: ${someOf(handAppliedFences)}`,
+  ];
+  return section('It keeps:', [
+    ...plan.namespaces.map(describeKeptNamespace),
+    ...(deletesPolicies ? [] : users),
+    anchors.length > 0 &&
+      `the anchor, an admission policy that matches nothing, and that a later installation needs: ${someOf(anchors)}`,
+  ]);
+}
+
+function describeKeptNamespace({ name, keptBecause, hasPodSecurity }: PlannedNamespace): string | false {
+  const labels = hasPodSecurity ? ' with its Pod Security labels' : '';
+  return keptBecause !== null && `the namespace \`${name}\`${labels}, because ${keptBecause}`;
+}
+
+function section(heading: string, items: readonly (string | false)[]): readonly string[] {
+  const lines = items.filter((each) => each !== false).map((each) => `  - ${each}`);
+  return lines.length === 0 ? [] : [heading, ...lines];
+}

@@ -1,0 +1,92 @@
+/** `lockwarden uninstall`: says what it will delete from which cluster, asks, and then removes lockwarden. */
+import type { KubeClient } from '../../kube-client/client.ts';
+import { KubeError } from '../../kube-client/errors.ts';
+import { usageError } from '../../runtime/errors.ts';
+import { printable } from '../../text/print/text.ts';
+import { parseNamespace } from '../../webhook/replica/config.ts';
+import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
+import type { OwnNamespaceFlags } from '../cli/own-namespace.ts';
+import { processReviewIo, type ReviewIo } from '../cli/review-io.ts';
+import { locateInstallation } from './locate.ts';
+import { requirePermissions } from './permissions.ts';
+import { isEmptyPlan, readPlan, type UninstallPlan } from './plan.ts';
+import { removeAll } from './removal.ts';
+import { describePlan } from './text.ts';
+
+interface UninstallOptions extends OwnNamespaceFlags {
+  /** lockwarden's own namespace. */
+  readonly namespace: string;
+  readonly yes?: boolean;
+  readonly deletePolicies?: boolean;
+}
+
+const lineMax = 1_024;
+
+/** Resolves to 0 once lockwarden is gone, and to 1 if anything of it is left. */
+export async function runUninstallCommand(
+  options: UninstallOptions,
+  io: ReviewIo = processReviewIo(),
+): Promise<number> {
+  parseNamespace(options.namespace);
+  const config = kubeconfigOf(options);
+  return withKubeClient(config, (client) =>
+    uninstall(client, `the cluster \`${config.getCurrentContext()}\` (${client.server})`, options, io),
+  );
+}
+
+/** @param cluster its name, for people */
+export async function uninstall(
+  client: KubeClient,
+  cluster: string,
+  { namespace, findsOwnNamespace, yes = false, deletePolicies = false }: UninstallOptions,
+  io: ReviewIo,
+): Promise<number> {
+  if (!yes && !io.stdinIsTerminal)
+    throw usageError(
+      `there is no terminal to ask, so nothing was deleted: give --yes to remove lockwarden from ${cluster}`,
+    );
+  const say = (line: string): void => void io.stdout.write(`${printable(line, lineMax)}\n`);
+  const stop = (exitCode: number, ...lines: readonly string[]): number => {
+    for (const line of lines) say(line);
+    return exitCode;
+  };
+  const { names, obstacle } = await locateInstallation(client, { namespace, isGiven: !findsOwnNamespace });
+  if (obstacle !== null) return stop(1, `Nothing was deleted from ${cluster}.`, obstacle);
+  let plan = await readPlan(client, names, deletePolicies);
+  if (isEmptyPlan(plan))
+    return stop(0, `lockwarden is not installed in ${cluster}, and has left nothing in \`${namespace}\`.`);
+  await requirePermissions(client, plan);
+  for (const line of [`This removes lockwarden from ${cluster}.`, ...describePlan(plan)]) say(line);
+  if (!yes) {
+    if (!(await agrees(io))) return stop(1, 'Nothing was deleted.');
+    // The question may have waited for long, and somebody may have moved into the namespace.
+    const agreed = deletedNamespaces(plan);
+    plan = await readPlan(client, names, deletePolicies);
+    if (deletedNamespaces(plan) !== agreed)
+      return stop(
+        1,
+        'Nothing was deleted, because the content of the namespace has changed. Run this command again.',
+      );
+  }
+  const left = await removeAll({ ...io, client, say }, plan).catch(interruption);
+  return left === null ? stop(0, 'lockwarden is uninstalled.') : stop(1, left);
+}
+
+function deletedNamespaces({ namespaces }: UninstallPlan): string {
+  return namespaces.flatMap(({ name, keptBecause }) => (keptBecause === null ? name : [])).join();
+}
+
+async function agrees(io: ReviewIo): Promise<boolean> {
+  io.stderr.write('Go on? [y/N] ');
+  let typed = '';
+  for await (const chunk of io.stdin(new AbortController().signal)) {
+    typed += chunk.toString();
+    if (typed.includes('\n')) break;
+  }
+  return /^y(?:es)?$/i.test(typed.trim());
+}
+
+function interruption(error: unknown): string {
+  if (!(error instanceof KubeError)) throw error;
+  return `lockwarden is not fully removed: ${error.message}. The same command finishes the work.`;
+}
