@@ -10,7 +10,6 @@ import ts from 'typescript';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
 import { isObject } from '../../src/core/locks/json.ts';
-import { anchorName, fenceAnchorName } from '../../src/webhook/registration/anchors.ts';
 import { bundle } from '../../tools/image/bundle.ts';
 import { eventOf, linesOf, withTheft } from '../unit/inspect/support/audit-events.ts';
 import { root } from '../project/style/tree.ts';
@@ -53,8 +52,7 @@ const readers = {
     ),
   objects: (text: string) =>
     (JSON.parse(text) as { items: { kind: string; metadata: { name: string } }[] }).items.map(
-      // The anchor that `fence` prints had the name of the installation's, and so it conflicted with Helm.
-      ({ kind, metadata }) => `${kind}/${metadata.name.replace(fenceAnchorName, anchorName)}`,
+      ({ kind, metadata }) => `${kind}/${metadata.name}`,
     ),
   junit: (text: string) => text.match(/<[\w/]+|\b(?:name|tests|failures|line)="[^"]*"/g) ?? [],
   none: () => ({}),

@@ -1,8 +1,8 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 
 import { loadInClusterConfig } from '../../../../src/kube-client/login/client-node.ts';
 import { createKubeClient } from '../../../../src/kube-client/client.ts';
@@ -65,6 +65,13 @@ describe('choosing a cluster', () => {
     const environment = { KUBECONFIG: kubeconfig({ name: 'environment' }) };
     expect(loadKubeconfig({ file: given, environment }).getCurrentContext()).toBe('given');
     expect(loadKubeconfig({ environment, home: '/nonexistent' }).getCurrentContext()).toBe('environment');
+  });
+
+  test('without any setting, it is that of ~/.kube/config', () => {
+    cpSync(kubeconfig({ name: 'home' }), join(folder, '.kube/config'));
+    vi.stubEnv('HOME', folder).stubEnv('KUBECONFIG', undefined);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    expect(loadKubeconfig().getCurrentContext()).toBe('home');
   });
 
   test('of several files in KUBECONFIG the first to define something wins, and missing ones do not matter', () => {
