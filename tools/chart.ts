@@ -61,7 +61,7 @@ export async function renderedChart(): Promise<ReadonlyMap<string, string>> {
     );
 
   const crds = (await objectsWith([])).filter(({ kind }) => kind === 'CustomResourceDefinition');
-  const digest = createHash('sha256').update(JSON.stringify(crds)).digest('hex').slice(0, 16);
+  const digest = digestOf(crds);
   const files = new Map([
     [`${folder}/Chart.yaml`, `# ${header}\n` + stringify(description(), { singleQuote: true })],
     ...crdChartFiles(crds, digest),
@@ -73,10 +73,31 @@ export async function renderedChart(): Promise<ReadonlyMap<string, string>> {
     const text = withValues(key, template(own, conditionalChanges(own, objectVariants)));
     const path = `${folder}/templates/${kind.replace(/\B[A-Z]/g, '-$&').toLowerCase()}.yaml`;
     const isEarly = kind === 'CustomResourceDefinition' && base.has(key);
-    const condition = `{{- if include "lockwarden.rendersCrd" (list . "${name}" "${digest}") }}\n`;
-    files.set(path, (files.get(path) ?? preamble) + (isEarly ? `${condition}${text}{{- end }}\n` : text));
+    files.set(path, (files.get(path) ?? preamble) + (isEarly ? earlyCrd(name, digest, text) : text));
   }
   return files;
+}
+
+/** Clusters hold the digest of `df65d006`, which also covered the metadata, for the same specs. */
+const publishedDigests: Readonly<Record<string, string>> = { '705b3ad23dc3ae69': '1008245371097883' };
+
+/** It covers only the specs, so that a new version alone does not make a release adopt the CRDs. */
+function digestOf(crds: readonly JsonObject[]): string {
+  const specs = JSON.stringify(crds.map(({ spec }) => spec));
+  const digest = createHash('sha256').update(specs).digest('hex').slice(0, 16);
+  return publishedDigests[digest] ?? digest;
+}
+
+/** The template of a CRD that the subchart installs too. Without a policy for its deletion, a hook would get `before-hook-creation`. */
+function earlyCrd(name: string, digest: string, text: string): string {
+  const ifHook = (lines: string) => `$&{{- if eq $form "hook" }}\n${lines}\n{{- end }}\n`;
+  const annotations = `    helm.sh/hook: pre-upgrade
+    helm.sh/hook-delete-policy: never
+    {{- include "lockwarden.ownership" . | nindent 4 }}`;
+  const marked = text
+    .replace(/^ {2}annotations:\n/m, ifHook(annotations))
+    .replace(/^ {2}labels:\n/m, ifHook('    app.kubernetes.io/managed-by: Helm'));
+  return `{{- if $form := include "lockwarden.crdForm" (list . "${name}" "${digest}") }}\n${marked}{{- end }}\n`;
 }
 
 function conditionOf(value: string): string {

@@ -50,22 +50,72 @@ true
 {{- end -}}
 
 {{- /*
-Not empty if the release holds a CRD that charts/crds installs too. Helm never upgrades those, so a template does. It is left out where it would
-only be in the way: if the CRD is up to date and not the release's, and under Argo CD, which applies charts/crds at every sync. Argo CD tells Helm
-the cluster's kinds, and a plain `helm template` knows only groups. The argument is (list $ NAME DIGEST).
+How Helm will write the object that `lookup` found: "server" for server-side apply, or "client". Empty if Flux may be the one that runs Helm 4:
+it adopts CRDs by itself, and rejects a hook with the name of another object. The argument is (list $ OBJECT).
 */ -}}
-{{- define "lockwarden.rendersCrd" -}}
+{{- define "lockwarden.applyMethod" -}}
+{{- $capabilities := (first .).Capabilities -}}
+{{- if hasPrefix "v3" $capabilities.HelmVersion.Version -}}
+client
+{{- else if not ($capabilities.APIVersions.Has "helm.toolkit.fluxcd.io/v2") -}}
+{{- $method := "client" -}}
+{{- range dig "metadata" "managedFields" list (last .) -}}
+{{- if and (eq .manager "helm") (eq .operation "Apply") -}}
+{{- $method = "server" -}}
+{{- end -}}
+{{- end -}}
+{{- $method -}}
+{{- end -}}
+{{- end -}}
+
+{{- /*
+How a template renders a CRD that charts/crds installs too, and that Helm would never upgrade from there: "object", "hook", or not at all. It is
+left out where it would only be in the way: if the CRD is up to date and not the release's, and under Argo CD, which applies charts/crds at every
+sync. Argo CD tells Helm the cluster's kinds, and a plain `helm template` knows only groups. Helm does not ask who owns a hook, but a hook can
+change an object only by server-side apply, and only if nobody else has written to it. The argument is (list $ NAME DIGEST).
+*/ -}}
+{{- define "lockwarden.crdForm" -}}
 {{- $root := first . -}}
 {{- if not (dig "crds" "enabled" true $root.Values.AsMap) -}}
 {{- else if include "lockwarden.hasCluster" $root -}}
 {{- $stored := lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" (index . 1) -}}
-{{- $isCurrent := eq (dig "metadata" "annotations" "lockwarden.dev/digest" "" $stored) (last .) -}}
-{{- if or (not $isCurrent) (include "lockwarden.isOfRelease" (list $root $stored)) -}}
-true
+{{- if include "lockwarden.isOfRelease" (list $root $stored) -}}
+object
+{{- else if ne (dig "metadata" "annotations" "lockwarden.dev/digest" "" $stored) (last .) -}}
+{{- $isHook := and $root.Release.IsUpgrade (eq (include "lockwarden.applyMethod" (list $root $stored)) "server") -}}
+{{- range dig "metadata" "managedFields" list $stored -}}
+{{- $isHook = and $isHook (or (eq (print .manager .operation) "helmApply") (not (empty .subresource))) -}}
+{{- end -}}
+{{- ternary "hook" "object" $isHook -}}
 {{- end -}}
 {{- else if not ($root.Capabilities.APIVersions.Has "apps/v1/Deployment") -}}
-true
+object
 {{- end -}}
+{{- end -}}
+
+{{- /* The annotations by which a later upgrade adopts what a hook has written. */ -}}
+{{- define "lockwarden.ownership" -}}
+meta.helm.sh/release-name: {{ .Release.Name | quote }}
+meta.helm.sh/release-namespace: {{ .Release.Namespace | quote }}
+{{- end -}}
+
+{{- /* A policy. The argument is (list KIND ENTRY ANNOTATIONS), where ENTRY is as in the value `policies`. */ -}}
+{{- define "lockwarden.policy" -}}
+{{- $entry := index . 1 -}}
+apiVersion: lockwarden.dev/v1alpha1
+kind: {{ first . }}
+metadata:
+  name: {{ $entry.name | quote }}
+  {{- with $entry.namespace }}
+  namespace: {{ . | quote }}
+  {{- end }}
+  labels:
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: lockwarden
+  {{- with last . }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec: {{- toYaml $entry.spec | nindent 2 }}
 {{- end -}}
 
 {{- /* As in container runtimes, the first part of a repository is a registry if it has a dot or a port, or is localhost. */ -}}

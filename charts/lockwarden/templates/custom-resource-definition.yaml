@@ -1,16 +1,24 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
 {{- $namespace := include "lockwarden.namespace" . }}
-{{- if include "lockwarden.rendersCrd" (list . "clusterlockpolicies.lockwarden.dev" "1008245371097883") }}
+{{- if $form := include "lockwarden.crdForm" (list . "clusterlockpolicies.lockwarden.dev" "1008245371097883") }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
+{{- if eq $form "hook" }}
+    helm.sh/hook: pre-upgrade
+    helm.sh/hook-delete-policy: never
+    {{- include "lockwarden.ownership" . | nindent 4 }}
+{{- end }}
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
     kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
+{{- if eq $form "hook" }}
+    app.kubernetes.io/managed-by: Helm
+{{- end }}
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
     app.kubernetes.io/version: 0.2.0-dev
@@ -543,17 +551,25 @@ spec:
         status: {}
 {{- end }}
 {{- end }}
-{{- if include "lockwarden.rendersCrd" (list . "lockpolicies.lockwarden.dev" "1008245371097883") }}
+{{- if $form := include "lockwarden.crdForm" (list . "lockpolicies.lockwarden.dev" "1008245371097883") }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
+{{- if eq $form "hook" }}
+    helm.sh/hook: pre-upgrade
+    helm.sh/hook-delete-policy: never
+    {{- include "lockwarden.ownership" . | nindent 4 }}
+{{- end }}
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
     kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
+{{- if eq $form "hook" }}
+    app.kubernetes.io/managed-by: Helm
+{{- end }}
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
     app.kubernetes.io/version: 0.2.0-dev

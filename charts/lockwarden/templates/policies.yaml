@@ -1,14 +1,65 @@
-{{- range .Values.policies }}
+{{- /*
+Policies are ordinary objects of the release. The exception is one that a hook has created: it is missing from that revision, so a rollback to
+it would delete the policy. Such a policy gets the annotations in $kept, until it is dropped from the values.
+*/ -}}
+{{- $mark := "lockwarden.dev/created-by-hook" }}
+{{- $kept := dict "helm.sh/resource-policy" "keep" $mark "true" }}
+{{- $ownership := include "lockwarden.ownership" . | fromYaml }}
+{{- $installsCrds := and (dig "crds" "enabled" true .Values.AsMap) (include "lockwarden.hasCluster" .) }}
+{{- range $kind := list "ClusterLockPolicy" "LockPolicy" }}
+{{- $crd := printf "%sies.lockwarden.dev" (trimSuffix "y" (lower $kind)) }}
+{{- $lacksCrd := and $installsCrds (not (lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" $crd)) }}
+
+{{- $stored := dict }}
+{{- if $.Capabilities.APIVersions.Has (print "lockwarden.dev/v1alpha1/" $kind) }}
+{{- range (lookup "lockwarden.dev/v1alpha1" $kind "" "").items }}
+{{- if include "lockwarden.isOfRelease" (list $ .) }}
+{{- $_ := set $stored (print (.metadata.namespace | default "") "/" .metadata.name) . }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- range $.Values.policies }}
+{{- if eq $kind (ternary "ClusterLockPolicy" "LockPolicy" (empty .namespace)) }}
+{{- $key := print (.namespace | default "") "/" .name }}
+{{- $found := get $stored $key | default dict }}
+{{- $_ := unset $stored $key }}
+{{- $has := dig "metadata" "annotations" dict $found }}
+{{- $method := include "lockwarden.applyMethod" (list $ $found) }}
+{{- /* Earlier charts did not mark them. Only server-side apply removes the hook's annotation when it adopts a policy. */}}
+{{- $needsMark := and (hasKey $has "helm.sh/hook") (not (hasKey $has "helm.sh/resource-policy")) (or (eq $method "server") (eq $.Release.Revision 2)) }}
+{{- if and $needsMark (eq $method "client") }}
+{{- /*
+Helm writes nothing to a custom resource that it adopts on the client's side, so a hook replaces the policy. A temporary copy comes first: it
+covers the gap, and an invalid spec stops the upgrade before anything is deleted.
+*/}}
+{{- $copy := merge (dict "name" (print "lockwarden-upgrade-" (sha256sum .name | trunc 8))) . }}
 ---
-apiVersion: lockwarden.dev/v1alpha1
-kind: {{ if .namespace }}LockPolicy{{ else }}ClusterLockPolicy{{ end }}
-metadata:
-  name: {{ .name | quote }}
-  {{- with .namespace }}
-  namespace: {{ . | quote }}
-  {{- end }}
-  labels:
-    app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/part-of: lockwarden
-spec: {{- toYaml .spec | nindent 2 }}
+{{ include "lockwarden.policy" (list $kind $copy (dict "helm.sh/hook" "pre-upgrade" "helm.sh/hook-weight" "-1" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded")) }}
+---
+{{ include "lockwarden.policy" (list $kind . (merge (dict "helm.sh/hook" "pre-upgrade") $kept $ownership)) }}
+{{- end }}
+---
+{{- if $lacksCrd }}
+{{- /* Helm skips charts/crds in a dry run, in an upgrade and with --skip-crds, and rejects a release with an unknown kind. */}}
+{{ include "lockwarden.policy" (list $kind . (merge (dict "helm.sh/hook" "post-install,post-upgrade") $kept $ownership)) }}
+{{- else if or $needsMark (hasKey $has $mark) }}
+{{- /* `helm uninstall` does not look for `keep` inside a list, so it deletes these policies like the others. */}}
+apiVersion: v1
+kind: List
+items:
+  - {{- include "lockwarden.policy" (list $kind . $kept) | nindent 4 }}
+{{- else }}
+{{ include "lockwarden.policy" (list $kind . dict) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* What remains was dropped from the values. A hook replaces it by a copy without `keep`, which the upgrade then deletes. */}}
+{{- range $stored }}
+{{- if hasKey .metadata.annotations $mark }}
+---
+{{ include "lockwarden.policy" (list $kind (merge (pick . "spec") .metadata) (merge (dict "helm.sh/hook" "pre-upgrade") $ownership)) }}
+{{- end }}
+{{- end }}
 {{- end }}
