@@ -89,8 +89,8 @@ export function buildCommandTree(version: string): CliCommand {
     .addHelpText('after', examples);
   addServeCommand(program);
   addStartCommand(program);
-  addUninstallCommand(program);
   addInstallCommand(program);
+  addUninstallCommand(program);
   addStatusCommand(program);
   addSuspendCommands(program);
   addPreflightCommand(program);

@@ -120,6 +120,7 @@ describe('wrong usage', () => {
     fence: ['package.json'],
     'fence prove': ['package.json', 'a.yaml --server=nowhere'],
     'fence suggest': ['nonsense'],
+    install: ['-n X'],
     locks: ['--fail-on=nonsense', '-n X'],
     preflight: ['--for=ever', '-n X'],
     release: ['nonsense --reason=a', 'lease/a --reason=', 'lease/a --reason=a --lockwarden-namespace=X'],
@@ -153,6 +154,7 @@ describe('wrong usage', () => {
       'policies/audit-only --cluster --run=nothing',
     ],
     ui: ['--port=x', '-n X'],
+    uninstall: ['--yes -n X'],
   };
 
   it('is tried for every command that can reach a cluster', () => {

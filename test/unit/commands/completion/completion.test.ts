@@ -15,7 +15,7 @@ function candidates(line: string): readonly string[] {
 describe('completion', () => {
   it('offers the commands that the help shows', () =>
     expect(candidates('').join(' ')).toBe(
-      'serve start status suspend resume preflight replay locks diagnose ui explain release lint test render fence review certs completion version help',
+      'serve start install uninstall status suspend resume preflight replay locks diagnose ui explain release lint test render fence review certs completion version help',
     ));
 
   it.each([
