@@ -3,12 +3,12 @@
  * manifests/install.yaml. A test checks that the committed file is up to date.
  */
 import { execFile } from 'node:child_process';
-import { mkdtemp, readFile, realpath, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join, relative } from 'node:path';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { parse } from 'yaml';
+import { withKustomization, type Overlay } from '../src/commands/install/overlay.ts';
 import type { JsonObject } from '../src/core/locks/json.ts';
 import { ownVersion } from '../src/runtime/version.ts';
 import { buildGoProgramIfNotCached } from './go-program.ts';
@@ -38,48 +38,9 @@ export async function renderedInstall(): Promise<string> {
   return header + (await rendered(join(root, 'manifests/base')));
 }
 
-/** An operation of a JSON patch on each object of a kind. */
-export interface Patch {
-  readonly kind: string;
-  readonly op: 'add' | 'replace';
-  readonly path: string;
-  readonly value: unknown;
-}
-
-/** The components that a user may add to the base. */
-export interface Overlay {
-  readonly components: readonly string[];
-  readonly namespace?: string;
-  readonly image?: { readonly newName: string; readonly newTag: string };
-  readonly patches?: readonly Patch[];
-}
-
 /** The YAML of the base with an overlay, as a user's kustomization would combine them. */
-export async function renderedWith(
-  { components, namespace, image, patches = [] }: Overlay,
-  build = rendered,
-): Promise<string> {
-  const folder = await realpath(await mkdtemp(join(tmpdir(), 'lockwarden-')));
-  try {
-    const path = (part: string): string => relative(folder, join(root, 'manifests', part));
-    const kustomization = {
-      apiVersion: 'kustomize.config.k8s.io/v1beta1',
-      kind: 'Kustomization',
-      sortOptions: { order: 'fifo' },
-      resources: [path('base')],
-      components: components.map((each) => path(`components/${each}`)),
-      patches: patches.map(({ kind, ...operation }) => ({
-        target: { kind },
-        patch: JSON.stringify([operation]),
-      })),
-      ...(namespace !== undefined && { namespace, transformers: [path('transformers/certificate-names')] }),
-      ...(image !== undefined && { images: [{ name: 'ghcr.io/lockwarden/lockwarden', ...image }] }),
-    };
-    await writeFile(join(folder, 'kustomization.yaml'), JSON.stringify(kustomization));
-    return await build(folder);
-  } finally {
-    await rm(folder, { recursive: true });
-  }
+export function renderedWith(overlay: Overlay): Promise<string> {
+  return withKustomization(overlay, rendered);
 }
 
 /** The objects of the base with these components. */

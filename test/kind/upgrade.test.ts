@@ -73,6 +73,16 @@ const tools = [
     rollBack: () => kustomize(last),
   },
   {
+    name: 'lockwarden install',
+    install: () => kustomize(last),
+    upgrade: async () => {
+      const flags = [`--node-image=${images.lockwarden}`, `--kubeconfig=${cluster.state.kubeconfig}`];
+      const installed = await runLockwarden(['install', ...flags]);
+      expect(installed, installed.stderr).toMatchObject({ code: 0 });
+    },
+    rollBack: () => kustomize(last),
+  },
+  {
     name: 'Helm',
     install: () => {
       // The anchor of the last installation is still there.

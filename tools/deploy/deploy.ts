@@ -1,107 +1,34 @@
-/** `npm run deploy`: from this checkout into a cluster. It needs kubectl, and crane or Docker. Only the manifests of `--print` go to standard output. */
+/** `npm run deploy`: ships the image of this checkout with crane or Docker, and runs the installer. Only `--print` writes to standard output. */
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { CommanderError } from 'commander';
-import { createKubeClient, type KubeClient } from '../../src/kube-client/client.ts';
-import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
-import { systemClock } from '../../src/runtime/clock.ts';
+import { processIo } from '../../src/commands/cli/io.ts';
+import { install, printManifests } from '../../src/commands/install/install.ts';
+import type { InstallRequest } from '../../src/commands/install/plan.ts';
 import { exitCodeOf, LockwardenError, messageOf } from '../../src/runtime/errors.ts';
 import { ownVersion } from '../../src/runtime/version.ts';
 import { prepareBuild } from '../image/build.ts';
+import { root } from '../image/bundle.ts';
 import { buildProgram, contentTag, programFolder } from '../image/program.ts';
 import { pushImage } from '../image/push.ts';
 import { findKind } from '../kind/kind-program.ts';
-import { objectsIn, renderedWith, root, type Patch } from '../render.ts';
 import { isInstalled, outputOf, run } from '../run.ts';
 import { deployOptionsOf, type DeployOptions } from './flags.ts';
-import { chooseNamespace } from './namespace.ts';
-import { prometheusPatches, pullSecretPatches } from './patches.ts';
-import { prometheusWarnings } from './prometheus.ts';
-import { choosePullSecrets } from './pull-secret.ts';
-import { awaitRollout, type Obstacle } from './rollout.ts';
 
 const passwordHint = 'If the registry needs a password, see docs/install.md#a-registry-with-a-password.';
 
-async function deploy(options: DeployOptions): Promise<void> {
+function deploy(options: DeployOptions): Promise<number> {
   const { context, namespace, pullSecret } = options;
-  if (options.print) {
-    const patches = pullSecretPatches(pullSecret === null ? [] : [pullSecret]);
-    process.stdout.write(await shipAndRender(options, namespace, patches));
-    return;
-  }
-  const client = createKubeClient(loadKubeconfig({ context: context ?? undefined }));
-  try {
-    await install(client, options);
-  } finally {
-    client.close();
-  }
-}
-
-async function install(client: KubeClient, options: DeployOptions): Promise<void> {
-  console.error(`Installing into the cluster at ${client.server}`);
-  // The cluster is asked first, so that a wrong context or a missing Secret does not cost a build.
-  const namespace = await chooseNamespace(client, options.namespace);
-  const manifests = await shipAndRender(options, namespace, await patchesFor(client, namespace, options));
-  const contextFlags = options.context === null ? [] : [`--context=${options.context}`];
-  apply(manifests, contextFlags);
-  if (options.components.includes('service-monitor'))
-    for (const warning of await prometheusWarnings(client, namespace)) console.error(warning);
-  const obstacle = await awaitRollout(namespace, { client, clock: systemClock(), sleep, say: console.error });
-  if (obstacle !== null)
-    throw new LockwardenError(
-      'ToolFailed',
-      failureText(obstacle, ['kubectl', ...contextFlags, '-n', namespace].join(' ')),
-    );
-  console.error(`Now run: ${['npm run -s lockwarden -- status --wait', ...contextFlags].join(' ')}`);
-}
-
-async function patchesFor(
-  client: KubeClient,
-  namespace: string,
-  options: DeployOptions,
-): Promise<readonly Patch[]> {
-  const pullSecrets = await choosePullSecrets(client, namespace, options.pullSecret);
-  const forPrometheus = options.components.includes('service-monitor') ? await prometheusPatches(client) : [];
-  if (forPrometheus === null)
-    console.error(
-      'The cluster has no Prometheus or several, so the default names are used (docs/alerts.md#set-up)',
-    );
-  return [...pullSecretPatches(pullSecrets), ...(forPrometheus ?? [])];
-}
-
-async function shipAndRender(
-  options: DeployOptions,
-  namespace: string | null,
-  patches: readonly Patch[],
-): Promise<string> {
-  const image = { newName: options.repository, newTag: await shipImage(options) };
-  return renderedWith(
-    { components: options.components, image, patches, ...(namespace !== null && { namespace }) },
-    (folder) => Promise.resolve(run('kubectl', ['kustomize', folder], { isCaptured: true })),
-  );
-}
-
-function apply(manifests: string, contextFlags: readonly string[]): void {
-  const kubectl = (args: readonly string[], input: string): string =>
-    run('kubectl', [...contextFlags, ...args], { input });
-  // The policies of components need their CRDs first.
-  const crds = objectsIn(manifests).filter(({ kind }) => kind === 'CustomResourceDefinition');
-  const crdList = JSON.stringify({ apiVersion: 'v1', kind: 'List', items: crds });
-  kubectl(['apply', '--filename=-'], crdList);
-  kubectl(['wait', '--for=condition=Established', '--filename=-'], crdList);
-  kubectl(['apply', '--filename=-'], manifests);
-}
-
-function failureText({ reason, pod }: Obstacle, kubectl: string): string {
-  const lines = [
-    `the new pods do not get ready: ${reason}`,
-    'The manifests stay applied, and Kubernetes keeps trying.',
-  ];
-  if (/ErrImagePull|ImagePullBackOff/.test(reason)) lines.push(passwordHint);
-  else if (pod !== null) lines.push(`If the pod has started, read its log: ${kubectl} logs ${pod}`);
-  if (pod !== null)
-    lines.push(`After a repair, this skips the pause before the next attempt: ${kubectl} delete pod ${pod}`);
-  return lines.join('\n');
+  const request: InstallRequest = {
+    cluster: context === null ? {} : { context },
+    namespace,
+    // Each run names all its components.
+    components: { added: options.components, removed: [], areKept: false },
+    pullSecret,
+    shipImage: async () => `${options.repository}:${await shipImage(options)}`,
+    nodeImage: null,
+  };
+  const io = processIo();
+  return options.print ? printManifests(request, io) : install(request, { ...io, stdout: io.stderr });
 }
 
 /** Builds the image, and pushes or loads it. Resolves to its tag. */
@@ -136,17 +63,24 @@ async function shipWithCrane(repository: string): Promise<string> {
 
 async function shipWithDocker({ repository, kind }: DeployOptions): Promise<string> {
   const built = `lockwarden:${ownVersion()}`;
+  // An attestation differs in each build. It would change the image's ID, and so restart the pods.
+  process.env['BUILDX_NO_DEFAULT_ATTESTATIONS'] ??= '1';
   run('docker', await prepareBuild(built));
   const tag = contentTag(outputOf('docker', ['image', 'inspect', '--format={{.Id}}', built]));
   const image = `${repository}:${tag}`;
   run('docker', ['tag', built, image]);
-  if (kind === null) run('docker', ['push', image]);
-  else run(await findKind(process.env, console.error), ['load', 'docker-image', `--name=${kind}`, image]);
+  if (kind === null) {
+    run('docker', ['push', image]);
+    const architecture = outputOf('docker', ['image', 'inspect', '--format={{.Architecture}}', built]);
+    console.error(
+      `The image runs only on ${architecture}. For other nodes, install crane, or set DOCKER_DEFAULT_PLATFORM, as in linux/amd64`,
+    );
+  } else run(await findKind(process.env, console.error), ['load', 'docker-image', `--name=${kind}`, image]);
   return tag;
 }
 
 try {
-  await deploy(deployOptionsOf(process.argv.slice(2)));
+  process.exitCode = await deploy(deployOptionsOf(process.argv.slice(2)));
 } catch (error) {
   if (error instanceof CommanderError) process.exitCode = error.exitCode === 0 ? 0 : 2;
   else {

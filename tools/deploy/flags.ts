@@ -1,9 +1,9 @@
 /** The command line of `npm run deploy`. */
-import { readdirSync } from 'node:fs';
-import { join } from 'node:path';
 import { Command, InvalidArgumentError, Option } from 'commander';
+import { foldersOf } from '../../src/commands/install/components.ts';
+import type { SharedFlags } from '../../src/commands/install/command.ts';
+import { withSharedFlags } from '../../src/commands/install/flags.ts';
 import { parseNamespace } from '../../src/webhook/replica/config.ts';
-import { root } from '../render.ts';
 
 export interface DeployOptions {
   /** The repository of the image, without a tag. */
@@ -20,38 +20,23 @@ export interface DeployOptions {
   readonly print: boolean;
 }
 
-interface Flags {
+interface Flags extends SharedFlags {
   readonly registry?: string;
   readonly kind?: string;
   readonly context?: string;
   readonly namespace?: string;
-  readonly component?: readonly string[];
-  readonly pullSecret?: string;
-  readonly auditOnly?: true;
   readonly print?: true;
 }
 
 /** @throws CommanderError after printing the help or what is wrong; LockwardenError `UsageInvalid` */
 export function deployOptionsOf(args: readonly string[]): DeployOptions {
-  const components = [...readdirSync(join(root, 'manifests/components')), 'monitoring'];
-  const command = new Command('npm run deploy --')
+  const command = withSharedFlags(new Command('npm run deploy --'))
     .description('Build the image of this checkout, bring it to a cluster, and install lockwarden with it.')
     .option('--registry <prefix>', 'push the image as PREFIX/lockwarden', registryOf)
     .addOption(
       new Option('--kind [cluster]', 'load it into a kind cluster instead')
         .preset('kind')
         .conflicts('registry'),
-    )
-    .option(
-      '--pull-secret <name>',
-      'the Secret in lockwarden’s namespace with which pods pull the image',
-      secretOf,
-    )
-    .option('--audit-only', 'record violations, and reject none')
-    .addOption(
-      new Option('--component <names...>', 'folders of manifests/components, or monitoring').choices(
-        components,
-      ),
     )
     .option('-n, --namespace <name>', 'by default where lockwarden is installed, else lockwarden-system')
     .option('--context <name>', 'by default the current one, or that of the kind cluster')
@@ -61,18 +46,12 @@ export function deployOptionsOf(args: readonly string[]): DeployOptions {
   const flags = command.opts<Flags>();
   const { registry, kind = null } = flags;
   if (registry === undefined && kind === null) command.error('error: give --registry PREFIX or --kind');
-  // The alerts and the dashboard are useless without the metrics.
-  const named = (flags.component ?? []).flatMap((each) =>
-    each === 'monitoring' ? ['../monitoring', 'service-monitor'] : each,
-  );
-  const chosen = [...named, ...(flags.auditOnly ? ['audit-only'] : [])];
   return {
     repository: `${registry ?? 'localhost'}/lockwarden`,
     kind,
     context: flags.context ?? (kind === null ? null : `kind-${kind}`),
     namespace: flags.namespace === undefined ? null : parseNamespace(flags.namespace),
-    // host-network replaces the list of ports, so it must come after gke and before read-api. The alphabet ensures that.
-    components: [...new Set(chosen)].sort(),
+    components: foldersOf([...(flags.component ?? []), ...(flags.auditOnly === true ? ['audit-only'] : [])]),
     pullSecret: flags.pullSecret ?? null,
     print: flags.print ?? false,
   };
@@ -81,9 +60,4 @@ export function deployOptionsOf(args: readonly string[]): DeployOptions {
 function registryOf(value: string): string {
   if (/^[\w][\w.-]*(:\d+)?(\/[a-z0-9][a-z0-9._-]*)*\/?$/.test(value)) return value.replace(/\/$/, '');
   throw new InvalidArgumentError('Give a host and a path without a tag, such as registry.example/team.');
-}
-
-function secretOf(value: string): string {
-  if (/^[a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?$/.test(value)) return value;
-  throw new InvalidArgumentError('Give the name of a Secret, such as registry.');
 }

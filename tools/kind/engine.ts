@@ -30,7 +30,7 @@ interface Settings {
 }
 
 /** The names of a lab's images. */
-const labBase = 'localhost/node:24';
+export const labBase = 'localhost/node:24';
 const labNodeImages = 'kindlab/node';
 
 /** The first start of a lab takes about 15 minutes. @throws LockwardenError `ToolMissing`, `ToolFailed` */

@@ -13,8 +13,10 @@ const isCheckout = !relative(process.cwd(), INIT_CWD).startsWith('..');
 if (existsSync('node_modules') && !existsSync('node_modules/.bin/node'))
   execSync(`npm rebuild ${here} --silent --ignore-scripts`, { stdio: 'inherit' });
 
+// With this flag, npm installs a packed copy of a checkout.
+const isCopied = process.env.npm_config_global === 'true' && process.env.npm_config_install_links === 'true';
 // npm runs this twice for a git address, and the first time it still sets that variable.
-if (!isCheckout && !isInstallingForTheBuild) {
+if ((!isCheckout || isCopied) && !isInstallingForTheBuild) {
   // Otherwise npm reports success, and leaves only a link to its temporary clone.
   if (process.env.npm_config_global === 'true' && process.env.npm_config_install_links !== 'true') {
     console.error('lockwarden: to install it globally from a git address, add --install-links');

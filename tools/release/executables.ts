@@ -3,9 +3,12 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { findHome } from '../home.ts';
 import { bundle, root } from '../image/bundle.ts';
 import { programFolder } from '../image/program.ts';
+import { buildCommand } from '../package/command.ts';
 import { run } from '../run.ts';
+import { nameManifests } from './names.ts';
 
 /** An archive for one system, as Node names it: `linux`, `x64`. */
 export interface Archive {
@@ -16,6 +19,8 @@ export interface Archive {
 
 /** The files that the command reads at run time (src/runtime/version.ts), and the licence. */
 const dataFiles = [
+  'manifests',
+  'certs/cert-manager',
   'policies',
   'src/commands/start/go-etcd',
   'src/commands/start/go-kube-apiserver',
@@ -30,6 +35,7 @@ export async function buildExecutables(release: string, name: string): Promise<r
   const work = mkdtempSync(join(tmpdir(), 'lockwarden-release-'));
   try {
     await bundle(work, { isOneFile: true });
+    await buildCommand(join(work, 'dist'));
     const blob = writeBlob(work);
     return nodes()
       .filter(({ os }) => os === 'linux' || process.platform === 'darwin')
@@ -114,6 +120,13 @@ function archive(build: Node & Record<'nodeFolder' | 'blob' | 'work' | 'release'
   const folder = join(work, top);
   inject(blob, copyNode(nodeFolder, folder), os);
   for (const path of dataFiles) cpSync(join(root, path), join(folder, path), { recursive: true });
+  // For `lockwarden install`.
+  cpSync(join(work, 'dist'), join(folder, 'dist'), {
+    recursive: true,
+    filter: (path) => !path.endsWith('.map'),
+  });
+  const home = findHome();
+  if (home !== null) nameManifests(join(folder, 'manifests'), home);
   for (const file of ['package.json', 'THIRD_PARTY_LICENSES'])
     cpSync(join(root, programFolder, file), join(folder, file));
   writeFileSync(join(folder, 'sbom.cdx.json'), billWithNode(build.spec));

@@ -1,16 +1,16 @@
 /** Waits for the new pods. `kubectl rollout status` would wait ten minutes for pods that cannot start, and name no reason. */
-import type { KubeClient } from '../../src/kube-client/client.ts';
-import { isPermanentRejection, KubeError } from '../../src/kube-client/errors.ts';
-import type { MonotonicClock } from '../../src/runtime/ports.ts';
-import { isOlderVersion } from '../../src/kube-client/resource.ts';
-import { listWithoutPaging } from '../../src/kube-client/list.ts';
-import type { Deployment } from '../../src/kube-client/objects.ts';
-import type { ObjectLocation } from '../../src/kube-client/paths.ts';
-import { get } from '../../src/kube-client/requests.ts';
-import { coreEvents, deployments, pods, replicaSets } from '../../src/kube-client/resources.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { replicaSelector } from '../../src/webhook/replica/names.ts';
-import { printable } from '../../src/text/print/text.ts';
+import type { KubeClient } from '../../kube-client/client.ts';
+import { isPermanentRejection, KubeError } from '../../kube-client/errors.ts';
+import type { MonotonicClock } from '../../runtime/ports.ts';
+import { isOlderVersion } from '../../kube-client/resource.ts';
+import { listWithoutPaging } from '../../kube-client/list.ts';
+import type { Deployment } from '../../kube-client/objects.ts';
+import type { ObjectLocation } from '../../kube-client/paths.ts';
+import { get } from '../../kube-client/requests.ts';
+import { coreEvents, deployments, pods, replicaSets } from '../../kube-client/resources.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../core/locks/json.ts';
+import { replicaSelector } from '../../webhook/replica/names.ts';
+import { printable } from '../../text/print/text.ts';
 
 /** Why the rollout does not advance. */
 export interface Obstacle {

@@ -1,12 +1,12 @@
-/** Checks whether a Prometheus reads the objects that `npm run deploy` has applied. Nothing else would tell: without them, no alert fires. */
-import type { KubeClient } from '../../src/kube-client/client.ts';
-import { nullOnErrorKind } from '../../src/kube-client/errors.ts';
-import { listWithoutPaging } from '../../src/kube-client/list.ts';
-import type { Resource } from '../../src/kube-client/paths.ts';
-import { get } from '../../src/kube-client/requests.ts';
-import { labelsOf } from '../../src/kube-client/resource.ts';
-import { namespaces } from '../../src/kube-client/resources.ts';
-import { selectorMatches, type PolicyNamespaceSelector } from '../../src/policy/selector.ts';
+/** Checks whether a Prometheus reads the objects that the installer has applied. Nothing else would tell: without them, no alert fires. */
+import type { KubeClient } from '../../kube-client/client.ts';
+import { nullOnErrorKind } from '../../kube-client/errors.ts';
+import { listWithoutPaging } from '../../kube-client/list.ts';
+import type { Resource } from '../../kube-client/paths.ts';
+import { get } from '../../kube-client/requests.ts';
+import { labelsOf } from '../../kube-client/resource.ts';
+import { namespaces } from '../../kube-client/resources.ts';
+import { selectorMatches, type PolicyNamespaceSelector } from '../../policy/selector.ts';
 
 const kinds = [
   { kind: 'ServiceMonitor', plural: 'servicemonitors', field: 'serviceMonitor' },

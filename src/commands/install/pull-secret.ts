@@ -1,8 +1,8 @@
-/** The Secret with which pods pull the image. The user creates it, so `npm run deploy` never copies credentials into a cluster. */
-import type { KubeClient } from '../../src/kube-client/client.ts';
-import { get } from '../../src/kube-client/requests.ts';
-import { secrets } from '../../src/kube-client/resources.ts';
-import { usageError } from '../../src/runtime/errors.ts';
+/** The Secret with which pods pull the image. The user creates it, so the installer never copies credentials into a cluster. */
+import type { KubeClient } from '../../kube-client/client.ts';
+import { get } from '../../kube-client/requests.ts';
+import { secrets } from '../../kube-client/resources.ts';
+import { usageError } from '../../runtime/errors.ts';
 import { deploymentPlace } from './rollout.ts';
 
 /** The kubelet silently ignores a Secret of any other type. */

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { monotonicMs } from '../../../src/core/time.ts';
-import { awaitRollout } from '../../../tools/deploy/rollout.ts';
-import { failure } from '../../unit/kube-client/support/fake-api-server.ts';
-import { memoryClient } from '../../unit/kube-client/support/memory-client.ts';
+import { monotonicMs } from '../../../../src/core/time.ts';
+import { awaitRollout } from '../../../../src/commands/install/rollout.ts';
+import { failure } from '../../kube-client/support/fake-api-server.ts';
+import { memoryClient } from '../../kube-client/support/memory-client.ts';
 
 /** What the controllers and the kubelet have reported about the revision 2. A number is an HTTP error. */
 type State =
@@ -68,7 +68,7 @@ async function rollout(stateAt: (second: number) => State) {
   return { reason: obstacle?.reason ?? null, seconds: ms / 1000, said };
 }
 
-describe('the rollout of `npm run deploy`', () => {
+describe('the rollout of an installation', () => {
   const crash = { terminated: { exitCode: 137, reason: 'OOMKilled' } };
 
   it.each<[string, State]>([

@@ -1,9 +1,16 @@
-/** What `npm run deploy` changes in the manifests, so that they fit the cluster. */
-import type { KubeClient } from '../../src/kube-client/client.ts';
-import { nullOnErrorKind } from '../../src/kube-client/errors.ts';
-import { listWithoutPaging } from '../../src/kube-client/list.ts';
-import { objectAt, textAt } from '../../src/core/locks/json.ts';
-import type { Patch } from '../render.ts';
+/** What the installer changes in the manifests, so that they fit the cluster. */
+import type { KubeClient } from '../../kube-client/client.ts';
+import { nullOnErrorKind } from '../../kube-client/errors.ts';
+import { listWithoutPaging } from '../../kube-client/list.ts';
+import { objectAt, textAt } from '../../core/locks/json.ts';
+import { enforcementLabel } from '../../policy/built-in.ts';
+import type { Patch } from './overlay.ts';
+
+/** Keeps the value that an administrator has given the label, which `kubectl apply` would reset. */
+export function enforcementPatch(value: string): Patch {
+  const path = `/metadata/labels/${enforcementLabel.replace('/', '~1')}`;
+  return { kind: 'Namespace', op: 'add', path, value };
+}
 
 export function pullSecretPatches(names: readonly string[]): readonly Patch[] {
   const value = names.map((name) => ({ name }));

@@ -1,0 +1,41 @@
+/** `lockwarden install`: turns its flags into a request to the installer. */
+import { usageError } from '../../runtime/errors.ts';
+import { parseNamespace } from '../../webhook/replica/config.ts';
+import { processIo, type CommandIo } from '../cli/io.ts';
+import type { OwnNamespaceFlags } from '../cli/own-namespace.ts';
+import { foldersOf, nameOfComponent } from './components.ts';
+import { install, printManifests } from './install.ts';
+import type { InstallRequest } from './plan.ts';
+
+/** The flags that `npm run deploy` has too. */
+export interface SharedFlags {
+  readonly component?: readonly string[];
+  readonly pullSecret?: string;
+  readonly auditOnly?: boolean;
+}
+
+interface InstallOptions extends SharedFlags, OwnNamespaceFlags {
+  readonly namespace: string;
+  readonly removeComponent?: readonly string[];
+  readonly image?: string;
+  readonly nodeImage?: string | true;
+  readonly print?: boolean;
+}
+
+export function runInstallCommand(options: InstallOptions, io: CommandIo = processIo()): Promise<number> {
+  const { auditOnly, component = [], removeComponent = [], image } = options;
+  const added = foldersOf([...component, ...(auditOnly === true ? ['audit-only'] : [])]);
+  const removed = foldersOf([...removeComponent, ...(auditOnly === false ? ['audit-only'] : [])]);
+  const both = added.find((each) => removed.includes(each));
+  if (both !== undefined)
+    throw usageError(`\`${nameOfComponent(both)}\` cannot be added and removed at once`);
+  const request: InstallRequest = {
+    cluster: options,
+    namespace: options.findsOwnNamespace === true ? null : parseNamespace(options.namespace),
+    components: { added, removed, areKept: true },
+    pullSecret: options.pullSecret ?? null,
+    shipImage: image === undefined ? null : () => Promise.resolve(image),
+    nodeImage: options.nodeImage ?? null,
+  };
+  return (options.print === true ? printManifests : install)(request, io);
+}

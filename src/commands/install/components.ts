@@ -1,0 +1,82 @@
+/**
+ * The folders of manifests/components, and how each shows in a cluster. Nothing records which ones were applied, so an installation by
+ * kustomize or an earlier release is read in the same way. Pure.
+ */
+import type { Container, Deployment } from '../../kube-client/objects.ts';
+
+/** What a cluster shows of an installation. */
+export interface Traces {
+  readonly deployment: Deployment;
+  /** The value of the namespace's label. */
+  readonly enforcement: string | null;
+  /** Which of these objects exist. */
+  readonly has: Readonly<
+    Record<'failoverRole' | 'priorityLevel' | 'serviceMonitor' | 'prometheusRule', boolean>
+  >;
+}
+
+const podOf = ({ deployment }: Traces) => deployment.spec?.template?.spec;
+
+export function replicaContainerOf(deployment: Deployment): Container | undefined {
+  return deployment.spec?.template?.spec?.containers?.find(({ name }) => name === 'lockwarden');
+}
+
+const hasArgument =
+  (argument: string) =>
+  ({ deployment }: Traces): boolean =>
+    replicaContainerOf(deployment)?.args?.includes(argument) === true;
+
+const hasVariable =
+  (name: string, value: string) =>
+  ({ deployment }: Traces): boolean =>
+    replicaContainerOf(deployment)?.env?.some((each) => each.name === name && each.value === value) === true;
+
+const isGke = hasVariable('LOCKWARDEN_PORT', '10250');
+const monitoring = '../monitoring';
+
+/** Null for a component that only adds objects. They stay as they are, because an administrator may have edited them. */
+const signs: Readonly<Record<string, ((traces: Traces) => boolean) | null>> = {
+  'audit-only': ({ enforcement }) => enforcement !== null,
+  autopilot: (traces) =>
+    isGke(traces) && replicaContainerOf(traces.deployment)?.resources?.requests?.['cpu'] === '500m',
+  'cert-manager': hasArgument('--tls-secret=lockwarden-tls'),
+  'client-ca': hasArgument('--client-ca-file=/etc/lockwarden/client-ca/ca.crt'),
+  failover: ({ has }) => has.failoverRole,
+  fences: hasArgument('--fences'),
+  gardener: hasVariable('LOCKWARDEN_CANARY_FAILS_OPEN', 'true'),
+  gke: isGke,
+  ha: (traces) =>
+    podOf(traces)?.affinity?.podAntiAffinity?.requiredDuringSchedulingIgnoredDuringExecution !== undefined,
+  'host-network': (traces) => podOf(traces)?.hostNetwork === true,
+  'kube-system': null,
+  [monitoring]: ({ has }) => has.prometheusRule,
+  'mutating-anchor': null,
+  'no-flow-control': ({ has }) => !has.priorityLevel,
+  openshift: (traces) => podOf(traces)?.securityContext?.runAsUser === undefined,
+  'read-api': hasArgument('--read-port=9444'),
+  'service-monitor': ({ has }) => has.serviceMonitor,
+};
+
+/** The components that another one brings along. */
+const parts: Readonly<Record<string, readonly string[]>> = {
+  autopilot: ['gke', 'no-flow-control'],
+  gke: ['no-flow-control'],
+};
+
+export const nameOfComponent = (folder: string): string => folder.replace('../', '');
+export const componentNames = Object.keys(signs).map(nameOfComponent);
+
+/** The folders for the names that a user gives. The alerts and the dashboard are useless without the metrics. */
+export function foldersOf(names: readonly string[]): readonly string[] {
+  return ordered(names.flatMap((name) => (name === 'monitoring' ? [monitoring, 'service-monitor'] : name)));
+}
+
+export function componentsIn(traces: Traces): readonly string[] {
+  return ordered(Object.keys(signs).filter((folder) => signs[folder]?.(traces) === true));
+}
+
+/** Each component once. host-network replaces the list of ports, so it must come after gke and before read-api. The alphabet ensures that. */
+export function ordered(folders: readonly string[]): readonly string[] {
+  const included = folders.flatMap((each) => parts[each] ?? []);
+  return [...new Set(folders)].filter((each) => !included.includes(each)).sort();
+}

@@ -1,0 +1,61 @@
+import { InvalidArgumentError, Option, type Command } from 'commander';
+import type { CliCommand } from '../cli/command.ts';
+import { componentNames } from './components.ts';
+
+const installHelp = `
+Examples:
+  lockwarden install --audit-only                  record violations, and reject none
+  lockwarden install --no-audit-only               start to enforce
+  lockwarden install                               enforce, or upgrade an installation
+  lockwarden install --component ha monitoring
+  lockwarden install --print > lockwarden.yaml     for kubectl apply -f
+
+It needs kubectl and the role cluster-admin. Unless the release has a published image, pods run the official Node image, and get the program
+from Secrets. Run again, it upgrades, and keeps the namespace, the components, the image and audit-only unless a flag changes them.
+
+The exit code is 0 once an API server calls lockwarden, 1 if that does not happen or another tool manages lockwarden, 2 for wrong usage.`;
+
+/** The flags that `npm run deploy` has too. */
+export function withSharedFlags<T extends Command>(command: T): T {
+  return command
+    .option('--audit-only', 'record violations, and reject none')
+    .addOption(new Option('--component <names...>', 'add optional parts').choices(componentNames))
+    .option(
+      '--pull-secret <name>',
+      'the Secret in lockwarden’s namespace with which pods pull the image',
+      secretOf,
+    );
+}
+
+export function addInstallCommand(program: CliCommand): void {
+  const command = program
+    .command('install')
+    .description('Install or upgrade lockwarden, and wait until the API servers call it.')
+    .clusterFlags()
+    .ownNamespaceFlag();
+  withSharedFlags(command)
+    .option('--no-audit-only', 'end audit-only, and reject violations')
+    .addOption(new Option('--remove-component <names...>', 'remove optional parts').choices(componentNames))
+    .option('--image <image>', 'run this image of lockwarden', imageOf)
+    .addOption(
+      new Option(
+        '--node-image [image]',
+        'run this command’s program on an image of Node 24 or later; by default the official one',
+      )
+        .argParser(imageOf)
+        .conflicts('image'),
+    )
+    .option('--print', 'print the manifests of a new installation, without asking a cluster')
+    .addHelpText('after', installHelp)
+    .runs(async () => (await import('./command.ts')).runInstallCommand);
+}
+
+function secretOf(value: string): string {
+  if (/^[a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?$/.test(value)) return value;
+  throw new InvalidArgumentError('Give the name of a Secret, such as registry.');
+}
+
+function imageOf(value: string): string {
+  if (/^(?:\w[\w.-]*:\d+\/)?\w[\w./-]*(?::\w[\w.-]*)?(?:@sha256:[\da-f]{64})?$/.test(value)) return value;
+  throw new InvalidArgumentError('Give an image, such as registry.example/team/name:TAG.');
+}

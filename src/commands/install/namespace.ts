@@ -1,0 +1,42 @@
+/** Chooses the namespace to install into. */
+import type { KubeClient } from '../../kube-client/client.ts';
+import { findOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
+import { nullOnErrorKind } from '../../kube-client/errors.ts';
+import { listWithoutPaging } from '../../kube-client/list.ts';
+import { pods } from '../../kube-client/resources.ts';
+import { defaultOwnNamespace } from '../cli/command.ts';
+import { usageError } from '../../runtime/errors.ts';
+
+/**
+ * The manifests claim their namespace: they restrict its pods, and their removal deletes it. So a namespace that others use is rejected.
+ *
+ * @throws LockwardenError `UsageInvalid`; KubeError
+ */
+export async function chooseNamespace(client: KubeClient, wanted: string | null): Promise<string> {
+  const installed = await findOwnNamespace(client);
+  const namespace = wanted ?? installed ?? defaultOwnNamespace;
+  if (installed === namespace) return namespace;
+  if (installed !== null)
+    throw usageError(
+      `lockwarden runs in \`${installed}\`; uninstall it before you install it in \`${namespace}\``,
+    );
+  requireOwnable(namespace);
+  const labelSelector = 'app.kubernetes.io/name!=lockwarden';
+  const others =
+    (await listWithoutPaging(client, { ...pods, namespace, labelSelector }, { query: { limit: '1' } }).catch(
+      nullOnErrorKind('not-found'),
+    )) ?? [];
+  if (others.length > 0) throw sharedError(namespace);
+  return namespace;
+}
+
+/** @throws LockwardenError `UsageInvalid` for a namespace that every cluster uses */
+export function requireOwnable(namespace: string): void {
+  if (namespace === 'default' || namespace.startsWith('kube-')) throw sharedError(namespace);
+}
+
+function sharedError(namespace: string): Error {
+  return usageError(
+    `others use the namespace \`${namespace}\`, and their locks would be excluded; give lockwarden its own`,
+  );
+}

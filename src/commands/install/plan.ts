@@ -1,0 +1,99 @@
+/** Works out the manifests from a request and from what is installed. It changes nothing in the cluster. */
+import type { KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import type { KubeObject } from '../../kube-client/objects.ts';
+import { labelsOf } from '../../kube-client/resource.ts';
+import { componentsIn, ordered } from './components.ts';
+import type { Installed } from './installed.ts';
+import { objectsOf, render } from './kubectl.ts';
+import type { Patch } from './overlay.ts';
+import { enforcementPatch } from './patches.ts';
+import { imagePatch, programPatch } from './pods.ts';
+import type { Program } from './program.ts';
+import { shippedImage, shippedProgram } from './shipped.ts';
+import { keptSource, type Source } from './source.ts';
+
+export interface InstallRequest {
+  readonly cluster: KubeconfigFlags;
+  /** Null: where lockwarden is installed, else lockwarden-system. */
+  readonly namespace: string | null;
+  /** Folders relative to manifests/components. `areKept` says whether the installed ones count as given. */
+  readonly components: {
+    readonly added: readonly string[];
+    readonly removed: readonly string[];
+    readonly areKept: boolean;
+  };
+  /** Null: those of the installed pods. */
+  readonly pullSecret: string | null;
+  /** Resolves to the user's image. It may build that, so it is called after the cluster has been checked. */
+  readonly shipImage: (() => Promise<string>) | null;
+  /** True: the official one. */
+  readonly nodeImage: string | true | null;
+}
+
+export interface Plan {
+  readonly namespace: string;
+  /** The components before and after. */
+  readonly before: readonly string[];
+  readonly components: readonly string[];
+  readonly source: Source;
+  readonly image: string;
+  readonly program: Program | null;
+  /** As YAML, without the program's Secrets. */
+  readonly manifests: string;
+}
+
+export function componentsFor(
+  { components }: InstallRequest,
+  { traces, enforcement }: Installed,
+): Pick<Plan, 'before' | 'components'> {
+  const { added, removed, areKept } = components;
+  const installed = traces === null ? (enforcement === null ? [] : ['audit-only']) : componentsIn(traces);
+  const before = areKept ? installed : [];
+  return { before, components: ordered([...before.filter((each) => !removed.includes(each)), ...added]) };
+}
+
+/** @throws LockwardenError */
+export async function planOf(
+  request: InstallRequest,
+  installed: Installed,
+  namespace: string,
+  patches: readonly Patch[],
+): Promise<Plan> {
+  const shipped = shippedImage();
+  const source = (await namedSource(request)) ?? keptSource(installed.traces?.deployment ?? null, shipped);
+  const program = source.kind === 'program' ? shippedProgram() : null;
+  const { before, components } = componentsFor(request, installed);
+  const isLabelKept = components.includes('audit-only') && !request.components.added.includes('audit-only');
+  const manifests = await render({
+    components,
+    namespace,
+    patches: [
+      ...patches,
+      ...(isLabelKept && installed.enforcement !== null ? [enforcementPatch(installed.enforcement)] : []),
+    ],
+    deployment:
+      program === null ? imagePatch(source.image, shipped.image) : programPatch(source.image, program),
+  });
+  const image = source.image ?? program?.runtime.base ?? shipped.image;
+  return { namespace, before, components, source, image, program, manifests };
+}
+
+async function namedSource({ shipImage, nodeImage }: InstallRequest): Promise<Source | null> {
+  if (shipImage !== null) return { kind: 'image', image: await shipImage() };
+  return nodeImage === null ? null : { kind: 'program', image: nodeImage === true ? null : nodeImage };
+}
+
+/** The objects that only the former components have. CRDs hold the users' objects, and API servers need the anchors, so both stay. */
+export async function obsoleteObjects(
+  { namespace, before, components, manifests }: Plan,
+  removed: readonly string[],
+): Promise<readonly KubeObject[]> {
+  // The removed components are added, because an interrupted run may have taken away their signs.
+  const former = ordered([...before, ...removed]);
+  if (former.join() === components.join()) return [];
+  const idOf = ({ kind, metadata }: KubeObject): string => `${kind ?? ''}/${metadata?.name ?? ''}`;
+  const wanted = new Set(objectsOf(manifests).map(idOf));
+  return objectsOf(await render({ components: former, namespace }))
+    .filter((each) => !wanted.has(idOf(each)) && each.kind !== 'CustomResourceDefinition')
+    .filter((each) => labelsOf(each)['app.kubernetes.io/component'] !== 'anchor');
+}

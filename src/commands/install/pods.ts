@@ -1,0 +1,82 @@
+/** The patches that make the Deployment run an image, or a program from Secrets. Pure. */
+import type { Container, Deployment } from '../../kube-client/objects.ts';
+import type { Program } from './program.ts';
+import { defaultImageKey, unpackerName } from './source.ts';
+
+/**
+ * Runs in the init container, with the digest and two folders as its arguments. It needs no shell, which some images lack, and it is part
+ * of the pod, so nothing from the Secrets runs before it is checked.
+ */
+const unpackScript = `const fs = require('fs'), path = require('path');
+const [digest, from, to] = process.argv.slice(1);
+const fail = (message) => { console.error(message); process.exit(1); };
+if (parseInt(process.versions.node) < 24) fail('lockwarden needs Node 24 or later, and this image has ' + process.version);
+const parts = fs.readdirSync(from).filter((name) => !name.startsWith('.')).sort().map((name) => fs.readFileSync(path.join(from, name)));
+let whole = '';
+try { whole = require('zlib').gunzipSync(Buffer.concat(parts)); } catch {}
+if (require('crypto').createHash('sha256').update(whole).digest('hex') !== digest)
+  fail('the program in the Secrets was altered; lockwarden install restores it');
+for (const [name, text] of Object.entries(JSON.parse(whole))) {
+  fs.mkdirSync(path.dirname(path.join(to, name)), { recursive: true });
+  fs.writeFileSync(path.join(to, name), text);
+}
+`;
+
+/** The end of the log becomes the reason of a crash, which the installer shows. */
+const terminationMessagePolicy = 'FallbackToLogsOnError';
+
+function deploymentPatch(defaultImage: string, spec: NonNullable<Deployment['spec']>): Deployment {
+  const metadata = { name: 'lockwarden', annotations: { [defaultImageKey]: defaultImage } };
+  return { apiVersion: 'apps/v1', kind: 'Deployment', metadata, spec };
+}
+
+export function imagePatch(chosen: string | null, published: string): Deployment {
+  const containers = [{ name: 'lockwarden', image: chosen ?? published, terminationMessagePolicy }];
+  return deploymentPatch(chosen === null ? published : '', { template: { spec: { containers } } });
+}
+
+export function programPatch(chosen: string | null, { digest, parts, runtime }: Program): Deployment {
+  const image = chosen ?? runtime.base;
+  const replica: Container = {
+    name: 'lockwarden',
+    image,
+    command: runtime.command,
+    env: Object.entries(runtime.env).map(([name, value]) => ({ name, value })),
+    volumeMounts: [{ name: 'app', mountPath: '/app', readOnly: true }],
+    terminationMessagePolicy,
+  };
+  const volumes = [
+    { name: 'app', emptyDir: { sizeLimit: '32Mi' } },
+    { name: 'program', projected: { sources: parts.map(({ name }) => ({ secret: { name } })) } },
+  ];
+  return deploymentPatch(chosen === null ? image : '', {
+    // LIMIT: each revision keeps the Secrets of its program, which take 2 MB of etcd.
+    revisionHistoryLimit: 2,
+    template: {
+      // Otherwise the cluster autoscaler would keep every node with such a volume.
+      metadata: { annotations: { 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes': 'app' } },
+      spec: { initContainers: [unpacker(image, digest)], containers: [replica], volumes },
+    },
+  });
+}
+
+function unpacker(image: string, digest: string): Container {
+  return {
+    name: unpackerName,
+    image,
+    imagePullPolicy: 'IfNotPresent',
+    command: ['node', '--eval', unpackScript, digest, '/program', '/app'],
+    volumeMounts: [
+      { name: 'program', mountPath: '/program', readOnly: true },
+      { name: 'app', mountPath: '/app' },
+    ],
+    // A pod reserves the larger of this and the replica's request, and not their sum.
+    resources: { requests: { cpu: '100m', memory: '128Mi' }, limits: { memory: '256Mi' } },
+    securityContext: {
+      allowPrivilegeEscalation: false,
+      readOnlyRootFilesystem: true,
+      capabilities: { drop: ['ALL'] },
+    },
+    terminationMessagePolicy,
+  };
+}

@@ -1,0 +1,66 @@
+/** The program as the content of Secrets, for pods that run a plain image of Node. Pure. */
+import { createHash } from 'node:crypto';
+import { gunzipSync, gzipSync } from 'node:zlib';
+import type { Secret } from '../../kube-client/objects.ts';
+
+/** How the Dockerfile runs the program. */
+export interface Runtime {
+  readonly base: string;
+  readonly command: readonly string[];
+  readonly env: Readonly<Record<string, string>>;
+}
+
+/** A slice of the program. `name` is that of its Secret, and of the only key there. */
+export interface Part {
+  readonly name: string;
+  readonly content: Buffer;
+}
+
+export interface Program {
+  /** The SHA-256 of the parts in their order: a JSON object with the text of each file. */
+  readonly digest: string;
+  readonly parts: readonly Part[];
+  readonly runtime: Runtime;
+}
+
+export const programLabels = {
+  'app.kubernetes.io/name': 'lockwarden',
+  'app.kubernetes.io/part-of': 'lockwarden',
+  'app.kubernetes.io/component': 'program',
+};
+
+/** LIMIT: `kubectl apply` copies an object into an annotation of at most 256 KiB. Compressed and in base64, a part stays below that. */
+const partBytes = 384 * 1024;
+
+/** The slices are compressed one by one, so neither their names nor the digest depend on the zlib of the user's Node. */
+export function packProgram(files: Readonly<Record<string, string>>, runtime: Runtime): Program {
+  const whole = Buffer.from(JSON.stringify(files));
+  const digest = createHash('sha256').update(whole).digest('hex');
+  const parts = Array.from({ length: Math.ceil(whole.length / partBytes) }, (_, index) => ({
+    name: `lockwarden-program-${digest.slice(0, 12)}-${String(index).padStart(2, '0')}`,
+    content: whole.subarray(index * partBytes, (index + 1) * partBytes),
+  }));
+  return { digest, parts, runtime };
+}
+
+export function secretOf({ name, content }: Part, namespace: string): Secret {
+  return {
+    apiVersion: 'v1',
+    kind: 'Secret',
+    metadata: { name, namespace, labels: programLabels },
+    immutable: true,
+    data: { [name]: gzipSync(content).toString('base64') },
+  };
+}
+
+export function holdsPart(secret: Secret, { name, content }: Part): boolean {
+  try {
+    const packed = Buffer.from(secret.data?.[name] ?? '', 'base64');
+    return (
+      Object.keys(secret.data ?? {}).length === 1 &&
+      gunzipSync(packed, { maxOutputLength: partBytes }).equals(content)
+    );
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,29 @@
+import { spawnSync } from 'node:child_process';
+import { basename } from 'node:path';
+import { LockwardenError, messageOf, systemErrorCodeOf } from '../../runtime/errors.ts';
+
+/** LIMIT: more than ten times the size of the manifests with all components. */
+const outputBytesMax = 2 ** 24;
+
+/** @throws LockwardenError `ToolMissing`, or `ToolFailed` with the program's own message */
+export function runTool(
+  program: string,
+  args: readonly string[],
+  input = '',
+): { readonly stdout: string; readonly stderr: string } {
+  const { status, error, stdout, stderr } = spawnSync(program, args, {
+    input,
+    encoding: 'utf8',
+    maxBuffer: outputBytesMax,
+  });
+  if (error !== undefined && status === null) {
+    const why = systemErrorCodeOf(error) === 'ENOENT' ? 'it is not in the path' : messageOf(error);
+    throw new LockwardenError('ToolMissing', `${program} is needed, but cannot be run: ${why}`);
+  }
+  if (status !== 0)
+    throw new LockwardenError(
+      'ToolFailed',
+      `\`${basename(program)} ${args[0] ?? ''}\` failed:\n${stderr.trim()}`,
+    );
+  return { stdout, stderr };
+}

@@ -1,0 +1,45 @@
+/** Stores a program in the cluster, and removes those that nothing needs. */
+import type { KubeClient } from '../../kube-client/client.ts';
+import { nullOnErrorKind } from '../../kube-client/errors.ts';
+import { list } from '../../kube-client/list.ts';
+import { create, get, remove } from '../../kube-client/requests.ts';
+import { deployments, replicaSets, secrets } from '../../kube-client/resources.ts';
+import { holdsPart, programLabels, secretOf, type Program } from './program.ts';
+
+const labelSelector = Object.entries(programLabels)
+  .map((label) => label.join('='))
+  .join();
+
+/** Also replaces a part that was altered. Resolves to whether it wrote anything. @throws KubeError */
+export async function storeProgram(
+  client: KubeClient,
+  namespace: string,
+  { parts }: Program,
+): Promise<boolean> {
+  let hasWritten = false;
+  for (const part of parts) {
+    const place = { ...secrets, namespace, name: part.name };
+    const stored = await get(client, place);
+    if (stored !== null && holdsPart(stored, part)) continue;
+    if (stored !== null) await remove(client, place);
+    await create(client, { ...secrets, namespace }, secretOf(part, namespace));
+    hasWritten = true;
+  }
+  return hasWritten;
+}
+
+/** An old ReplicaSet keeps its program, so that `kubectl rollout undo` works. @throws KubeError */
+export async function removeUnusedPrograms(client: KubeClient, namespace: string): Promise<void> {
+  const stored = await list(client, { ...secrets, namespace, labelSelector, metadataOnly: true });
+  const users = [
+    ...(await list(client, { ...deployments, namespace })),
+    ...(await list(client, { ...replicaSets, namespace })),
+  ];
+  const needed = users
+    .flatMap(({ spec }) => spec?.template?.spec?.volumes ?? [])
+    .flatMap(({ projected }) => projected?.sources ?? [])
+    .map(({ secret }) => secret?.name);
+  for (const name of stored.map(({ metadata }) => metadata?.name ?? ''))
+    if (!needed.includes(name))
+      await remove(client, { ...secrets, namespace, name }).catch(nullOnErrorKind('not-found'));
+}

@@ -1,0 +1,48 @@
+/** Reads what this copy of lockwarden ships for an installation. */
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { LockwardenError } from '../../runtime/errors.ts';
+import { ownVersion, packageFilePath } from '../../runtime/version.ts';
+import { packProgram, type Program, type Runtime } from './program.ts';
+import { runTool } from './run-tool.ts';
+import type { ShippedImage } from './source.ts';
+
+/** @throws LockwardenError `StorageFailed` */
+export function shippedImage(): ShippedImage {
+  const file = packageFilePath('manifests/install.yaml');
+  if (!existsSync(file))
+    throw new LockwardenError(
+      'StorageFailed',
+      'this copy of lockwarden has no manifests; use the package or a checkout (docs/install.md#get-the-command)',
+    );
+  const text = readFileSync(file, 'utf8');
+  // A release removes this comment when it puts its own name into the manifests.
+  const isPublished = !text.includes('# The image is a placeholder');
+  return { image: /^ +image: (\S+)/m.exec(text)?.[1] ?? '', isPublished };
+}
+
+/** A package holds the bundled program, and a checkout bundles its sources now. @throws LockwardenError `ToolFailed` */
+export function shippedProgram(): Program {
+  const bundler = packageFilePath('tools/package/command.ts');
+  if (!existsSync(bundler)) return programIn(packageFilePath('dist'));
+  const folder = mkdtempSync(join(tmpdir(), 'lockwarden-'));
+  try {
+    runTool(process.execPath, [bundler, folder]);
+    return programIn(folder);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
+
+function programIn(folder: string): Program {
+  const read = (name: string): string => readFileSync(join(folder, name), 'utf8');
+  const scripts = readdirSync(folder).filter((name) => name.endsWith('.js'));
+  const files = {
+    ...Object.fromEntries(scripts.sort().map((name) => [`bin/${name}`, read(name)])),
+    'package.json': JSON.stringify({ name: 'lockwarden', version: ownVersion(), type: 'module' }),
+    LICENSE: readFileSync(packageFilePath('LICENSE'), 'utf8'),
+    THIRD_PARTY_LICENSES: read('THIRD_PARTY_LICENSES'),
+  };
+  return packProgram(files, JSON.parse(read('runtime.json')) as Runtime);
+}

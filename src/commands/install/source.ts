@@ -1,0 +1,39 @@
+/** Chooses what the pods run: an image of lockwarden, or this command's program on an image of Node. Pure. */
+import type { Deployment } from '../../kube-client/objects.ts';
+import { usageError } from '../../runtime/errors.ts';
+import { replicaContainerOf } from './components.ts';
+
+/** A null image is the default one, which a later version may replace. */
+export type Source =
+  | { readonly kind: 'image'; readonly image: string | null }
+  | { readonly kind: 'program'; readonly image: string | null };
+
+/** The image in the shipped manifests. Unless it is published, it is a placeholder. */
+export interface ShippedImage {
+  readonly image: string;
+  readonly isPublished: boolean;
+}
+
+/** On the Deployment: the image that the installer chose, or nothing if the user did. */
+export const defaultImageKey = 'lockwarden.dev/default-image';
+export const unpackerName = 'unpack';
+
+/** For a run without `--image` and `--node-image`. @throws LockwardenError `UsageInvalid` */
+export function keptSource(deployment: Deployment | null, shipped: ShippedImage): Source {
+  const fresh: Source = { kind: shipped.isPublished ? 'image' : 'program', image: null };
+  if (deployment === null) return fresh;
+  const image = replicaContainerOf(deployment)?.image ?? '';
+  const chosen = deployment.metadata?.annotations?.[defaultImageKey];
+  if (deployment.spec?.template?.spec?.initContainers?.some(({ name }) => name === unpackerName) === true)
+    return { kind: 'program', image: image === chosen ? null : image };
+  if (chosen !== undefined) return image === chosen ? fresh : { kind: 'image', image };
+  if (repositoryOf(image) === repositoryOf(shipped.image)) return fresh;
+  // It may come from a kustomization with patches, which the shipped manifests would undo.
+  throw usageError(
+    `lockwarden runs your own image \`${image}\`, so nothing was changed. Upgrade it in the way that you installed it. Or replace its manifests with this command: give --image IMAGE, or --node-image to run this command’s program`,
+  );
+}
+
+function repositoryOf(image: string): string {
+  return image.replace(/@.*/, '').replace(/:[^:/]*$/, '');
+}

@@ -1,0 +1,78 @@
+/** What the installer waits for, and what it says if that does not happen. */
+import type { KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import type { KubeClient } from '../../kube-client/client.ts';
+import { get } from '../../kube-client/requests.ts';
+import { namespaces } from '../../kube-client/resources.ts';
+import { LockwardenError } from '../../runtime/errors.ts';
+import { showProgress } from '../../text/print/progress.ts';
+import { printableLines } from '../../text/print/text.ts';
+import type { CommandIo } from '../cli/io.ts';
+import { waitUntil } from '../cli/wait.ts';
+import { readStatusReport, readStatusWait } from '../status/read-status.ts';
+import { clusterArguments } from './kubectl.ts';
+import { awaitRollout, type Obstacle } from './rollout.ts';
+
+export interface Run extends CommandIo {
+  readonly client: KubeClient;
+  readonly cluster: KubeconfigFlags;
+  readonly namespace: string;
+  readonly say: (line: string) => void;
+}
+
+/** LIMIT: the pods of an earlier installation take up to 110 s to stop. */
+const deletionMs = 180_000;
+/** LIMIT: a new leader registers the webhook within seconds, and proves the stand-in within 30. */
+const callMs = 90_000;
+
+function until(run: Run, timeoutMs: number, check: () => Promise<string | null>): Promise<string | null> {
+  const shown = showProgress(run.stderr);
+  return waitUntil(check, { ...run, shown, timeoutMs }).finally(shown.done);
+}
+
+/** Nothing can be created in a namespace that is being deleted. */
+export async function untilNamespaceUsable(run: Run): Promise<void> {
+  const missing = await until(run, deletionMs, async () => {
+    const own = await get(run.client, { ...namespaces, name: run.namespace });
+    return own?.metadata?.deletionTimestamp === undefined
+      ? null
+      : `the deletion of the namespace \`${run.namespace}\` to end`;
+  });
+  if (missing !== null)
+    throw new LockwardenError('ToolFailed', `gave up waiting for ${missing}; nothing was changed`);
+}
+
+export async function untilRolledOut(run: Run): Promise<void> {
+  const obstacle = await awaitRollout(run.namespace, run);
+  if (obstacle === null) return;
+  const kubectl = ['kubectl', ...clusterArguments(run.cluster), '-n', run.namespace].join(' ');
+  throw new LockwardenError('ToolFailed', failureText(obstacle, kubectl));
+}
+
+export function failureText({ reason, pod }: Obstacle, kubectl: string): string {
+  const lines = [
+    `the new pods do not get ready: ${reason}`,
+    'The manifests stay applied, and Kubernetes keeps trying.',
+  ];
+  if (/ErrImagePull|ImagePullBackOff/.test(reason))
+    lines.push(
+      'For a mirror or a registry with a password, see docs/install.md#if-the-nodes-cannot-pull-the-image.',
+    );
+  else if (pod !== null)
+    lines.push(`If the pod has started, read its log: ${kubectl} logs ${pod} --all-containers`);
+  if (pod !== null)
+    lines.push(`After a repair, this skips the pause before the next attempt: ${kubectl} delete pod ${pod}`);
+  return lines.join('\n');
+}
+
+/** Prints the answer of `lockwarden status`, and resolves to the exit code. */
+export async function untilCalled(run: Run): Promise<number> {
+  const scope = { client: run.client, clock: run.clock, namespace: null, ownNamespace: run.namespace };
+  const missing = await until(run, callMs, () => readStatusWait(scope, false));
+  const { summary } = await readStatusReport(scope, null, false);
+  const outcome =
+    missing === null
+      ? 'lockwarden is installed.'
+      : `The pods are ready, but the wait for ${missing} has timed out.`;
+  run.stdout.write(`${printableLines([outcome, summary.headline, summary.next].join('\n'))}\n`);
+  return missing === null ? 0 : 1;
+}

@@ -1,0 +1,233 @@
+/** `lockwarden install` on an API server without controllers, so each run is interrupted at a wait. test/kind/command.test.ts has pods. */
+import { execFileSync } from 'node:child_process';
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { processIo } from '../../src/commands/cli/io.ts';
+import { runInstallCommand } from '../../src/commands/install/command.ts';
+import { componentNames, componentsIn, foldersOf } from '../../src/commands/install/components.ts';
+import { objectsOf, render } from '../../src/commands/install/kubectl.ts';
+import { deploymentPlace } from '../../src/commands/install/rollout.ts';
+import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import type { Deployment } from '../../src/kube-client/objects.ts';
+import { getOrThrow, patch } from '../../src/kube-client/requests.ts';
+import { labelsOf } from '../../src/kube-client/resource.ts';
+import type * as shipped from '../../src/commands/install/shipped.ts';
+import { isInstalled } from '../../tools/run.ts';
+import { root } from '../project/style/tree.ts';
+import { startCluster } from './support/cluster.ts';
+
+// Every run would bundle the same sources again.
+vi.mock('../../src/commands/install/shipped.ts', async (original) => {
+  const real = await original<typeof shipped>();
+  let program: ReturnType<typeof real.shippedProgram> | undefined;
+  return { ...real, shippedProgram: () => (program ??= real.shippedProgram()) };
+});
+
+type Flags = Partial<Parameters<typeof runInstallCommand>[0]>;
+
+const namespace = 'guard';
+let controlPlane: ControlPlane;
+let client: KubeClient;
+
+function kubectl(line: string, input = ''): string {
+  const args = [`--kubeconfig=${controlPlane.kubeconfig}`, '-n', namespace, ...line.split(' ')];
+  return execFileSync('kubectl', args, { input, encoding: 'utf8', stdio: 'pipe', maxBuffer: 2 ** 24 });
+}
+
+const deployment = (): Promise<Deployment> => getOrThrow(client, deploymentPlace(namespace));
+const podOf = async () => (await deployment()).spec!.template!.spec!;
+const programSecrets = (): readonly string[] =>
+  kubectl('get secrets -o=name -l=app.kubernetes.io/component=program').split('\n').filter(Boolean);
+const enforcement = (): string =>
+  kubectl(String.raw`get namespace guard -o=jsonpath={.metadata.labels.lockwarden\.dev/enforcement}`);
+
+/** Reports the rollout as done, and ends the run where it waits for replicas. Resolves to its output. */
+async function install(flags: Flags = {}): Promise<string> {
+  let text = '';
+  const stream = { write: (more: string) => (text += more) };
+  const interrupted = new Error('interrupted');
+  const sleep = async (): Promise<void> => {
+    if (text.includes('waiting for')) throw interrupted;
+    const { metadata, spec } = await deployment();
+    const replicas = spec!.replicas!;
+    const status = {
+      observedGeneration: metadata!.generation!,
+      replicas,
+      updatedReplicas: replicas,
+      readyReplicas: replicas,
+      availableReplicas: replicas,
+    };
+    await patch(client, { ...deploymentPlace(namespace), subresource: 'status' }, { status });
+  };
+  const options = { kubeconfig: controlPlane.kubeconfig, namespace, findsOwnNamespace: true, ...flags };
+  await runInstallCommand(options, { ...processIo(), stdout: stream, stderr: stream, sleep }).catch(
+    (error: unknown) => {
+      if (error !== interrupted) throw error;
+    },
+  );
+  return text;
+}
+
+describe.runIf(isInstalled('kubectl'))('lockwarden install', () => {
+  beforeAll(async () => {
+    ({ controlPlane, client } = await startCluster());
+  });
+
+  afterAll(async () => {
+    client.close();
+    await controlPlane.stop();
+  });
+
+  test('knows every component', () =>
+    expect(componentNames.toSorted()).toEqual(
+      [...readdirSync(join(root, 'manifests/components')), 'monitoring'].sort(),
+    ));
+
+  test.each([
+    [[]],
+    [['autopilot', 'ha', 'cert-manager', 'monitoring']],
+    [['gke', 'failover', 'client-ca', 'audit-only']],
+    [['host-network', 'read-api', 'service-monitor', 'gardener']],
+    [['fences', 'no-flow-control', 'openshift']],
+  ])('recognises the components %j in their objects', async (names) => {
+    const objects = objectsOf(await render({ components: foldersOf(names) }));
+    const find = (kind: string, name = 'lockwarden') =>
+      objects.find((each) => each.kind === kind && each.metadata?.name === name);
+    const has = {
+      failoverRole: find('ClusterRole', 'lockwarden-failover') !== undefined,
+      priorityLevel: find('PriorityLevelConfiguration') !== undefined,
+      serviceMonitor: find('ServiceMonitor') !== undefined,
+      prometheusRule: find('PrometheusRule') !== undefined,
+    };
+    const label = labelsOf(find('Namespace', 'lockwarden-system'))['lockwarden.dev/enforcement'] ?? null;
+    expect(componentsIn({ deployment: find('Deployment')!, enforcement: label, has })).toEqual(
+      foldersOf(names),
+    );
+  });
+
+  const first = {
+    findsOwnNamespace: false,
+    auditOnly: true,
+    component: ['gke', 'failover', 'fences'],
+    nodeImage: 'mirror.example/node:24',
+  };
+
+  test('prints manifests for `kubectl apply`, without a cluster and without the placeholder', async () => {
+    const manifests = await install({ ...first, print: true, kubeconfig: '/missing' });
+    expect(manifests).not.toContain('ghcr.io');
+    expect(kubectl('apply -f -', manifests)).toContain('deployment.apps/lockwarden created');
+  });
+
+  test('changes no pod if nothing has changed, and keeps the settings without their flags', async () => {
+    const before = (await deployment()).spec;
+    const said = await install();
+    expect(said).toContain(
+      'Namespace: guard\nComponents: audit-only, failover, fences, gke\nImage: mirror.example/node:24,',
+    );
+    expect(said).not.toContain('Stored');
+    expect((await deployment()).spec).toEqual(before);
+  });
+
+  test('keeps the enforcement that was set by hand, until a flag changes it', async () => {
+    const after = async (label: string, flags: Flags = {}): Promise<string> => {
+      kubectl(`label namespace guard --overwrite lockwarden.dev/enforcement${label}`);
+      await install(flags);
+      return enforcement();
+    };
+    expect([await after('=Warn'), await after('-'), await after('=Audit', { auditOnly: false })]).toEqual([
+      'Warn',
+      '',
+      '',
+    ]);
+  });
+
+  test('gives lockwarden’s token no way to alter the program', () => {
+    const [part = ''] = programSecrets();
+    const as = '--as=system:serviceaccount:guard:lockwarden --dry-run=server';
+    expect(() => kubectl(`delete ${part} ${as}`)).toThrow('cannot delete');
+    expect(() => kubectl(`create secret generic ${part.replace('secret/', '')} ${as}`)).toThrow(
+      'lockwarden-limits',
+    );
+    expect(() => kubectl('auth can-i patch deployments --as=system:serviceaccount:guard:lockwarden')).toThrow(
+      'Command failed',
+    );
+    expect(() => kubectl(`patch ${part} -p {"data":{"more":""}}`)).toThrow('immutable');
+  });
+
+  test('restores an altered or missing part', async () => {
+    const before = programSecrets();
+    const [altered = '', missing = ''] = before;
+    const content = (): string => kubectl(`get ${altered} -o=jsonpath={.data}`);
+    const real = content();
+    kubectl(`delete ${altered} ${missing}`);
+    kubectl(`create secret generic ${altered.replace('secret/', '')} --from-literal=a=b`);
+    await install();
+    expect([programSecrets(), content()]).toEqual([before, real]);
+  });
+
+  test('adds and removes components, and keeps their CRDs', async () => {
+    const spec = {
+      lock: 'orders',
+      candidates: { serviceAccount: 'orders' },
+      writes: [{ resources: ['configmaps'] }],
+    };
+    kubectl(
+      'create -f -',
+      JSON.stringify({
+        apiVersion: 'lockwarden.dev/v1alpha1',
+        kind: 'LockFence',
+        metadata: { name: 'a' },
+        spec,
+      }),
+    );
+    await expect(install({ removeComponent: ['fences'] })).rejects.toThrow('delete your LockFences');
+    kubectl('delete lockfence a');
+    await install({ component: ['ha'], removeComponent: ['failover', 'fences', 'gke'] });
+    expect(await install()).toContain('Components: ha\n');
+    const left = kubectl(
+      'get clusterroles,crds,validatingadmissionpolicies,prioritylevelconfigurations -o=name',
+    );
+    expect(left).not.toMatch(/lockwarden-(?:failover|fence|release-only)/);
+    expect(left).toMatch(/lockfences.*prioritylevelconfiguration\S*\/lockwarden/s);
+  });
+
+  test('changes to an image and keeps it, and removes the program once no ReplicaSet needs it', async () => {
+    const { spec } = await deployment();
+    const old = {
+      apiVersion: 'apps/v1',
+      kind: 'ReplicaSet',
+      metadata: { name: 'old' },
+      spec: { selector: spec!.selector, template: spec!.template },
+    };
+    kubectl('create -f -', JSON.stringify(old));
+    const before = programSecrets();
+    await install({ image: 'own.example/lockwarden:1' });
+    expect(programSecrets()).toEqual(before);
+    kubectl('delete replicaset old');
+    expect(await install()).toContain('own.example/lockwarden:1, which stays');
+    expect(programSecrets()).toEqual([]);
+    const { containers, initContainers, volumes } = await podOf();
+    expect([containers![0]!.image, containers![0]!.command, initContainers, volumes]).toEqual([
+      'own.example/lockwarden:1',
+      undefined,
+      undefined,
+      undefined,
+    ]);
+  });
+
+  test.each([
+    ['Helm', 'meta.helm.sh/release-name'],
+    ['Argo CD', 'argocd.argoproj.io/tracking-id'],
+    ['Flux', 'kustomize.toolkit.fluxcd.io/name'],
+  ])('leaves an installation by %s alone', async (tool, key) => {
+    kubectl(`annotate deployment lockwarden ${key}=platform`);
+    const before = await deployment();
+    await expect(install({ nodeImage: true })).rejects.toThrow(
+      `${tool} manages lockwarden in \`guard\`, so nothing was changed`,
+    );
+    expect([await deployment(), programSecrets()]).toEqual([before, []]);
+    kubectl(`annotate deployment lockwarden ${key}-`);
+  });
+});

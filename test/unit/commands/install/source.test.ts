@@ -1,0 +1,45 @@
+import { describe, expect, it } from 'vitest';
+import { imagePatch, programPatch } from '../../../../src/commands/install/pods.ts';
+import { packProgram } from '../../../../src/commands/install/program.ts';
+import { keptSource } from '../../../../src/commands/install/source.ts';
+
+const checkout = { image: 'ghcr.io/lockwarden/lockwarden:0.2.0', isPublished: false };
+const release = { image: 'ghcr.io/owner/lockwarden:0.3.0', isPublished: true };
+const earlier = 'ghcr.io/owner/lockwarden:0.2.0';
+const program = packProgram({}, { base: 'node:24.1.0', command: [], env: {} });
+const applied = (image: string) => ({
+  spec: { template: { spec: { containers: [{ name: 'lockwarden', image }] } } },
+});
+
+describe('what the pods run after `lockwarden install` without flags', () => {
+  it.each([
+    ['nothing, from a checkout', null, checkout, 'program', null],
+    ['nothing, from a release', null, release, 'image', null],
+    ['an earlier default base', programPatch(null, program), checkout, 'program', null],
+    ['a program, from a release', programPatch(null, program), release, 'program', null],
+    ['a mirror’s base', programPatch('mirror/node:24', program), release, 'program', 'mirror/node:24'],
+    [
+      'an image that the user named',
+      imagePatch('own/lockwarden:1', ''),
+      checkout,
+      'image',
+      'own/lockwarden:1',
+    ],
+    ['a published image that the user named', imagePatch(earlier, release.image), release, 'image', earlier],
+    ['the default image of an earlier release', imagePatch(null, earlier), release, 'image', null],
+    ['the manifests of an earlier release', applied(earlier), release, 'image', null],
+    ['the placeholder', applied(checkout.image), checkout, 'program', null],
+  ])('over %s', (_, deployment, shipped, kind, image) =>
+    expect(keptSource(deployment, shipped)).toEqual({ kind, image }),
+  );
+
+  it('is an image that was set with kubectl afterwards', () => {
+    const edited = { ...imagePatch(null, earlier), ...applied('own/lockwarden:2') };
+    expect(keptSource(edited, release)).toEqual({ kind: 'image', image: 'own/lockwarden:2' });
+  });
+
+  it('is not decided for a user’s own manifests', () =>
+    expect(() => keptSource(applied('localhost:5000/lockwarden:1'), checkout)).toThrow(
+      'your own image `localhost:5000/lockwarden:1`, so nothing was changed',
+    ));
+});
