@@ -325,6 +325,59 @@ tests:
     },
   );
 
+  it(
+    'plays beside suites with the same names and opposite policies, and none notices the others',
+    { timeout: 120_000 },
+    async () => {
+      const cases = [
+        ['floored', 'floor: { enforcement: Deny }', '{ deny: PrematureTakeover }'],
+        ['warned', 'enforcement: Warn', '{ warn: PrematureTakeover }'],
+        ['wrong', 'enforcement: Warn', 'deny'],
+      ] as const;
+      const paths = await Promise.all(
+        cases.map(([name, spec, outcome]) =>
+          suite(
+            name,
+            `${policyText(`{ match: { namespaces: [kube-system] }, ${spec} }`)}
+lock: { namespace: kube-system, name: same, leaseDuration: 10m, start: { holder: a } }
+tests: [{ name: t, steps: [{ at: 5s, actor: b, action: takeOver, expect: ${outcome} }] }]`,
+          ),
+        ),
+      );
+      const { code, report, progress } = await onCluster(paths.flat());
+      expect([...outcomes(report)]).toEqual([
+        ['floored/t', [null, 'deny PrematureTakeover']],
+        ['warned/t', [null, 'warn PrematureTakeover']],
+        ['wrong/t', [null, 'warn PrematureTakeover']],
+      ]);
+      expect([code, report.passed]).toEqual([1, 2]);
+      expect(progress).toContain('playing 3 suites side by side, round 1 of 1 (3 of 3 tests)');
+      // A disturbed suite would pass when it is played again alone.
+      expect(progress).not.toMatch(/playing (?:floored|warned)/);
+      expect(await names(policies)).toEqual([]);
+    },
+  );
+
+  it('leaves nothing behind if it is interrupted beside another suite', { timeout: 120_000 }, async () => {
+    const stopping = new AbortController();
+    const text = policyText('{ deletion: Deny }') + early.replace('5s', '500s').replace('6s', '600s');
+    const running = onCluster(
+      [...(await suite('one', text)), ...(await suite('two', text))],
+      stopping.signal,
+    );
+    const locks = async () =>
+      (await names('/apis/coordination.k8s.io/v1/leases')).filter((name) => name === 'lock');
+    await vi.waitFor(async () => expect(await locks()).toHaveLength(2), eventually);
+    stopping.abort();
+    expect(await running).toMatchObject({
+      code: 1,
+      progress: expect.stringContaining('interrupted') as string,
+    });
+    expect([await names(policies), await names('/api/v1/pods'), await locks()]).toEqual([[], [], []]);
+    const { body } = await admin.request({ method: 'GET', path: `/api/v1/namespaces/${ownNamespace}` });
+    expect(Object.keys(objectAt(body, 'metadata', 'labels')).join()).not.toContain('test.lockwarden.dev');
+  });
+
   it('rejects and reports a theft of the real lock while a test of it only audits', async () => {
     const now = () => new Date().toISOString().replace('Z', '000Z');
     const spec = (holderIdentity: string) => ({

@@ -48,6 +48,6 @@ export async function runWithRetries(
   });
 }
 
-function failedLate({ passed, delayMs }: LiveTestResult): boolean {
+export function failedLate({ passed, delayMs }: LiveTestResult): boolean {
   return !passed && delayMs > toleratedDelayMs;
 }

@@ -2,7 +2,6 @@
  * Runs policy test suites on a real cluster that has lockwarden installed. Creates a stage for each test, waits in real time, and
  * deletes the stages afterwards.
  */
-import { randomBytes } from 'node:crypto';
 import { KubeError } from '../../../kube-client/errors.ts';
 import {
   webhookConfigurationName,
@@ -11,27 +10,30 @@ import {
 import { LockwardenError } from '../../../runtime/errors.ts';
 import { apiVersion } from '../../../policy/api.ts';
 import type { ProgressPrinter } from '../../../text/print/progress.ts';
-import { smallestScaleOf, runSuiteOffline } from '../offline/run.ts';
+import { runSuiteOffline } from '../offline/run.ts';
 import { TestStepRunner, type ExecutedTestSteps } from '../play.ts';
 import { whyCoverageDiffers, testResultOf, type SuiteResult, type TestResult } from '../result.ts';
 import type { Suite } from '../suite.ts';
-import type { Test } from '../test-case.ts';
 import { LiveActors } from './actors.ts';
 import { clusterCauseOf, type InstallationUnderTest } from './cause.ts';
 import { LiveCluster } from './cluster.ts';
 import { CreatedObjects } from './created.ts';
 import { TestMarks } from './marks.ts';
-import { whyStageDiffers } from './rehearsal.ts';
-import { runWithRetries, type TestAttempt, type LiveTestResult } from './retry.ts';
+import { durationOf, planOf, roundsOf, type Job } from './plan.ts';
+import { failedLate, runWithRetries, type TestAttempt, type LiveTestResult } from './retry.ts';
 import { testSetupError, type TestSession } from './session.ts';
 import { createStage, waitUntilPolicyReady } from './setup.ts';
-import { stageOf, type Stage } from './stage.ts';
+import type { Stage } from './stage.ts';
 
 type Output = Pick<ProgressPrinter, 'progress' | 'intervalMs'>;
 
-interface Job extends TestAttempt {
-  readonly stage: Stage;
+interface CastJob extends Job {
+  readonly actors: LiveActors;
+  /** Rejects if the actors could not be created. */
+  readonly cast: Promise<void>;
 }
+
+type JobResult = LiveTestResult & Pick<Job, 'suite'>;
 
 /**
  * LIMIT: lockwarden applies a new policy within two seconds, and API servers load the resulting webhook configuration within about another
@@ -40,6 +42,8 @@ interface Job extends TestAttempt {
 const settleMs = 3_000;
 /** LIMIT: replicas see the marks within milliseconds, or within a second on a busy cluster. */
 const markSettleMs = 1_000;
+/** LIMIT: tests begin this far apart. Most steps are at whole seconds, and would otherwise wait for each other. */
+const staggerMs = 100;
 const roleName = 'locktest';
 
 export class LiveSuiteRunner {
@@ -58,7 +62,7 @@ export class LiveSuiteRunner {
   }
 
   /**
-   * Runs the suites one after another.
+   * Runs the suites side by side, and then suite by suite the tests that are still without a result. Keeps their order.
    *
    * @param scale the smallest factor for a test's times. A larger one is used if this one would change the result.
    * @throws LockwardenError or KubeError if the cluster cannot be used, or the abort reason
@@ -70,24 +74,55 @@ export class LiveSuiteRunner {
     await this.#checkInstallation(suites);
     await this.#session.measureTime();
     try {
-      const results: SuiteResult[] = [];
-      for (const suite of suites) results.push({ ...suite, tests: await this.#runSuite(suite, scale) });
-      return results;
+      const beside = suites.length > 1 ? await this.#runSideBySide(suites, scale) : [];
+      const results = new Map(beside.map((result) => [result.test, result]));
+      for (const suite of suites) {
+        const tests = suite.tests.filter((test) => !results.has(test));
+        if (tests.length === 0) continue;
+        for (const result of await this.#runSuite({ ...suite, tests }, scale))
+          results.set(result.test, result);
+      }
+      return suites.map((suite) => ({
+        ...suite,
+        tests: suite.tests.flatMap((test) => results.get(test) ?? []),
+      }));
     } finally {
       for (const path of this.#leftovers) progress(`lockwarden: could not be removed: ${path}`);
     }
+  }
+
+  /**
+   * Stages share no object, but they share the cluster. Creating or deleting one delays the steps on the others, so rounds do not overlap.
+   * Leaves out each failure that another suite may have caused, by its load or by a policy that the cluster does not take.
+   */
+  async #runSideBySide(suites: readonly Suite[], scale: number): Promise<readonly TestResult[]> {
+    const { signal } = this.#session;
+    const jobs: Job[] = [];
+    for (const suite of suites) jobs.push(...(await planOf(suite, attemptsOf(suite, scale), signal)).jobs);
+    const rounds = roundsOf(jobs);
+    const results: LiveTestResult[] = [];
+    for (const [index, round] of rounds.entries()) {
+      const title = `${suites.length} suites side by side, round ${index + 1} of ${rounds.length}`;
+      this.#output.progress(`lockwarden: playing ${title}`);
+      try {
+        results.push(...(await this.#runStaged(title, round)));
+      } catch (error) {
+        signal.throwIfAborted();
+        if (!isClusterError(error)) throw error;
+      }
+    }
+    return results.filter((result) => result.cause === undefined && !failedLate(result));
   }
 
   /** A setup error or API error fails all of the suite's tests, but does not stop later suites. */
   async #runSuite(suite: Suite, scale: number): Promise<readonly TestResult[]> {
     const { signal } = this.#session;
     this.#output.progress(`lockwarden: playing ${suite.name}`);
-    const attempts = suite.tests.map((test) => ({ test, scale }));
     try {
-      return await runWithRetries(attempts, (due) => this.#runOnce(suite, due), signal);
+      return await runWithRetries(attemptsOf(suite, scale), (due) => this.#runOnce(suite, due), signal);
     } catch (error) {
       signal.throwIfAborted();
-      if (!(error instanceof LockwardenError || error instanceof KubeError)) throw error;
+      if (!isClusterError(error)) throw error;
       this.#output.progress(`lockwarden: ${suite.name} cannot run: ${error.message}`);
       const why = `the suite cannot run: ${error.message}`;
       const failure = { steps: [], why, cause: error.message, scale: 1, tookMs: 0 };
@@ -108,18 +143,12 @@ export class LiveSuiteRunner {
   }
 
   async #runOnce(suite: Suite, attempts: readonly TestAttempt[]): Promise<readonly LiveTestResult[]> {
-    const jobs: Job[] = [];
-    const unfit: LiveTestResult[] = [];
-    for (const { test, scale } of attempts) {
-      const stage = stageOf(test, suite, () => randomBytes(5).toString('hex'));
-      const why = await whyStageDiffers(test, suite, stage);
-      if (why === null) jobs.push({ test, stage, scale: await smallestScaleOf(test, suite, scale) });
-      else unfit.push({ ...testResultOf({ test, steps: [], why, scale: 1, tookMs: 0 }, suite), delayMs: 0 });
-    }
-    return jobs.length === 0 ? unfit : [...unfit, ...(await this.#runStaged(suite, jobs))];
+    const { jobs, unfit } = await planOf(suite, attempts, this.#session.signal);
+    return jobs.length === 0 ? unfit : [...unfit, ...(await this.#runStaged(suite.name, jobs))];
   }
 
-  async #runStaged(suite: Suite, jobs: readonly Job[]): Promise<readonly LiveTestResult[]> {
+  async #runStaged(title: string, jobs: readonly Job[]): Promise<readonly LiveTestResult[]> {
+    this.#session.signal.throwIfAborted();
     const { namespace, obstacle, isStarting, isAuditOnly } = await this.#readInstallation();
     if (obstacle !== null && !isStarting) throw testSetupError(obstacle);
     const stages = jobs.map(({ stage }) => stage);
@@ -134,22 +163,21 @@ export class LiveSuiteRunner {
       else if (isAuditOnly)
         this.notes.add('this cluster is audit-only: lockwarden enforces for the locks of the tests alone');
       await this.#setUp(stages, created);
-      return await this.#withCauses(await this.#runJobs(suite, jobs), suite, isMarked);
+      return await this.#withCauses(
+        await this.#withActors(jobs, (cast) => this.#runJobs(title, cast)),
+        isMarked,
+      );
     } finally {
       this.#leftovers.push(...(await created.removeAll()), ...(await marks.remove()));
     }
   }
 
-  async #withCauses(
-    results: readonly LiveTestResult[],
-    suite: Suite,
-    isMarked: boolean,
-  ): Promise<readonly LiveTestResult[]> {
+  async #withCauses(results: readonly JobResult[], isMarked: boolean): Promise<readonly LiveTestResult[]> {
     const isOpen = ({ passed, cause }: LiveTestResult): boolean => !passed && cause === undefined;
     if (!results.some(isOpen)) return results;
     const installation = await this.#readInstallation();
-    const explained = async (result: LiveTestResult): Promise<LiveTestResult> => {
-      const offline = await runSuiteOffline({ ...suite, tests: [result.test] }, this.#session.clock);
+    const explained = async (result: JobResult): Promise<LiveTestResult> => {
+      const offline = await runSuiteOffline({ ...result.suite, tests: [result.test] }, this.#session.clock);
       const passesOffline = offline.tests.every(({ passed }) => passed);
       const cause = clusterCauseOf({ installation, passesOffline, isMarked });
       return cause === null ? result : { ...result, cause };
@@ -167,24 +195,39 @@ export class LiveSuiteRunner {
     await session.sleep(Math.max(markSettleMs, settledMs - session.clock.monotonicMs()));
   }
 
-  /** Runs a suite's tests, all at once. */
-  async #runJobs(suite: Suite, jobs: readonly Job[]): Promise<readonly LiveTestResult[]> {
+  /** Creates all actors before `play`, and deletes them after it, because those requests would delay the steps of other tests. */
+  async #withActors<T>(jobs: readonly Job[], play: (jobs: readonly CastJob[]) => Promise<T>): Promise<T> {
+    const castJobs = jobs.map((job) => {
+      const actors = new LiveActors(this.#session);
+      return { ...job, actors, cast: actors.create(job.stage.test, roleName) };
+    });
+    await Promise.allSettled(castJobs.map(({ cast }) => cast));
+    try {
+      return await play(castJobs);
+    } finally {
+      this.#leftovers.push(...(await Promise.all(castJobs.map(({ actors }) => actors.remove()))).flat());
+    }
+  }
+
+  /** Runs the tests, all at once. */
+  async #runJobs(title: string, jobs: readonly CastJob[]): Promise<readonly JobResult[]> {
     const { clock } = this.#session;
     const { progress, intervalMs } = this.#output;
-    const endMs = clock.monotonicMs() + durationOf(jobs);
-    const results: LiveTestResult[] = [];
+    const endMs = clock.monotonicMs() + durationOf(jobs) + jobs.length * staggerMs;
+    const results: JobResult[] = [];
     const showProgress = (): void => {
       const seconds = Math.ceil(Math.max(0, endMs - clock.monotonicMs()) / 1_000);
       const left = results.length === jobs.length ? '' : `, up to ${seconds} s left`;
-      progress(`lockwarden: playing ${suite.name} (${results.length} of ${jobs.length} tests${left})`);
+      progress(`lockwarden: playing ${title} (${results.length} of ${jobs.length} tests${left})`);
     };
     showProgress();
     const timer = setInterval(showProgress, intervalMs);
-    const runs = jobs.map(async (job) => {
-      results.push(await this.#runJob(suite, job));
+    const runs = jobs.map(async (job, index) => {
+      await this.#session.sleep(index * staggerMs);
+      results.push(await this.#runJob(job));
       showProgress();
     });
-    // If one test throws, let the other tests finish their cleanup before the next suite starts.
+    // If one test throws, let the other tests finish their cleanup before the next ones start.
     await Promise.allSettled(runs);
     clearInterval(timer);
     await Promise.all(runs);
@@ -192,15 +235,14 @@ export class LiveSuiteRunner {
   }
 
   /** An API rejection or a LockwardenError fails only this test. Other errors, such as a lost connection or an abort, are rethrown. */
-  async #runJob(suite: Suite, { test, stage, scale }: Job): Promise<LiveTestResult> {
+  async #runJob({ suite, test, stage, scale, actors, cast }: CastJob): Promise<JobResult> {
     const { clock, signal } = this.#session;
     const startedMs = clock.monotonicMs();
-    const actors = new LiveActors(this.#session);
     const container = suite.store.effectiveFor(test.lock)?.deadHolder.container ?? undefined;
     const cluster = new LiveCluster(stage.test.lock, this.#session, actors, container);
     let played: ExecutedTestSteps & Pick<TestResult, 'cause'>;
     try {
-      await actors.create(stage.test, roleName);
+      await cast;
       played = await new TestStepRunner(stage.test, cluster, scale, stage.restore).play();
     } catch (error) {
       signal.throwIfAborted();
@@ -208,20 +250,19 @@ export class LiveSuiteRunner {
       if (!isRejection && !(error instanceof LockwardenError)) throw error;
       played = { steps: [], why: error.message, cause: error.message };
     } finally {
-      try {
-        // A namespace takes a while to go, and the lock must be gone before its mark is.
-        await cluster.removeLock();
-      } finally {
-        this.#leftovers.push(...(await actors.remove()));
-      }
+      // A namespace takes a while to go, and the lock must be gone before its mark is.
+      await cluster.removeLock();
     }
     const result = testResultOf({ ...played, test, scale, tookMs: clock.monotonicMs() - startedMs }, suite);
     // A test whose lock lacks the expected policies fails however fast the cluster is. A delay of 0 prevents a retry.
-    return { ...result, delayMs: whyCoverageDiffers(test, suite) === null ? cluster.delayMs : 0 };
+    return { ...result, suite, delayMs: whyCoverageDiffers(test, suite) === null ? cluster.delayMs : 0 };
   }
 }
 
-function durationOf(jobs: readonly Job[]): number {
-  const lengthOf = ({ start, steps }: Test): number => (start?.renewedMs ?? 0) + (steps.at(-1)?.at ?? 0);
-  return Math.max(...jobs.map(({ test, scale }) => lengthOf(test) * scale));
+function attemptsOf({ tests }: Suite, scale: number): readonly TestAttempt[] {
+  return tests.map((test) => ({ test, scale }));
+}
+
+function isClusterError(error: unknown): error is LockwardenError | KubeError {
+  return error instanceof LockwardenError || error instanceof KubeError;
 }

@@ -205,3 +205,80 @@ it('runs tests at once, even if they name the same namespace', async () => {
   await run(`lock: { namespace: shop }\ntests: [${tests.join()}]`);
   expect(counts).toEqual([0, 1, 2]);
 });
+
+/** A suite of tests that write nothing. */
+function idleSuite(name: string, count: number): string {
+  const tests = namesOf(name, count).map(
+    (each) => `{ name: ${each}, steps: [{ actor: a, action: freeze }] }`,
+  );
+  return `metadata: { name: ${name} }\ntests: [${tests.join()}]`;
+}
+
+function namesOf(suite: string, count: number): readonly string[] {
+  return Array.from({ length: count }, (_, index) => `${suite}${index}`);
+}
+
+/** `onStart` gets the names of the tests whose actors exist, the newest last. It may throw. */
+function follow(onStart: (playing: readonly string[]) => void): void {
+  const playing = new Map<LiveActors, string>();
+  vi.spyOn(LiveActors.prototype, 'create').mockImplementation(function (this: LiveActors, { name }) {
+    const names = [...playing.set(this, name).values()];
+    return Promise.resolve(names).then(onStart);
+  });
+  const remove = vi.spyOn(LiveActors.prototype, 'remove').mockImplementation(function (this: LiveActors) {
+    playing.delete(this);
+    return Promise.resolve([]);
+  });
+  onTestFinished(() => remove.mockRestore());
+}
+
+it('runs suites side by side, in rounds of 16 tests with the longest first, and keeps their order', async () => {
+  serve();
+  const seen: (readonly string[])[] = [];
+  follow((playing) => seen.push(playing));
+  const longest = idleSuite('c', 8).replaceAll('actor:', 'at: 9s, actor:');
+  const results = await run(idleSuite('a', 8), idleSuite('b', 8), longest);
+  expect(Math.max(...seen.map(({ length }) => length))).toBe(16);
+  expect(seen[15]?.toSorted()).toEqual([...namesOf('a', 8), ...namesOf('c', 8)].sort());
+  expect(seen[16]).toEqual(['b0']);
+  expect(seen).toHaveLength(24);
+  expect(results.map(({ name, tests }) => [name, tests.map(({ test }) => test.name)])).toEqual(
+    ['a', 'b', 'c'].map((name) => [name, namesOf(name, 8)]),
+  );
+});
+
+it.each([
+  ['a test', new KubeError('forbidden', 'not yet', { status: 403 }), ['a0']],
+  ['a round', new KubeError('unreachable', 'timed out'), ['a0', 'a1', 'b0']],
+])(
+  'plays %s again, suite by suite, if the cluster made it fail beside others',
+  async (_, error, repeated) => {
+    serve();
+    const started: string[] = [];
+    let last: readonly string[] = [];
+    follow((playing) => {
+      last = playing;
+      started.push(playing.at(-1)!);
+      if (started.indexOf('a0') === started.length - 1) throw error;
+    });
+    const results = await run(idleSuite('a', 2), idleSuite('b', 1));
+    expect([started.slice(3), last]).toEqual([repeated, repeated.slice(-1)]);
+    expect(results.flatMap(({ tests }) => tests.map(({ test, passed }) => [test.name, passed]))).toEqual([
+      ['a0', true],
+      ['a1', true],
+      ['b0', true],
+    ]);
+  },
+);
+
+it('does not repeat a test that also fails offline', async () => {
+  serve();
+  const onStart = vi.fn();
+  follow(onStart);
+  const wrong = 'tests: [{ name: t, steps: [{ actor: a, action: renew, expect: allow }] }]';
+  expect(await run(wrong, idle)).toMatchObject([
+    { tests: [{ passed: false }] },
+    { tests: [{ passed: true }] },
+  ]);
+  expect(onStart).toHaveBeenCalledTimes(2);
+});

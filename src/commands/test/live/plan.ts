@@ -1,0 +1,57 @@
+/** Works out offline where, how fast and beside which others each test plays. That takes the CPU, so no test may be playing meanwhile. */
+import { randomBytes } from 'node:crypto';
+import { setImmediate } from 'node:timers/promises';
+import { smallestScaleOf } from '../offline/run.ts';
+import { testResultOf } from '../result.ts';
+import type { Suite } from '../suite.ts';
+import { whyStageDiffers } from './rehearsal.ts';
+import type { LiveTestResult, TestAttempt } from './retry.ts';
+import { stageOf, type Stage } from './stage.ts';
+
+export interface Job extends TestAttempt {
+  readonly suite: Suite;
+  readonly stage: Stage;
+}
+
+/** LIMIT: the tests of several suites play in rounds of this many. More save little time, and delay the steps on a small machine. */
+const roundSize = 16;
+
+interface Plan {
+  readonly jobs: readonly Job[];
+  /** The failures of the tests that cannot pass on a stage. */
+  readonly unfit: readonly LiveTestResult[];
+}
+
+export async function planOf(
+  suite: Suite,
+  attempts: readonly TestAttempt[],
+  signal: AbortSignal,
+): Promise<Plan> {
+  const jobs: Job[] = [];
+  const unfit: LiveTestResult[] = [];
+  for (const { test, scale } of attempts) {
+    // Offline runs never yield to the event loop, which would keep Ctrl-C waiting.
+    await setImmediate(undefined, { signal });
+    const stage = stageOf(test, suite, () => randomBytes(5).toString('hex'));
+    const why = await whyStageDiffers(test, suite, stage);
+    if (why === null) jobs.push({ suite, test, stage, scale: await smallestScaleOf(test, suite, scale) });
+    else unfit.push({ ...testResultOf({ test, steps: [], why, scale: 1, tookMs: 0 }, suite), delayMs: 0 });
+  }
+  return { jobs, unfit };
+}
+
+/** A round lasts as long as its longest job, so jobs of similar length play together. */
+export function roundsOf(jobs: readonly Job[]): readonly (readonly Job[])[] {
+  const waiting = jobs.toSorted((a, b) => lengthOf(b) - lengthOf(a));
+  const rounds: Job[][] = [];
+  while (waiting.length > 0) rounds.push(waiting.splice(0, roundSize));
+  return rounds;
+}
+
+export function durationOf(jobs: readonly Job[]): number {
+  return Math.max(...jobs.map(lengthOf));
+}
+
+function lengthOf({ test: { start, steps }, scale }: Job): number {
+  return ((start?.renewedMs ?? 0) + (steps.at(-1)?.at ?? 0)) * scale;
+}
