@@ -63,7 +63,6 @@ const validation: AdmissionPolicyValidation = {
 function policyOf(fence: LockFence, expiredRenewal: string | undefined): AdmissionPolicy {
   const annotations = { 'lockwarden.dev/fence': describeFence(fence) };
   const metadata = { ...admissionMetadataOf('fence', fencePolicyName(fence)), annotations };
-  const resourceRules = fence.writes.map(ruleOf);
   const expression = isStandbyWriteCel(
     fence.namespace,
     fence.candidates.serviceAccount,
@@ -71,7 +70,7 @@ function policyOf(fence: LockFence, expiredRenewal: string | undefined): Admissi
   );
   return admissionPolicy(metadata, {
     paramKind: leaseParamKind,
-    matchConstraints: { matchPolicy: 'Equivalent', resourceRules, excludeResourceRules: neverProtected },
+    matchConstraints: { ...resourcesOf(fence.writes), excludeResourceRules: neverProtected },
     matchConditions: [{ name: conditionName, expression }],
     variables: fenceVariables(expiredRenewal),
     validations: [validation],
@@ -85,6 +84,9 @@ export function hasSelectors({ writes }: LockFence): boolean {
 /**
  * One binding, or one for each entry of `writes` if any has selectors. The API server applies a binding's selectors before it evaluates any
  * CEL.
+ *
+ * INVARIANT: each binding names its own resources. While a fence changes, an API server may pair a binding with another version of the
+ * policy, whose resources may be meant only for some namespaces, or only for auditing.
  */
 function bindingsOf(fence: LockFence): readonly AdmissionPolicyBinding[] {
   const { namespace, lock, writes, enforcement = 'Deny' } = fence;
@@ -94,13 +96,10 @@ function bindingsOf(fence: LockFence): readonly AdmissionPolicyBinding[] {
     validationActions: actions[enforcement],
     paramRef: leaseParamRef(namespace, lock),
   };
-  if (!hasSelectors(fence)) return [admissionBinding(admissionMetadataOf('fence', policyName), spec)];
-  return writes.map((entry, index) => {
+  const selections = hasSelectors(fence) ? writes.map(selectionOf) : [resourcesOf(writes)];
+  return selections.map((matchResources, index) => {
     const name = index === 0 ? policyName : `${policyName}.${index + 1}`;
-    return admissionBinding(admissionMetadataOf('fence', name), {
-      ...spec,
-      matchResources: selectionOf(entry),
-    });
+    return admissionBinding(admissionMetadataOf('fence', name), { ...spec, matchResources });
   });
 }
 
@@ -124,11 +123,14 @@ const neverProtected = [
   { apiGroups: [''], resources: ['serviceaccounts/token'] },
 ].map((rule): ResourceRule => ({ ...rule, apiVersions: ['*'], operations: ['*'], scope: '*' }));
 
+function resourcesOf(writes: readonly FenceEntry[]): MatchResources {
+  return { matchPolicy: 'Equivalent', resourceRules: writes.map(ruleOf) };
+}
+
 function selectionOf(entry: FenceEntry): MatchResources {
   const { namespaces, objects } = entry;
   return {
-    matchPolicy: 'Equivalent',
-    resourceRules: [ruleOf(entry)],
+    ...resourcesOf([entry]),
     ...(namespaces !== undefined && { namespaceSelector: selectNamespaces('In', namespaces) }),
     ...(objects !== undefined && { objectSelector: { matchLabels: objects } }),
   };

@@ -71,15 +71,20 @@ type Contents = Partial<
     Record<'locksBinding' | 'heartbeatBinding', AdmissionBindingSpec>
 >;
 
-/** Policies come before bindings. Equal options give equal objects. */
+/**
+ * Policies come before bindings. Equal options give equal objects.
+ *
+ * INVARIANT: no policy relies on its binding to spare a write. An API server loads them separately, so it may pair a filled-in policy with
+ * a no-op binding, which selects all namespaces and names no parameter.
+ */
 export function standInObjects(options: StandInOptions): readonly AdmissionObject[] {
-  const { scope, ownNamespace, username } = options;
+  const { scope, ownNamespace } = options;
   if (scope.others === null && scope.classes.length === 0) return noOpStandInObjects;
   // lockwarden's own namespace stays selected, because the dry run that asks for the cached heartbeat goes to a Lease there.
   const excluded = scope.unguarded.filter((each) => each !== ownNamespace).slice(0, bindingExclusionsMax);
   const [locks, ...others] = objectsWith({
     locks: lockPolicy(options),
-    heartbeat: heartbeatPolicy(username),
+    heartbeat: heartbeatPolicy(options),
     locksBinding: {
       paramRef: leaseParamRef(ownNamespace, heartbeatLeaseName),
       ...inNamespaces('NotIn', excluded),
@@ -158,7 +163,7 @@ function inertSpec(resourceRules: readonly ResourceRule[]): AdmissionPolicySpec 
 
 function lockPolicy({ scope, ownNamespace, frozenViews = [] }: StandInOptions): AdmissionPolicySpec {
   const forOthers = all(standInMatchCel, ...unlessFrozenCel(frozenViews));
-  const expression = `request.namespace == ${celString(ownNamespace)} ? (${isHeartbeatQuestionCel}) : (${forOthers})`;
+  const expression = `params != null && (${isIn(ownNamespace)} ? (${isHeartbeatQuestionCel}) : (${forOthers}))`;
   return {
     matchConditions: [{ name: 'may-be-refused', expression }],
     variables: [...scopeCelVariables(scope), ...celVariablesOf(standInCelVariables)],
@@ -217,11 +222,12 @@ const onlyLabels = all(
   keepsNotes('oldObject', 'object'),
 );
 
-function heartbeatPolicy(username: string): AdmissionPolicySpec {
+function heartbeatPolicy({ username, ownNamespace }: StandInOptions): AdmissionPolicySpec {
   const isOwn = `request.userInfo.username == ${celString(username)}`;
   const isSystem = `request.userInfo.username in ${celList(controlPlaneDeleters)}`;
+  const expression = all(isIn(ownNamespace), hasNameCel(heartbeatLeaseName));
   return {
-    matchConditions: [{ name: 'the-guard-lease', expression: hasNameCel(heartbeatLeaseName) }],
+    matchConditions: [{ name: 'the-guard-lease', expression }],
     validations: [
       {
         expression: any(isOwn, all("request.operation == 'DELETE'", isSystem), onlyLabels),
@@ -230,6 +236,10 @@ function heartbeatPolicy(username: string): AdmissionPolicySpec {
       },
     ],
   };
+}
+
+function isIn(namespace: string): string {
+  return `request.namespace == ${celString(namespace)}`;
 }
 
 function leases(...operations: readonly string[]): ResourceRule {
