@@ -19,6 +19,7 @@ import { DemoLog } from './demo-log.ts';
 import { CandidateProcess, type CandidateOptions } from './elector.ts';
 import { installLockwarden } from './installation.ts';
 import { runDemoReplica } from './replica.ts';
+import { reviewDemo } from './review.ts';
 import { demoDurations, DemoScenario } from './scenario.ts';
 
 interface DemoOptions {
@@ -126,7 +127,8 @@ async function runScenario(plane: ControlPlane, admin: KubeClient, options: Demo
     cluster.createPodWithKubeconfig(plane, admin, { name, account, signal });
   const pods = await Promise.all(candidateNames.map((name) => podOf(name, lock)));
   const rogue = cluster.clientFromKubeconfig((await podOf(rogueName, rogueName)).kubeconfig);
-  const scenario = new DemoScenario({ admin, rogue, clock, signal, print });
+  const review = () => reviewDemo(plane.kubeconfig);
+  const scenario = new DemoScenario({ admin, rogue, review, clock, signal, print });
   const demoLog = new DemoLog(join(dirname(plane.kubeconfig), 'lockwarden.log'), options.warn);
   const electors: CandidateProcess[] = [];
   try {

@@ -13,12 +13,16 @@ import type { Clock } from '../../../runtime/clock.ts';
 import { formatSeconds } from '../../../core/message.ts';
 import type { ViolationReason } from '../../../core/reasons.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
+import { standInPolicyNames } from '../../../webhook/replica/names.ts';
 import { applyFailoverPolicy, lockName, namespace, reportPodEnded, rogueClientName } from './cluster.ts';
 import type { CandidateProcess } from './elector.ts';
+import type { ReviewedWrite } from './review.ts';
 
 interface ScenarioOptions {
   readonly admin: KubeClient;
   readonly rogue: KubeClient;
+  /** Runs `lockwarden review --cluster`. */
+  readonly review: () => Promise<readonly ReviewedWrite[]>;
   readonly clock: Pick<Clock, 'wallMs'>;
   readonly signal: AbortSignal;
   readonly print: (line: string) => void;
@@ -39,7 +43,7 @@ export const demoDurations = {
 const earliestTakeoverMs = demoDurations.leaseDurationMs - 1_000;
 /** LIMIT: even a takeover and the renewal after it need little more than one lease. */
 const renewalTimeoutMs = 5 * demoDurations.leaseDurationMs;
-/** LIMIT: the lock is protected within seconds, or later on a busy machine. */
+/** LIMIT: the lock is protected, and a rejection is logged, within seconds, or later on a busy machine. */
 const guardedTimeoutMs = 120_000;
 
 const place = { ...leases, namespace, name: lockName };
@@ -91,22 +95,41 @@ export class DemoScenario {
   }
 
   async #earlyTakeover(leader: CandidateProcess): Promise<void> {
-    const { rogue, clock } = this.#options;
-    const rejection = await requireRejection(
-      'PrematureTakeover',
-      rogue,
-      theft(rogueClientName, clock.wallMs()),
-    );
+    const rejection = await this.#requireRejection('PrematureTakeover', this.#asRogue(theft));
     this.#print(
       `2. ${rogueClientName}, a pod that may update leases, tries to make itself the holder. Rejected:`,
     );
     this.#print(`   ${rejection}`);
-    await requireRejection('ForeignRelease', rogue, emptying);
+    await this.#untilReviewed();
+    await this.#requireRejection('ForeignRelease', emptying);
     await this.#stillLeads(leader, 'after the rejections');
     requireNoRejections([leader]);
     this.#print(
-      `   Emptying the holder is rejected too (ForeignRelease). ${leader.identity} has noticed nothing.`,
+      `   \`lockwarden review\` shows it. Emptying the holder is rejected too (ForeignRelease). ${leader.identity} has noticed nothing.`,
     );
+  }
+
+  /** Returns the webhook's message. The stand-in answers first until the heartbeat is renewed, so the write is then repeated. */
+  #requireRejection(reason: ViolationReason, write: Write): Promise<string> {
+    const { rogue, signal } = this.#options;
+    return pollUntil(() => rejectionOf(reason, rogue, write), {
+      what: `the webhook, and not the stand-in, rejects a write as ${reason}`,
+      timeoutMs: guardedTimeoutMs,
+      signal,
+    });
+  }
+
+  #asRogue(write: (holder: string, nowMs: number) => Write): Write {
+    return (client) => write(rogueClientName, this.#options.clock.wallMs())(client);
+  }
+
+  async #untilReviewed(): Promise<void> {
+    const { review, signal } = this.#options;
+    await pollUntil(async () => (await review()).find(isRejectedTheft) ?? null, {
+      what: '`lockwarden review` shows the rejected theft',
+      timeoutMs: guardedTimeoutMs,
+      signal,
+    });
   }
 
   async #crash(leader: CandidateProcess, candidates: readonly CandidateProcess[]): Promise<CandidateProcess> {
@@ -143,10 +166,8 @@ export class DemoScenario {
   }
 
   async #deleteAndRecreate(leader: CandidateProcess): Promise<void> {
-    const { rogue, clock } = this.#options;
-    await remove(rogue, place);
-    const recreation = creation(rogueClientName, clock.wallMs());
-    await requireRejection('PrematureRecreation', rogue, recreation);
+    await remove(this.#options.rogue, place);
+    await this.#requireRejection('PrematureRecreation', this.#asRogue(creation));
     this.#print(
       `6. ${rogueClientName} deletes the lock, and tries to recreate it as its own. Rejected (PrematureRecreation).`,
     );
@@ -248,22 +269,35 @@ function candidateHolding({ holder }: Lease, candidates: readonly CandidateProce
   return found;
 }
 
-/** Returns lockwarden's message. Fails the demo unless the write is rejected for `reason`. */
-async function requireRejection(reason: ViolationReason, client: KubeClient, write: Write): Promise<string> {
+function isRejectedTheft({ enforcement, wouldBeHolder, dryRun }: ReviewedWrite): boolean {
+  return enforcement === 'Deny' && wouldBeHolder === rogueClientName && !dryRun;
+}
+
+const isByWebhook = (message: string): boolean => message.includes('denied the request');
+const isByStandIn = (message: string): boolean => message.includes(`'${standInPolicyNames.locks}'`);
+
+/** The webhook's message, or null if the stand-in has rejected the write. Fails the demo unless the write is rejected for `reason`. */
+async function rejectionOf(
+  reason: ViolationReason,
+  client: KubeClient,
+  write: Write,
+): Promise<string | null> {
   try {
     await write(client);
   } catch (error) {
     if (!(error instanceof KubeError)) throw error;
-    if (error.kind === 'forbidden' && error.message.includes(` ${reason},`)) return error.message;
+    const isExpected = error.kind === 'forbidden' && error.message.includes(` ${reason},`);
+    if (isExpected && isByWebhook(error.message)) return error.message;
+    if (isExpected && isByStandIn(error.message)) return null;
     throw failure(`a write should have been rejected as ${reason}, but failed with: ${error.message}`);
   }
   throw failure(`the API server accepted a write that should have been rejected as ${reason}`);
 }
 
-/** Candidates print every failed write, and a webhook's rejection contains `denied the request`. */
+/** Candidates print every failed write. */
 function requireNoRejections(candidates: readonly CandidateProcess[]): void {
   for (const { identity, events } of candidates) {
-    const denied = events.find(({ error = '' }) => error.includes('denied the request'));
+    const denied = events.find(({ error = '' }) => isByWebhook(error) || isByStandIn(error));
     if (denied !== undefined) throw failure(`\`${identity}\` was rejected: ${denied.error ?? ''}`);
   }
 }

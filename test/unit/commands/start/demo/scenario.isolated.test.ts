@@ -11,6 +11,12 @@ function rejection(reason: string): KubeError {
   return new KubeError('forbidden', `denied the request: a sentence; [lockwarden U0 ${reason}, defaults]`);
 }
 
+const ofStandIn = new KubeError(
+  'forbidden',
+  "ValidatingAdmissionPolicy 'lockwarden-switch' denied request: lockwarden is down; [lockwarden U15 PrematureTakeover, switch]",
+);
+const reviewed = { enforcement: 'Deny', wouldBeHolder: 'rogue', dryRun: false };
+
 /** A cluster in which the holder renews at every read. Tests override its public fields. */
 class Cluster {
   theft: Error | null = rejection('PrematureTakeover');
@@ -22,6 +28,10 @@ class Cluster {
   /** The same delay for the second leader, whose pod is reported to have ended. */
   failoverMs = 400;
   renews = true;
+  /** How many thefts the stand-in rejects before it sleeps. */
+  awakeFor = 0;
+  /** What `review` lists each time. The last list stays. */
+  reviews = [[reviewed]];
   /** The error that candidate `b` reports. */
   error = '';
   signal = new AbortController().signal;
@@ -37,7 +47,15 @@ class Cluster {
     const client = { request } as KubeClient;
     const print = (line: string) => this.printed.push(line);
     const clock = { wallMs: () => 0 };
-    const scenario = new DemoScenario({ admin: client, rogue: client, clock, signal: this.signal, print });
+    const review = () => Promise.resolve(this.reviews.length > 1 ? this.reviews.shift()! : this.reviews[0]!);
+    const scenario = new DemoScenario({
+      admin: client,
+      rogue: client,
+      review,
+      clock,
+      signal: this.signal,
+      print,
+    });
     const candidates = ['a', 'b', 'c', 'd'].map((identity) => this.#candidate(identity) as CandidateProcess);
     await scenario.run(await scenario.elect(candidates), candidates);
     expect(this.#probes).toBe(2);
@@ -60,6 +78,7 @@ class Cluster {
     if (query === undefined && JSON.stringify(body).includes('"holderIdentity":""') && this.release !== null)
       throw this.release;
     if (path.includes('lockpolicies')) return { status: { conditions: [{ type: 'Ready' }] } };
+    if (JSON.stringify(body).includes('rogue') && this.awakeFor-- > 0) throw ofStandIn;
     const error = method === 'PATCH' ? this.theft : this.recreation;
     if (JSON.stringify(body).includes('rogue') && error !== null) throw error;
     return method === 'GET' ? this.#readLease() : {};
@@ -92,14 +111,26 @@ describe('the demo scenario', () => {
     expect(text).toMatch(/denied the request.*PrematureTakeover.*ForeignRelease.*PrematureRecreation/s);
   });
 
+  it('waits for the stand-in to sleep, and for the log to be written', async () => {
+    const cluster = Object.assign(new Cluster(), { awakeFor: 3, reviews: [[], [], [reviewed]] });
+    await cluster.run();
+    expect(cluster.printed.join('\n')).toMatch(/Rejected:\n +denied the request.*\n.*review` shows it/);
+  });
+
   it.each<[string, RegExp, Partial<Cluster>]>([
     ['0.', /within 50 s: a candidate is elected/, { renews: false }],
     ['2.', /accepted a write .*PrematureTakeover/, { theft: null }],
     ['2.', /but failed with: by RBAC/, { theft: new KubeError('forbidden', 'by RBAC') }],
+    ['2.', /the webhook, and not the stand-in, rejects/, { awakeFor: Infinity }],
+    ['3.', /review` shows the rejected theft/, { reviews: [[]] }],
+    ['3.', /review` shows the rejected theft/, { reviews: [[{ ...reviewed, dryRun: true }]] }],
+    ['3.', /review` shows the rejected theft/, { reviews: [[{ ...reviewed, enforcement: 'Audit' }]] }],
+    ['3.', /review` shows the rejected theft/, { reviews: [[{ ...reviewed, wouldBeHolder: 'b' }]] }],
     ['3.', /accepted a write .*ForeignRelease/, { release: null }],
     ['4.', /`b` took over 8.9 s/, { takeoverMs: 8_900 }],
     ['4.', /`x` has taken the lock/, { successor: 'x' }],
     ['4.', /`b` was rejected: webhook denied/, { error: 'webhook denied the request' }],
+    ['4.', /`b` was rejected: .*lockwarden is down/, { error: ofStandIn.message }],
     ['5.', /`c` had to wait/, { failoverMs: 9_000 }],
     ['6.', /accepted a write .*PrematureRecreation/, { recreation: null }],
   ])('fails before step %s with %s', async (step, message, change) => {

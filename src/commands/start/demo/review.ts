@@ -1,0 +1,33 @@
+/** Runs `lockwarden review --cluster` on the demo's namespace, and reads its output. */
+import { z } from 'zod';
+import { isTransientError } from '../../../kube-client/errors.ts';
+import { processReviewIo } from '../../cli/review-io.ts';
+import { runReviewCommand } from '../../review/review.ts';
+import { lockwardenNamespace, namespace } from './cluster.ts';
+
+const writeSchema = z.object({
+  enforcement: z.string(),
+  wouldBeHolder: z.string().nullable(),
+  dryRun: z.boolean(),
+});
+const outputSchema = z.object({ rejections: z.array(writeSchema) });
+
+export type ReviewedWrite = z.infer<typeof writeSchema>;
+
+/** Empty if the API server is too busy to answer. */
+export async function reviewDemo(kubeconfig: string): Promise<readonly ReviewedWrite[]> {
+  const output: string[] = [];
+  const io = {
+    ...processReviewIo(),
+    stdout: { write: (text: string) => output.push(text) },
+    stderr: { write: () => true },
+  };
+  const source = { kubeconfig, lockwardenNamespace, namespace, cluster: true, previous: false, files: [] };
+  try {
+    await runReviewCommand({ ...source, output: 'json', follow: false, limit: '100' }, io);
+  } catch (error) {
+    if (isTransientError(error)) return [];
+    throw error;
+  }
+  return outputSchema.parse(JSON.parse(output.join(''))).rejections;
+}
