@@ -36,11 +36,26 @@ export function createBufferedLogger({ level, fd, pretty, onDrop }: LoggerOption
     base: null,
     timestamp: stdTimeFunctions.isoTime,
     formatters: { level: (label) => ({ level: label }) },
+    hooks: {
+      logMethod(args, write) {
+        const [first, message]: readonly unknown[] = args;
+        write.call(this, typeof first === 'object' ? inReadingOrder(first, message) : { msg: first });
+      },
+    },
   };
   const log = pino(options, {
     write: (line) => sink.write(render(withoutSecrets(withoutSecretFields(line)))),
   });
   return { log, close: () => sink.close(), flush: () => sink.flush() };
+}
+
+/** These keys follow `msg`, in the lines that have them: the sentence, and then the lock and its holders. */
+const leadingKeys = ['detail', 'lockKind', 'namespace', 'name', 'holder', 'newHolder'];
+const placeholders = Object.fromEntries(['msg', ...leadingKeys].map((key) => [key, undefined]));
+
+/** pino would put `msg` last, beyond the edge of any screen. A key keeps the place of its placeholder, and pino omits undefined values. */
+function inReadingOrder(fields: object | null, msg: unknown): object {
+  return { ...placeholders, ...fields, msg };
 }
 
 const secretKeys = ['token', 'authorization', 'Authorization', 'password', 'keyPem', 'clientKey', 'bearer'];

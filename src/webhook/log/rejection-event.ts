@@ -4,6 +4,8 @@ import { apiVersionOf } from '../../core/locks/lock-object.ts';
 import type { RejectionRecord } from './record-schema.ts';
 
 const actions = { Deny: 'Reject', Warn: 'Warn', Audit: 'Audit' };
+/** The note begins with this, because `kubectl get events` does not show the action. */
+const outcomes = { Deny: 'Rejected', Warn: 'Allowed with a warning', Audit: 'Allowed and recorded' };
 
 /**
  * The review's uid leads to the full record in the log. INVARIANT: all reports of a repeated violation have the same content, or each would
@@ -17,7 +19,10 @@ export function violationEvent(record: RejectionRecord): EventContent {
     type: enforcement === 'Audit' ? 'Normal' : 'Warning',
     reason,
     action: actions[enforcement],
-    note: truncateEventNote(record.detail, ` (${writerOf(record)}; review ${reviewUid})`),
+    note: truncateEventNote(
+      `${outcomes[enforcement]}: ${record.detail}`,
+      ` (${writerOf(record)}; review ${reviewUid})`,
+    ),
   };
 }
 

@@ -6,6 +6,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { logLevels } from '../../../../src/webhook/log/log-level.ts';
 import { createBufferedLogger, type Log, type LoggerOptions } from '../../../../src/webhook/log/logger.ts';
+import { mayHaveBeenViolation, parseLogLine } from '../../../../src/inspect/logs/entry.ts';
+import { record } from './support/records.ts';
 
 let folder: string;
 const onDrop = vi.fn();
@@ -44,6 +46,29 @@ describe('the log', () => {
       holder: 'a\nb',
       msg: 'lock write rejected',
     });
+  });
+
+  it.each([
+    ['lock write rejected', record(), ['detail', 'lockKind', 'namespace', 'name', 'holder']],
+    ['lock changed hands', { pod: 'b', newHolder: 'b', holder: null }, ['holder', 'newHolder', 'pod']],
+    ['watch failed', { reason: 'no answer', token: 'x' }, ['reason', 'token']],
+  ])('begins the line "%s" with its outcome and its sentence', async (msg, fields, keys) => {
+    const text = await logged((log) => log.warn(fields, msg));
+    const [line = {}] = parse(text);
+    expect(Object.keys(line).slice(0, 3 + keys.length)).toEqual(['level', 'time', 'msg', ...keys]);
+    expect(Object.keys(line)).toHaveLength(3 + Object.keys(fields).length);
+    expect(text.match(/"msg"/g)).toHaveLength(1);
+  });
+
+  it('has rejections that are read like those with `msg` last, and are noticed if their end is lost', async () => {
+    const msg = 'lock write rejected';
+    const line = (await logged((log) => log.warn(record(), msg))).trimEnd();
+    expect(parseLogLine(line)).toMatchObject([{ kind: 'rejection' }]);
+    expect(parseLogLine(line)).toEqual(parseLogLine(JSON.stringify({ level: 'warn', ...record(), msg })));
+    for (let length = 1; length < line.length; length += 1) {
+      const start = line.slice(0, length);
+      expect([parseLogLine(start), mayHaveBeenViolation(start)], start).toEqual([['incomplete'], true]);
+    }
   });
 
   it.each([

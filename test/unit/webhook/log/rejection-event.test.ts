@@ -15,7 +15,7 @@ describe('the Event of a record', () => {
       type: 'Warning',
       reason: 'PrematureTakeover',
       action: 'Reject',
-      note: 'lease/team/orders: held by `a-0` (by pod b-0 as system:serviceaccount:team:candidate for b-0; review review-1)',
+      note: 'Rejected: lease/team/orders: held by `a-0` (by pod b-0 as system:serviceaccount:team:candidate for b-0; review review-1)',
     }),
   );
 
@@ -25,6 +25,14 @@ describe('the Event of a record', () => {
     ['Audit', 'Normal', 'Audit'],
   ] as const)('under %s is of type %s', (enforcement, type, action) =>
     expect(violationEvent(record({ enforcement }))).toMatchObject({ type, action }),
+  );
+
+  it.each([
+    ['Deny', /^Rejected: lease/],
+    ['Warn', /^Allowed with a warning: lease/],
+    ['Audit', /^Allowed and recorded: lease/],
+  ] as const)('under %s begins with the outcome', (enforcement, start) =>
+    expect(violationEvent(record({ enforcement })).note).toMatch(start),
   );
 
   it('leaves out a missing uid, pod and would-be holder', () => {
@@ -37,6 +45,6 @@ describe('the Event of a record', () => {
   it.each(['x', 'ä'])('keeps the writer if it cuts a long message of %s', (letter) => {
     const { note } = violationEvent(record({ detail: letter.repeat(1_024) }));
     expect(Buffer.byteLength(note)).toBeOneOf([1_023, 1_024]);
-    expect(note).toMatch(/^[xä]+… \(by pod b-0 .*; review review-1\)$/);
+    expect(note).toMatch(/^Rejected: [xä]+… \(by pod b-0 .*; review review-1\)$/);
   });
 });
