@@ -1,7 +1,4 @@
 /** Matches locks to workloads by the pod names of their holders. A workload's key is `KIND/NAMESPACE/NAME`. Pure. */
-import type { Deployment } from '../../kube-client/objects.ts';
-import type { Resource } from '../../kube-client/paths.ts';
-import { daemonSets, deployments, statefulSets } from '../../kube-client/resources.ts';
 import { describeLock, type LockRef, type LockState } from '../../core/lock.ts';
 import { workloadOf, type Workload } from '../../core/pod-names.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
@@ -12,18 +9,6 @@ import { roundingMs } from './timing.ts';
  * LIMIT: a new lock replaces a workload's old one if it appears within ten minutes, after which Kubernetes calls a stalled rollout failed.
  */
 const rolloutMs = 600_000;
-
-/** All can share the type of a Deployment, because its fields are optional. */
-export const workloadResources: Readonly<Record<Workload['kind'], Resource<Deployment>>> = {
-  Deployment: deployments,
-  StatefulSet: statefulSets,
-  Generated: daemonSets,
-};
-
-export function workloadKindOfResource(resource: string): Workload['kind'] | null {
-  const kinds = ['Deployment', 'StatefulSet', 'Generated'] as const;
-  return kinds.find((kind) => workloadResources[kind].plural === resource) ?? null;
-}
 
 export function workloadKey(namespace: string, { kind, name }: Workload): string {
   return `${kind}/${namespace}/${name}`;

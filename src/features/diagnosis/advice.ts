@@ -32,10 +32,10 @@ export const adviceByCause: Readonly<Record<LockLossCause, (around: Circumstance
     'If you can change the program, release the lock at shutdown (client-go: ReleaseOnCancel; controller-runtime: LeaderElectionReleaseOnCancel), so that the next leader need not wait.',
   OutOfMemory: (around) =>
     `Raise the memory limit${around.end?.memoryLimit == null ? '' : ` of ${around.end.memoryLimit}`}, or find what uses the memory.`,
-  Crashed: (around) => {
-    const isKilled = around.end?.exitCode === 137;
-    return `${isKilled ? 'Find what killed the process; a liveness probe leaves an Event on the pod' : `Read why it ended${previousLog(around)}`}.`;
-  },
+  Crashed: (around) =>
+    around.end?.exitCode === 137
+      ? 'Find what killed the process; a liveness probe leaves an Event on the pod.'
+      : `Read why it ended${previousLog(around)}.`,
   HolderStalled: ({ failures, meanwhile }) => {
     if (meanwhile?.peers.areLateOnNode === true)
       return 'Check the load and the network of this pod’s node: other leaders there were late too.';

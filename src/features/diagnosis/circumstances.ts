@@ -16,8 +16,8 @@ interface Basis {
   readonly loss: LockLoss;
   /** client-go's default if the duration is not known. */
   readonly leaseMs: number;
-  /** The first end of a container in the holder's pod after it was last known to hold the lock. `isKilled`: by a signal. */
-  readonly end: (Fact<'ended'> & { readonly isKilled: boolean }) | null;
+  /** The first end of a container in the holder's pod after it was last known to hold the lock. */
+  readonly end: (Fact<'ended'> & { readonly isKilled: boolean; readonly isCrash: boolean }) | null;
   /** When a healthy holder would have renewed again; null if its last renewal is not known. */
   readonly dueMs: number | null;
 }
@@ -136,10 +136,19 @@ function endOf(loss: LockLoss, leaseMs: number, facts: FactIndex): Basis['end'] 
   const { atMs, heldMs, gaveUpMs, next } = loss;
   const sinceMs = loss.isLastRenewal ? atMs : (gaveUpMs ?? heldMs ?? atMs - backOffMs - 2 * leaseMs);
   const untilMs = Math.max(next?.atMs ?? atMs + 2 * leaseMs, (gaveUpMs ?? 0) + leaseMs);
+  // A pod shows only the last end of a crash loop.
+  const loopMs = (loss.ending === 'released' ? (loss.vacantMs ?? Infinity) : Infinity) - 2 * backOffMs;
   const end = factsOfPod('ended', loss, facts).find(
-    (each) => each.atMs + roundingMs > sinceMs && each.atMs <= untilMs,
+    (each) =>
+      each.atMs + roundingMs > sinceMs && (each.atMs <= untilMs || (each.restarts > 2 && each.atMs > loopMs)),
   );
-  return end ? { ...end, isKilled: wasKilledBySignal(end) } : null;
+  if (!end) return null;
+  // A container that is restarted has not finished its work, whatever its exit code.
+  return {
+    ...end,
+    isKilled: wasKilledBySignal(end),
+    isCrash: !end.hasCompleted && (end.exitCode !== 0 || end.restarts > 0),
+  };
 }
 
 /** A healthy holder may take a little longer than usual to renew, but not until its renew deadline, at which it exits by itself. */
@@ -350,7 +359,7 @@ export function isReleasePrompt(loss: LockLoss, leaseMs: number): boolean {
 }
 
 function demandEvidence(
-  { loss, leaseMs, facts }: Scope,
+  { loss, leaseMs, end, facts }: Scope,
   { ranUntilMs, deletion, probeKill }: PodEvidence,
   { failures }: RequestEvidence,
 ): DemandEvidence {
@@ -376,6 +385,7 @@ function demandEvidence(
     wasUndisturbed:
       !deletion &&
       !probeKill &&
+      !end?.isCrash &&
       failures.length === 0 &&
       loss.gaveUpMs === null &&
       isReleasePrompt(loss, leaseMs),

@@ -132,13 +132,17 @@ function forcedRelease({ loss, leaseMs }: Circumstances): Found {
   return isLiveAtAge(releasedMs - atMs, leaseMs) ? 'TakenEarly' : null;
 }
 
-function handover({ loss, leaseMs, deletion, probeKill }: Circumstances): Found {
+function handover(around: Circumstances): Found {
+  const { loss, leaseMs, deletion, probeKill, end, abandonment } = around;
   if (loss.ending !== 'released') return null;
   if (loss.wasAskedToLeave) return 'Released';
   if (loss.gaveUpMs !== null) return null;
   if (deletion) return 'Released';
   if (probeKill) return 'ProbeFailed';
-  return isReleasePrompt(loss, leaseMs) ? 'Released' : null;
+  if (!isReleasePrompt(loss, leaseMs)) return null;
+  if (!end?.isCrash || abandonment !== null || (loss.vacantMs ?? 0) < takeoverDueMs(around))
+    return 'Released';
+  return end.reason === 'OOMKilled' ? 'OutOfMemory' : 'Crashed';
 }
 
 function deletedPod(around: Circumstances): Found {

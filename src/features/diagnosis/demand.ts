@@ -17,7 +17,7 @@ const holdingsMax = 100;
 interface Signs {
   /** Whether a candidate waits for the lock, or fails to get it. */
   readonly isAskedFor: boolean;
-  /** Whether the holder neither failed to renew nor was told to stop. */
+  /** Whether the holder neither failed to renew, nor crashed, nor was told to stop. */
   readonly wasUndisturbed: boolean;
   /** Whether the holder's process has outlasted its term by more than a shutdown takes. */
   readonly runsOn: boolean;

@@ -73,7 +73,6 @@ export function describeHolderRestarts(
 ): string | null {
   const last = incidents.at(-1);
   if (pod === null || last === undefined) return null;
-  const lostMs = Date.parse(last.time);
   const ageMs = nowMs - (parseOptionalTimestampMs(pod.metadata?.creationTimestamp) ?? 0);
   // The container must have ended near the last loss, because others in the pod may restart without harm.
   const end = lifecycleFactsOfPod(pod, nowMs)
@@ -82,7 +81,7 @@ export function describeHolderRestarts(
       ({ atMs, restarts }) =>
         restarts >= restartsMin &&
         ageMs / restarts <= restartEveryMs &&
-        Math.abs(atMs - lostMs) < returnMaxMs,
+        Math.abs(atMs - Date.parse(last.time)) < returnMaxMs,
     );
   if (end === undefined) return null;
   const next =

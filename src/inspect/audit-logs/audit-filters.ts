@@ -1,6 +1,6 @@
 /** Selects the audit events that each command needs. Most lines are discarded without parsing their JSON. */
 import { lockKindPatterns } from '../../core/kind-names.ts';
-import { workloadKindOfResource } from '../../features/diagnosis/abandoned.ts';
+import { workloadKindOfResource } from '../../kube-client/workload-resources.ts';
 import { mayBeLeaderWork } from '../../features/diagnosis/work/overlaps.ts';
 import { isWriteVerb, targetKindOf } from './audit-event.ts';
 import type { AuditRequestFields } from './audit-line.ts';

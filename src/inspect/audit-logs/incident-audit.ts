@@ -5,7 +5,8 @@
 import { hasRecordInAnnotation } from '../../core/lock.ts';
 import { asText } from '../../core/locks/json.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
-import { workloadKey, workloadKindOfResource } from '../../features/diagnosis/abandoned.ts';
+import { workloadKey } from '../../features/diagnosis/abandoned.ts';
+import { workloadKindOfResource } from '../../kube-client/workload-resources.ts';
 import { AuditEvidenceCollector, type AuditedTiming } from '../../features/diagnosis/audited-locks.ts';
 import type { DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
 import type { AuditEvent } from './audit-check.ts';

@@ -1,13 +1,9 @@
 /** Gathers the facts that tell an abandoned lock from an outage: which locks each workload holds, and which pods could take a lock. */
 import type { KubeClient } from '../../../kube-client/client.ts';
 import { get } from '../../../kube-client/requests.ts';
+import { workloadResources } from '../../../kube-client/workload-resources.ts';
 import { workloadOf } from '../../../core/pod-names.ts';
-import {
-  holdsFactFromState,
-  workloadKey,
-  guessWorkloadKey,
-  workloadResources,
-} from '../../../features/diagnosis/abandoned.ts';
+import { holdsFactFromState, workloadKey, guessWorkloadKey } from '../../../features/diagnosis/abandoned.ts';
 import type { DiagnosisFact, LockLoss } from '../../../features/diagnosis/evidence.ts';
 import type { LockLoader } from '../lock-loader.ts';
 import { currentHolderOf } from './holder.ts';

@@ -81,7 +81,7 @@ export function rowFindingsOf(inputs: FindingInputs): readonly LockFinding[] {
     'no-candidate': noCandidate(inputs),
     'pod-gone': leaseless === null ? podGone(inputs) : holdersGone(leaseless),
     'needs-policy': policy && `${camelExplanation}, and lockwarden rejects that while the lease is live`,
-    restarts: inputs.diagnosed?.restarts ?? null,
+    restarts: inputs.diagnosed?.restarts ?? crashedAfterRelease(inputs),
     flapping: flapping(inputs),
     // The renew times of lockwarden's own Leases can look too old with a correct clock. The heartbeat's is that of the last proof, and a
     // later write to any of them, as to add a label, renews the managedFields timestamp.
@@ -147,6 +147,13 @@ function noCandidate({ view: { lease }, diagnosed }: FindingInputs): string | nu
   const incident = diagnosed?.open.find(({ cause }) => cause === 'NoCandidate');
   if (incident === undefined || (lease !== 'free' && lease !== 'expired')) return null;
   return `nobody has led since ${formatRfc3339Seconds(Date.parse(incident.time))}, although the pod ${printable(incident.pod ?? '')} runs: see \`lockwarden diagnose\``;
+}
+
+/** Many programs release their lock on the way out, even if they exit for an error. */
+function crashedAfterRelease({ view: { lease }, diagnosed }: FindingInputs): string | null {
+  const incident = diagnosed?.open.find(({ cause }) => cause === 'Crashed' || cause === 'OutOfMemory');
+  if (incident === undefined || lease !== 'free') return null;
+  return `nobody has led since ${formatRfc3339Seconds(Date.parse(incident.time))}, and the process in its last holder’s pod ${printable(incident.pod ?? '')} has ended (${incident.cause}: see \`lockwarden diagnose\`)`;
 }
 
 /** A guessed pod is not reported while the lease is live, because the identity may name something else. */

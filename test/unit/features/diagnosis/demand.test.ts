@@ -5,6 +5,7 @@ import {
   newLoss,
   type DiagnosisEvidence,
   type DiagnosisFact,
+  type DiagnosisFactOfKind,
   type LockLoss,
 } from '../../../../src/features/diagnosis/evidence.ts';
 import { diagnoseLockLosses } from '../../../../src/features/diagnosis/incident.ts';
@@ -63,6 +64,34 @@ it.each<[string, boolean, LockLoss, DiagnosisFact[]]>([
   expect(diagnoseLockLosses({ losses: [loss], facts, acquisitions: [] }).whyAbandoned.has(lock)).toBe(
     expected,
   );
+});
+
+const ended = (known: Partial<DiagnosisFactOfKind<'ended'>>): DiagnosisFact => ({
+  kind: 'ended',
+  atMs: task.releasedMs + 1_000,
+  pod,
+  container: 'manager',
+  isOnly: true,
+  exitCode: 1,
+  reason: 'Error',
+  restarts: 0,
+  memoryLimit: null,
+  ...known,
+});
+
+it.each<[string, string | null, Parameters<typeof ended>[0]]>([
+  ['exits with 1', 'Crashed', {}],
+  ['exits with 0, and is restarted', 'Crashed', { exitCode: 0, restarts: 4 }],
+  ['runs out of memory', 'OutOfMemory', { exitCode: 137, reason: 'OOMKilled' }],
+  ['keeps crashing before it can take the lock again', 'Crashed', { atMs: t0 - 5_000, restarts: 4 }],
+  ['exits with 0 beside a sidecar', null, { exitCode: 0, isOnly: false }],
+  ['completes its pod at the second attempt', null, { exitCode: 0, restarts: 1, hasCompleted: true }],
+  ['is restarted once, much later', null, { atMs: t0 - 5_000, restarts: 1 }],
+])('a holder that releases its lock and %s causes this outage: %s', (_, cause, end) => {
+  const evidence = { losses: [vacant(task)], facts: [pods(1), ended(end)], acquisitions: [] };
+  const { incidents, whyAbandoned } = diagnoseLockLosses(evidence);
+  expect(incidents.map((each) => [each.cause, each.ongoing])).toEqual(cause === null ? [] : [[cause, true]]);
+  expect(whyAbandoned.has(lock)).toBe(cause === null);
 });
 
 it('after a day, only pods of the holder’s revision count', () => {
