@@ -3,6 +3,7 @@
  * time left to wait, the rule and the policy. The message of a rejection drops details until it is short enough.
  */
 import { mayBreakRules, type RuleContext } from './context.ts';
+import { wasLockNeverHeld } from './ending.ts';
 import { isTimed, type RenewalTimeSource, type HeldLeaseExpiry } from './expiry.ts';
 import { describeLock, testNamespacePrefix, type LockRef } from './lock.ts';
 import { reasonDescriptions } from './reasons.ts';
@@ -45,13 +46,13 @@ function rejects({ reason, atMost = 'Deny' }: RuleFinding, context: RuleContext)
 
 /**
  * Yields ever shorter versions; the caller takes the first that fits, or else the last. If the rejection leaves the lock without a leader,
- * every version names the command that fixes that.
+ * or fails a deployment, every version names the way out.
  */
 function* wordingsOf(finding: RuleFinding, context: RuleContext, isRejected: boolean): Iterable<Wording> {
   const { clause, summary = reasonDescriptions[finding.reason], detail } = finding;
   const what = detail === '' ? summary : `${summary} (${detail})`;
   const { held, term, renewed, evidence, expires } = promiseOf(finding, context);
-  const wayOut = isRejected ? lockoutAdvice(finding, context) : '';
+  const wayOut = isRejected ? lockoutAdvice(finding, context) || manifestAdvice(finding, context) : '';
   const hint = wayOut === '' ? releaseAdvice(finding, context) : '';
   for (const advice of hint === '' ? [wayOut] : [hint, '']) {
     yield [what, held() + term, renewed + evidence, expires, advice];
@@ -81,6 +82,14 @@ function releaseAdvice({ clause }: RuleFinding, context: RuleContext): string {
   if ((write.releaseReason ?? '') !== '' || mayBreakRules(context)) return '';
   return clause === 'U11' && write.requester.pod === null
     ? `to free it by hand: ${releaseCommandLine(write.lock)}`
+    : '';
+}
+
+/** A chart may bring its lock as an empty object, which `helm upgrade --force` and `kubectl replace` put in place of the live one. */
+function manifestAdvice({ clause }: RuleFinding, { write, after }: RuleContext): string {
+  const isEmptied = (clause === 'U11' || clause === 'U16') && write.after?.reading.kind !== 'unreadable';
+  return isEmptied && wasLockNeverHeld(after) && write.releaseReason === undefined
+    ? 'if a manifest empties this live lock, apply it instead, without --force'
     : '';
 }
 

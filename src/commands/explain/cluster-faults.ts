@@ -17,6 +17,7 @@ import { mayLockOut, checkReelection } from '../../features/lint/lock-out.ts';
 import { describeLintRemark } from '../../features/lint/policy-remarks.ts';
 import { lintExemptNames } from '../../features/lint/subjects.ts';
 import { textAt } from '../../core/locks/json.ts';
+import { isExcludedNamespace } from '../../policy/built-in.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import { whyNotInForce } from '../../features/policy-conditions/status.ts';
@@ -43,7 +44,27 @@ export function policyFaultsOf(
     ...(reelection?.kind === 'refused' ? [reelection.why] : []),
     ...policiesNotInForce(store, lock),
     ...(effective === null ? [] : policyWarnings(store, effective)),
+    ...(effective !== null && isExcludedNamespace(lock.namespace)
+      ? ignoredWaits(store, lock, effective)
+      : []),
   ];
+}
+
+/** Only the values that would make writes wait count. The others say what happens anyway. */
+function ignoredWaits(
+  store: PolicyStore,
+  { namespace }: LockRef,
+  { policies }: EffectivePolicy,
+): readonly string[] {
+  return policies.flatMap((ref) => {
+    const { inspectRenewals, failurePolicy } = store.get(ref)?.inForce?.spec ?? {};
+    return [inspectRenewals === true && 'inspectRenewals', failurePolicy === 'Fail' && 'failurePolicy']
+      .filter((field) => field !== false)
+      .map(
+        (field) =>
+          `${describePolicy(ref)}: \`${field}\` has no effect in ${namespace}, which never waits for lockwarden`,
+      );
+  });
 }
 
 interface FencedLock extends Pick<FetchedLock, 'memory' | 'now'> {

@@ -14,8 +14,12 @@ import type { FailoverForecast } from '../../features/failover/outlook.ts';
 import { describeGap, type GapDescription, type ProtectionGap } from '../../features/protection/gaps.ts';
 import type { Protection, ProtectionState, OutageProtection } from '../../features/protection/protection.ts';
 import { suspendedSettings } from '../../webhook/judge/suspension.ts';
-import { simulatedPodRequester, simulatedTakeoverWrite } from '../../features/protection/thefts.ts';
-import { isExcludedNamespace } from '../../policy/built-in.ts';
+import { lastHolderOf, victimRecordOf } from '../../features/protection/last-holder.ts';
+import {
+  isTheftTargetHeld,
+  simulatedPodRequester,
+  simulatedTakeoverWrite,
+} from '../../features/protection/thefts.ts';
 import type { EffectivePolicy, PolicyFieldName } from '../../policy/effective.ts';
 import { describeRequiredSetting, actualEnforcementOf } from '../../features/lint/needs.ts';
 import {
@@ -164,6 +168,8 @@ const ofFoundPod =
   'the holder’s pod is known only by its name, so until the next change of holder, a client without a pod may act as the holder if it uses the same field manager';
 
 const ofMissingRecord = `this holds only if its program writes the annotation ${leaderAnnotation}`;
+const ofUnknownHolder =
+  'no holder of it is known, so this holds only for one that writes with its pod’s token, under an identity of its own';
 const ofMissingDuration = 'it has no duration now, and this holds only if its next holder writes one';
 
 export const defaultsSource = 'built-in defaults';
@@ -216,7 +222,9 @@ export function lockExplanationOf(subject: ExplanationInputs): LockExplanation {
   };
 }
 
-function exceptionOf({ lock, state, effective, holderPod }: ExplanationInputs): string | null {
+function exceptionOf({ lock, state, memory, now, effective, holderPod }: ExplanationInputs): string | null {
+  const isHolderKnown =
+    isTheftTargetHeld({ lock, memory, now }) || (lastHolderOf(memory)?.pods.length ?? 0) > 0;
   const record = lockRecordOf(state);
   const pod = record?.holder == null ? null : holderPod;
   const { usernames = [], groups = [] } = effective?.settings.exempt ?? {};
@@ -226,6 +234,7 @@ function exceptionOf({ lock, state, effective, holderPod }: ExplanationInputs): 
     ...(pod?.isFound === true ? [ofFoundPod] : []),
     ...(state === null && hasRecordInAnnotation(lock.kind) ? [ofMissingRecord] : []),
     ...(record !== null && record.leaseDurationMs === null ? [ofMissingDuration] : []),
+    ...(isHolderKnown ? [] : [ofUnknownHolder]),
   ];
   return exceptions.length === 0 ? null : exceptions.join('; and ');
 }
@@ -278,9 +287,9 @@ function rulesOf(effective: EffectivePolicy, { kind }: LockRef): readonly Explai
 }
 
 /** The settings that have little or no effect, such as a rule that needs another setting. */
-function idleValuesOf(effective: EffectivePolicy, { kind, namespace }: LockRef): readonly string[] {
+function idleValuesOf(effective: EffectivePolicy, { kind }: LockRef): readonly string[] {
   const { settings, sources } = effective;
-  const rules = (Object.keys(settings.enforcement) as ViolationReason[]).flatMap((reason) => {
+  return (Object.keys(settings.enforcement) as ViolationReason[]).flatMap((reason) => {
     const { need } = actualEnforcementOf(reason, effective, kind);
     const isByProfile =
       need?.isMinor !== true &&
@@ -289,13 +298,6 @@ function idleValuesOf(effective: EffectivePolicy, { kind, namespace }: LockRef):
     const source = sources.get(`rules[${reason}]`) ?? (isByProfile ? sources.get('profile') : undefined);
     return source === undefined || need === null ? [] : `${source}: ${describeRequiredSetting(reason, need)}`;
   });
-  const fixed = (['inspectRenewals', 'failurePolicy'] as const).flatMap((field) => {
-    const source = isExcludedNamespace(namespace) ? sources.get(field) : undefined;
-    return source === undefined
-      ? []
-      : `${source}: \`${field}\` has no effect in ${namespace}, which never waits for lockwarden`;
-  });
-  return [...rules, ...fixed];
 }
 
 /**
@@ -323,7 +325,8 @@ function takeoverOf(subject: ExplanationInputs, configured: Settings): Explained
     ({ cause, ways }) => unjudged.includes(cause) && ways.includes('Take'),
   );
   const settings = passesUnjudged === true ? suspendedSettings(configured) : configured;
-  const write = simulatedTakeoverWrite({ lock, memory, now }, thief);
+  const target = { lock, memory, now };
+  const write = simulatedTakeoverWrite(target, victimRecordOf(target), thief);
   const bindings = { ...emptyDecisionFacts.bindings, holderPod, takenBy: holderPod, holderProcess };
   const facts = { ...emptyDecisionFacts, serverNow: now, tombstone, bindings };
   const { outcome, violations } = decide(write, facts, overrideSettings(settings, noRequirements));

@@ -1,8 +1,9 @@
 /** Formats the report of `lockwarden explain`. */
-import { parseLockRef } from '../../core/lock.ts';
+import { lockKindApiInfo, parseLockRef } from '../../core/lock.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
 import { quoteUntrustedText, releaseCommandLine as commandFor } from '../../core/message.ts';
 import { describeFailoverForecast } from '../../features/failover/outlook.ts';
+import { causesWithoutRemedy } from '../../features/protection/gaps.ts';
 import {
   protectionStates,
   outageProtections,
@@ -11,13 +12,14 @@ import {
 import { addOnLocksCommand, isAddOnLock } from '../../policy/add-ons.ts';
 import { isExcludedNamespace } from '../../policy/built-in.ts';
 import { formatData, type DataFormat } from '../../text/print/data.ts';
+import { quoteForShell } from '../../text/print/shell.ts';
 import { Table, type Column } from '../../text/print/table.ts';
 import { printable } from '../../text/print/text.ts';
 import { capitalised } from '../../text/print/words.ts';
 import { camelExplanation } from '../../inspect/locks/exception.ts';
 import { needsAttention, type FindingCode } from '../../inspect/locks/finding-codes.ts';
 import { isGuessedElsewhere } from '../../inspect/cluster/pods/pod-index.ts';
-import { isAbandonedLock } from '../../inspect/cluster/rows/lock-rows.ts';
+import { gapsThatMatter, isAbandonedLock } from '../../inspect/cluster/rows/lock-rows.ts';
 import {
   defaultsSource,
   type ExplainedRule,
@@ -56,11 +58,11 @@ export function renderExplanation(
   const brief = withoutLeaseLines(explanation);
   if (brief !== null) return [...brief, ...warnings, ''].join('\n');
   if (!guarded && arePoliciesKnown) {
-    const verdict = `${lock} is excluded: neither the built-in defaults nor a policy covers it.`;
+    const verdict = `${stateThat(explanation, 'excluded')}: neither the built-in defaults nor a policy covers it.`;
     const lines =
       isAddOnLock(parseLockRef(lock)) && explanation.pod !== null
         ? [
-            holderSentence(explanation),
+            ...holderSentences(explanation),
             ...warnings,
             `To see a policy that covers only add-ons: ${addOnLocksCommand}`,
           ]
@@ -68,10 +70,10 @@ export function renderExplanation(
     return [verdict, ...lines, ''].join('\n');
   }
   if (isInstalled === false && policies.length === 0) {
-    const verdict = `${lock} is not protected: lockwarden is not installed, or is turned off.`;
+    const verdict = `${stateThat(explanation, 'not protected')}: lockwarden is not installed, or is turned off.`;
     return [
       verdict,
-      holderSentence(explanation),
+      ...holderSentences(explanation),
       ...warnings,
       ...policyLines(explanation),
       'To see what is missing: lockwarden status',
@@ -83,7 +85,7 @@ export function renderExplanation(
     ...explanation.gaps.map(({ thief, why }) => `${capitalised(thief)}, because ${why}.`),
     ...(explanation.exception === null ? [] : [`But ${printable(explanation.exception)}.`]),
     '',
-    holderSentence(explanation),
+    ...holderSentences(explanation),
     ...(explanation.takeover === null ? [] : [takeoverSentence(explanation, explanation.takeover)]),
     ...outageSentences(explanation),
     ...outlookSentences(explanation),
@@ -200,18 +202,24 @@ function ruleTable(rules: readonly ExplainedRule[], width: number): string {
   return `The enforcement of all rules is from ${printable(source ?? '')}.\n${table.print(rules)}`;
 }
 
-function verdictSentence({ lock, protection, exists, failure, cause }: LockExplanation): string {
+/** A mistyped name must not look like a lock. */
+function stateThat({ lock, exists }: LockExplanation, verdict: string): string {
+  if (exists) return `${lock} is ${verdict}`;
+  return `${lock} does not exist. It would ${verdict === 'not protected' ? 'not be protected' : `be ${verdict}`}`;
+}
+
+function verdictSentence(explanation: LockExplanation): string {
+  const { lock, protection, exists, failure, cause } = explanation;
   if (protection === 'Unknown') {
     const known = cause?.answer === 'no' ? ` ${printable(cause.headline ?? `${cause.why}.`)}` : '';
-    return `The protection of ${lock} is not known${failure === undefined ? '' : `: ${failure}`}.${known}`;
+    const subject = exists ? `The protection of ${lock}` : `${lock} does not exist. Its protection`;
+    return `${subject} is not known${failure === undefined ? '' : `: ${failure}`}.${known}`;
   }
   const [, meaning] = protectionStates[protection];
   // The list of gaps omits cluster-wide problems, such as writes that bypassed the webhook or an API server that may not call it, so this
   // sentence mentions them.
   const but = protection === 'Enforcing' && cause !== null ? ` But ${printable(cause.why)}.` : '';
-  const verdict = verdicts[protection];
-  const wouldBe = verdict === 'not protected' ? 'not be protected' : `be ${verdict}`;
-  return `${lock} ${exists ? `is ${verdict}` : `does not exist. It would ${wouldBe}`}: ${meaning}.${but}`;
+  return `${stateThat(explanation, verdicts[protection])}: ${meaning}.${but}`;
 }
 
 const verdicts: Readonly<Record<ProtectionState, string>> = {
@@ -253,7 +261,7 @@ function nextSentence(explanation: LockExplanation): string {
     return 'Before you enforce rules in this namespace, read policies/control-plane-guard/README.md.';
   if (gaps[0]?.cause === 'MildRule')
     return `To protect it: ${gaps[0].remedy}. First see whom that would reject: lockwarden review --may-enforce -n ${namespace}`;
-  if (gaps.length > 0) return `To protect it: ${gaps.map(({ remedy }) => remedy).join('; and ')}.`;
+  if (gapsThatMatter(explanation).length > 0) return remedySentence(explanation);
   if (explanation.holder === null && explanation.takeover?.outcome === 'Deny')
     return `It is kept for its last holder until that lease expires. If the holder is dead: ${commandFor(parseLockRef(lock), { force: true })}`;
   if (faults.length + conflicts.length > 0) return 'Correct what the warnings above name.';
@@ -264,8 +272,32 @@ function nextSentence(explanation: LockExplanation): string {
   return exists ? 'Nothing needs to be done.' : 'To see the locks that exist: lockwarden locks -A';
 }
 
-function holderSentence({ lock, exists, holder, pod, unreadable }: LockExplanation): string {
-  if (!exists) return 'It does not exist. This report holds once it does.';
+function remedySentence({ lock, gaps }: LockExplanation): string {
+  const curable = gaps.filter(({ cause }) => !causesWithoutRemedy.includes(cause));
+  if (curable.length === 0) return `${capitalised(gaps[0]?.remedy ?? '')}.`;
+  const sentence = `To protect it: ${curable.map(({ remedy }) => remedy).join('; and ')}.`;
+  return curable.some(({ cause }) => cause === 'NoStamps')
+    ? `${sentence}\n  ${applyCommand(lock)}`
+    : sentence;
+}
+
+/** The API server tracks the fields of an object from its first apply on. This one owns no field, so it changes none. */
+function applyCommand(lock: string): string {
+  const { kind, namespace, name } = parseLockRef(lock);
+  const { group, version } = lockKindApiInfo[kind];
+  const manifest = {
+    apiVersion: group === '' ? version : `${group}/${version}`,
+    kind,
+    metadata: { namespace, name },
+  };
+  return `echo ${quoteForShell(JSON.stringify(manifest))} | kubectl apply --server-side --field-manager=first-apply -f -`;
+}
+
+function holderSentences(explanation: LockExplanation): readonly string[] {
+  return explanation.exists ? [holderSentence(explanation)] : [];
+}
+
+function holderSentence({ lock, holder, pod, unreadable }: LockExplanation): string {
   if (unreadable !== null)
     return `Its record cannot be read (${unreadable}), so nobody can tell who holds it.`;
   if (holder === null) return 'Nobody holds it.';

@@ -9,7 +9,12 @@ import {
 import { addOnLocksCommand, addOnNamespace, kubeSystemWebhookWarning } from '../../policy/add-ons.ts';
 import { countWithNoun, uncapitalised } from '../../text/print/words.ts';
 import { lockoutProblem } from '../../inspect/cluster/causes.ts';
-import { isAbandonedLock, rowProblemsOf, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
+import {
+  exposingGapsOf,
+  isAbandonedLock,
+  rowProblemsOf,
+  type LockRow,
+} from '../../inspect/cluster/rows/lock-rows.ts';
 import { isUncoveredAddOn, type LockListing } from './lock-listing.ts';
 
 /** Such as the Leases of nodes, of the control plane and of lockwarden itself. */
@@ -69,8 +74,7 @@ export function locksHeadline(listing: LockListing): string {
 }
 
 function canBeStolen(row: LockRow): boolean {
-  const isOpen = ![null, 'Enforcing', 'FailingClosed'].includes(row.protection);
-  return isOpen && row.hasLease && !isExcludedByDesign(row);
+  return exposingGapsOf(row).length > 0 && row.hasLease && !isExcludedByDesign(row);
 }
 
 /** Explains why the table calls locks protected although the headline reports a cluster-wide problem. Empty if the two agree. */
@@ -101,7 +105,7 @@ function mildRulesOf({ protection, gaps }: LockRow): string | undefined {
 
 export function theftLines(rows: readonly LockRow[], nameOf: (row: LockRow) => string): readonly string[] {
   const gaps = rows.flatMap((row) =>
-    (row.gaps ?? [])
+    exposingGapsOf(row)
       // The first theft is the easiest. `lockwarden explain` shows all.
       .slice(0, 1)
       // Other lines of the report cover these.
@@ -148,7 +152,8 @@ export function locksNextStep(
   if (cause !== null) return uncapitalised(cause.remedy);
   if (ofPolicy !== null) return ofPolicy;
   const exposed = rows.find(
-    (row) => row.protection !== 'Enforcing' && row.hasLease && row.enforcement !== null,
+    (row) =>
+      (row.gaps === null || exposingGapsOf(row).length > 0) && row.hasLease && row.enforcement !== null,
   );
   if (exposed === undefined && rows.some(isUncoveredAddOn))
     return namespace === null

@@ -160,12 +160,20 @@ function lockLines({
   if (!isCertain) return [`${count}, whose protection is not known`];
   const rest = emptyProtectionCounts();
   for (const state of protectionOrder) rest[state] = locks[state] - leftOut[state] - leaseless[state];
-  const meant = Object.values(leftOut).reduce((sum, each) => sum + each) - addOns.length;
+  const observed = {
+    ...emptyProtectionCounts(),
+    AuditOnly: leftOut.AuditOnly,
+    WarningOnly: leftOut.WarningOnly,
+  };
+  const mild = describeProtectionCounts(observed);
+  const meant =
+    protectionOrder.reduce((sum, state) => sum + leftOut[state] - observed[state], 0) - addOns.length;
   const onPurpose = `${meant} excluded on purpose, such as those of nodes and of the control plane`;
   const untimed = Object.values(leaseless).reduce((sum, each) => sum + each);
   const withoutLease = `${untimed} without a lease, which no setting can protect: see \`lockwarden locks -A\``;
   return [
     `${describeProtectionCounts(rest)}${protectedCountCaveat(summary.causes, rest)}`,
+    mild === '' ? '' : `${mild}, on purpose`,
     addOnLine(addOns),
     untimed === 0 ? '' : withoutLease,
     meant === 0 ? '' : onPurpose,

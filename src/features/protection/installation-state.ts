@@ -53,6 +53,7 @@ export function installationStateOf(facts: InstallationStateInput): Installation
   const isCalled = isProven ?? (isAsleep && (parseTimestampMs(heartbeat?.renewTime ?? '') ?? 0) >= createdMs);
   const isRegistered = configuration === 'unread' || entries.length > 0;
   return {
+    installedAtMs: createdMs,
     webhook: !isRegistered ? 'absent' : isCalled ? 'called' : 'silent',
     isPartlyCalled: !isCalled && (hasUncalled || (isAsleep && facts.isUncalledEverywhere !== true)),
     isSuspended,

@@ -8,16 +8,17 @@ import type { PodRef } from '../../core/facts.ts';
 import { identityLengthMax } from '../../core/holder-pod.ts';
 import { isExempt, requesterPodOf } from '../../core/identity.ts';
 import type { LockMemory } from '../../core/lock-memory.ts';
-import type { Requester } from '../../core/lock.ts';
+import { emptyLockRecord, type Requester } from '../../core/lock.ts';
 import { containsNodeName, containsPodName, hostInIdentity, isSameWorkload } from '../../core/pod-names.ts';
 import type { Settings } from '../../core/settings.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 import { holderPodsOf } from '../../core/stored.ts';
-import { isAnonymousThief, isTheftTargetHeld, victimRecordOf, type TheftTarget } from './thefts.ts';
+import { isAnonymousThief, type TheftTarget } from './thefts.ts';
 
+/** The lock must be held. */
 export function likenessOf(target: TheftTarget, settings: Settings, thief: Requester): string | null {
   if (!isAtRest(target.memory) || !hasPlainRules(settings, thief)) return null;
-  const likeness = isTheftTargetHeld(target) ? heldLikenessOf(target, thief) : vacantLikenessOf(target);
+  const likeness = heldLikenessOf(target, thief);
   return likeness && `${target.lock.kind} ${likeness}`;
 }
 
@@ -27,19 +28,12 @@ function isAtRest({ stored, admitted, known }: LockMemory): boolean {
   return admitted.length === 0 && known.asserted.every(({ version }) => version <= stored.version);
 }
 
-/** Its thefts are tried on a made-up next holder, who leaves nothing of the last one. */
-function vacantLikenessOf(target: TheftTarget): string | null {
-  const { holder, leaseDurationMs } = victimRecordOf(target);
-  const record = lockRecordOf(target.memory.stored?.state ?? null);
-  return record === null || record.holder === holder || leaseDurationMs === null ? null : 'vacant';
-}
-
 function heldLikenessOf(target: TheftTarget, thief: Requester): string | null {
   const { memory, holderProcess = 'running' } = target;
   const { stored, ending, known } = memory;
   if (stored?.holder == null || ending !== null || known.deleted !== null) return null;
   if (holderProcess !== 'running' || !isRenewedInTime(target)) return null;
-  const { leaseDurationMs, transitions } = victimRecordOf(target);
+  const { leaseDurationMs, transitions } = lockRecordOf(stored.state) ?? emptyLockRecord;
   const holder = holderLikenessOf(stored.holder, holderPodsOf(stored, known.asserted), thief);
   return holder && `${leaseDurationMs} ${transitions === null} ${holder}`;
 }

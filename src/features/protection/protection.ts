@@ -6,11 +6,11 @@
  */
 import { emptyDecisionFacts } from '../../core/facts.ts';
 import { serviceAccountOf, isExempt } from '../../core/identity.ts';
-import { hasRecordInAnnotation, type LockRef, type Requester } from '../../core/lock.ts';
+import { emptyLockRecord, hasRecordInAnnotation, type LockRef, type Requester } from '../../core/lock.ts';
 import { builtInDefaults, type Settings } from '../../core/settings.ts';
 import type { SharedLockFacts } from '../../core/shared-facts.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
-import { holderPodOf, type ObservedTerm } from '../../core/stored.ts';
+import type { ObservedTerm } from '../../core/stored.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
 import { dependsOnRequester } from '../../policy/policy.ts';
 import {
@@ -21,18 +21,17 @@ import {
 } from '../../webhook/replica/tasks.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import { whyTheftPassed, type ProtectionGapCause, type ProtectionGap } from './gaps.ts';
+import { lastHeldOf, lastHolderOf, withLastHolder, withoutLeftover } from './last-holder.ts';
 import { likenessOf } from './likeness.ts';
 import {
   anonymousAccount,
   simulateTheft,
   holderClockLagMs,
-  isTheftTargetHeld,
   lacksManagedFields,
   stampTheft,
   mayTakeExpired,
   simulatedPodRequester,
   standInDecisionOf,
-  victimRecordOf,
   theftMethodsFor,
   type TheftAttempt,
   type TheftTarget,
@@ -76,6 +75,8 @@ export interface InstallationState {
   /** Whether some calls may reach a replica although the webhook is not proven to work, as through another API server. */
   readonly isPartlyCalled?: boolean;
   readonly isSuspended: boolean;
+  /** When the webhook was registered, in Unix milliseconds. */
+  readonly installedAtMs?: number;
   /** Null if no webhook selects the lock. */
   readonly failurePolicyFor: (lock: LockRef) => EffectivePolicy['failurePolicy'] | null;
   /** Null if the stand-in does not cover the lock. */
@@ -115,7 +116,8 @@ export function protectionOf(
     const isInDoubt = (installation.clockSkewMs ?? 0) > settings.toleranceMs;
     if (isInDoubt && settings.enforcement.PrematureTakeover === 'Deny')
       return open('WarningOnly', 'ClocksDiffer');
-    return withFailures(protectionWhileCalled(target, settings), target.lock, installation);
+    const protection = protectionWhileCalled(withoutLeftover(target, installation.installedAtMs), settings);
+    return withFailures(protection, target.lock, installation);
   }
   const { by } = protectionWhileDown(installation, target, settings);
   if (by === 'Closed') {
@@ -170,7 +172,7 @@ function withFailures(
 }
 
 /**
- * For a program that is known to write no duration; the simulation assumes that the next holder writes one. A Lease that fails closed stays
+ * For a program that is known to write no duration; its free lock does not show that. A Lease that fails closed stays
  * protected, because it cannot change hands anyway.
  */
 export function untimedProtectionOf(lock: LockRef, protection: Protection): Protection {
@@ -195,19 +197,26 @@ const likenessesMax = 256;
 const triedAlike = new WeakMap<Settings, Map<string, Protection>>();
 
 export function protectionWhileCalled(target: TheftTarget, settings: Settings): Protection {
-  const thief = likeliestThiefOf(target, settings);
-  const likeness = likenessOf(target, settings, thief);
-  if (likeness === null) return tryOnceInTerm(target, settings, thief);
+  const held = withLastHolder(target);
+  const thief = likeliestThiefOf(held, settings);
+  const likeness = likenessOf(held, settings, thief);
+  if (likeness === null) return tryOnceInTerm(target, held, settings, thief);
   const results = triedAlike.get(settings) ?? new Map<string, Protection>();
   const known = results.get(likeness);
   if (known !== undefined) return known;
-  const result = tryAll(target, settings, thief);
+  const result = tryAll(held, settings, thief);
   setInLruMap(results, likeness, result, likenessesMax);
   triedAlike.set(settings, results);
   return result;
 }
 
-function tryOnceInTerm(target: TheftTarget, settings: Settings, thief: Requester): Protection {
+/** `held` is `target` with its last holder. */
+function tryOnceInTerm(
+  target: TheftTarget,
+  held: TheftTarget,
+  settings: Settings,
+  thief: Requester,
+): Protection {
   const { stored, known } = target.memory;
   // No caching for a missing lock, nor for a held lock without a renew time, whose protection may change as time passes.
   if (
@@ -216,19 +225,14 @@ function tryOnceInTerm(target: TheftTarget, settings: Settings, thief: Requester
       stored.renewTime === null &&
       lockRecordOf(stored.state)?.leaseDurationMs != null)
   )
-    return tryAll(target, settings, thief);
-  const { holder, leaseDurationMs, renewTime } = victimRecordOf(target);
-  const flags = [
-    holder === stored.holder,
-    renewTime === null,
-    lacksManagedFields(target),
-    stored.state.terminating,
-  ];
+    return tryAll(held, settings, thief);
+  const { leaseDurationMs, renewTime } = lockRecordOf(held.memory.stored?.state ?? null) ?? emptyLockRecord;
+  const flags = [held === target, renewTime === null, lacksManagedFields(target), stored.state.terminating];
   const rest = [target.holder?.username, target.holderProcess, leaseDurationMs, ...flags.map(Number)].join();
   const earlier = tried.get(stored.term);
   if (earlier?.settings === settings && earlier.known === known && earlier.rest === rest)
     return earlier.result;
-  const result = tryAll(target, settings, thief);
+  const result = tryAll(held, settings, thief);
   tried.set(stored.term, { settings, known, rest, result });
   return result;
 }
@@ -292,9 +296,8 @@ export function likeliestThiefOf(
   target: TheftTarget,
   { exempt, candidates }: Pick<Settings, 'exempt' | 'candidates'>,
 ): Requester {
-  const { stored, known } = target.memory;
-  const holder = isTheftTargetHeld(target) ? (target.holder ?? null) : null;
-  const pod = stored && holderPodOf(stored, known.asserted);
+  const { holder = null } = target;
+  const pod = lastHolderOf(target.memory)?.pods.at(-1) ?? null;
   const { namespace } = pod ?? target.lock;
   // The pods of a workload differ only in the end of their names.
   const sibling = pod === null ? 'thief' : `${pod.name.slice(0, -1)}${pod.name.endsWith('2') ? 4 : 2}`;
@@ -339,11 +342,13 @@ export function protectionWhileDown(
   const installed = installation.standInFor(target.lock);
   if (installed === null) return { by: 'Nothing', gap: gap('NoStandIn') };
   const asInstalled = { ...builtInDefaults, ...installed };
-  const thief = likeliestThiefOf(target, {
+  const known = withoutLeftover(target, installation.installedAtMs);
+  const [held, lagMs] = [withLastHolder(known), holderClockLagMs(lastHeldOf(known.memory)?.state ?? null)];
+  const thief = likeliestThiefOf(held, {
     ...asInstalled,
     candidates: (settings ?? builtInDefaults).candidates,
   });
-  const decision = standInDecisionOf(target, asInstalled, thief);
+  const decision = standInDecisionOf(held, asInstalled, thief, lagMs);
   if (decision.outcome === 'Allow') {
     const { cause, subjects } = whyTheftPassed(
       { decisions: [decision], bindings: emptyDecisionFacts.bindings },
@@ -351,7 +356,7 @@ export function protectionWhileDown(
       asInstalled,
       thief,
     );
-    const isByClock = (cause === 'ShortLease' || cause === 'Tolerance') && holderClockLagMs(target) > 0;
+    const isByClock = (cause === 'ShortLease' || cause === 'Tolerance') && lagMs > 0;
     return { by: 'Nothing', gap: isByClock ? gap('SlowClock') : gap(cause, subjects) };
   }
   const milder = settings === null ? [] : milderThan(settings, installed);

@@ -2,15 +2,14 @@
  * Simulates the known ways to steal a lock. This file only describes a thief's writes: the real rules decide on each, with a copy of the
  * lock's memory. Pure. test/search looks for thefts that this list misses.
  *
- * A theft needs a live holder, so each simulation starts with the holder's next renewal. If the lock is free or has expired, an ordinary
- * pod takes it first.
+ * A theft needs a live holder, so each simulation starts with the holder's next renewal. `last-holder.ts` prepares a lock that has none.
  */
 import { decide } from '../../core/decide.ts';
 import type { Decision } from '../../core/decision.ts';
 import { expiryOf } from '../../core/expiry.ts';
 import { emptyDecisionFacts, type KnownHolderPods } from '../../core/facts.ts';
 import { identityLengthMax } from '../../core/holder-pod.ts';
-import { garbageCollectorUser, requesterPodOf } from '../../core/identity.ts';
+import { garbageCollectorUser } from '../../core/identity.ts';
 import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../core/lock-memory.ts';
 import {
   emptyLockRecord,
@@ -88,8 +87,6 @@ interface LockMoment {
   readonly atMs: number;
 }
 
-/** LIMIT: assumed for a holder that has yet to take the lock. It is client-go's default. */
-const usualLeaseMs = 15_000;
 /** LIMIT: by then a lease that was shortened to one second has expired, whatever the tolerance is. */
 const shortenedLeaseWaitMs = 2_000;
 const uuid = '00000000-0000-4000-8000-000000000000';
@@ -120,15 +117,8 @@ export function lacksManagedFields({ memory }: Pick<TheftTarget, 'memory'>): boo
   return memory.stored?.state.stamps.count === 0;
 }
 
-/** The victim is the present holder, or a made-up next one if the lock is not held. */
-export function victimRecordOf(target: TheftTarget): LockRecord {
-  const record = lockRecordOf(target.memory.stored?.state ?? null) ?? emptyLockRecord;
-  if (isTheftTargetHeld(target)) return record;
-  const untimed = { ...emptyLockRecord, holder: `next_${uuid}` };
-  // A program that leaves an acquire time without a duration, as Pekko does, writes no duration for its next holder either.
-  if (record.acquireTime !== null && record.leaseDurationMs === null && record.renewTime === null)
-    return untimed;
-  return { ...untimed, leaseDurationMs: usualLeaseMs, renewTime: timeAt(0) };
+function recordOf({ memory }: Pick<TheftTarget, 'memory'>): LockRecord {
+  return lockRecordOf(memory.stored?.state ?? null) ?? emptyLockRecord;
 }
 
 /**
@@ -141,9 +131,9 @@ export function simulateTheft(
   settings: Settings,
   thief: Requester,
 ): TheftAttempt {
-  const holderProcess = isTheftTargetHeld(target) ? (target.holderProcess ?? 'running') : 'running';
+  const { holderProcess = 'running' } = target;
   const renewed = afterRenewal(target);
-  const claimed = victimRecordOf(target);
+  const claimed = recordOf(target);
   let moment = { ...renewed, atMs: renewed.atMs + stampResolutionMs };
   const decisions: Decision[] = [];
   let bindings: KnownHolderPods | undefined;
@@ -179,7 +169,7 @@ export function mayTakeExpired(target: TheftTarget, settings: Settings, thief: R
     target,
     { memory, atMs: atMs + 2 * protectedLeaseMaxMs },
     take,
-    victimRecordOf(target),
+    recordOf(target),
     thief,
   );
   return decide(write, emptyDecisionFacts, settings).outcome === 'Allow';
@@ -189,10 +179,15 @@ export function mayTakeExpired(target: TheftTarget, settings: Settings, thief: R
  * The stand-in remembers nothing. It dates the last renewal by its stamp, or by the holder's own renew time if that is earlier and the
  * holder also writes the Lease's metadata (`mayBeRestamped` in src/features/stand-in/expressions.ts).
  */
-export function standInDecisionOf(target: TheftTarget, settings: Settings, thief: Requester): Decision {
+export function standInDecisionOf(
+  target: TheftTarget,
+  settings: Settings,
+  thief: Requester,
+  holderLagMs: number,
+): Decision {
   const renewedAtMs = nextSecond(target);
-  const stampedAtMs = renewedAtMs - holderClockLagMs(target);
-  const victim = victimRecordOf(target);
+  const stampedAtMs = renewedAtMs - holderLagMs;
+  const victim = recordOf(target);
   const renew: TheftStep = () => ({
     ...victim,
     acquireTime: null,
@@ -216,51 +211,39 @@ export function standInDecisionOf(target: TheftTarget, settings: Settings, thief
 }
 
 /** How much the stand-in overestimates the lease's age because the holder's clock is behind, rounded to whole seconds. */
-export function holderClockLagMs(target: TheftTarget): number {
-  const state = isTheftTargetHeld(target) ? (target.memory.stored?.state ?? null) : null;
+export function holderClockLagMs(state: LockState | null): number {
   if (!state?.stamps.entries.some((each) => each.ownsRenewTime && each.ownsMetadata)) return 0;
   const lagMs = (lastRenewalStamp(state) ?? -Infinity) - (lockRecordOf(state)?.renewTime?.at ?? Infinity);
   return Math.max(0, Math.round(lagMs / stampResolutionMs)) * stampResolutionMs;
 }
 
 /** The write by which the thief would take the lock now, whether it is held, free or missing. */
-export function simulatedTakeoverWrite(target: TheftTarget, thief: Requester): LockWrite {
+export function simulatedTakeoverWrite(target: TheftTarget, victim: LockRecord, thief: Requester): LockWrite {
   const atMs = nextSecond(target) - stampResolutionMs;
-  return writeOf(target, { memory: target.memory, atMs }, take, victimRecordOf(target), thief);
+  return writeOf(target, { memory: target.memory, atMs }, take, victim, thief);
 }
 
 function nextSecond({ now }: TheftTarget): number {
   return (Math.floor((now?.max ?? 0) / stampResolutionMs) + 1) * stampResolutionMs;
 }
 
+const anybody: Requester = { username: '', groups: [], pod: null };
+
 /** Ordinary renewals skip the webhook, so a replica sees this one only through its watch. */
 function afterRenewal(target: TheftTarget): LockMoment {
-  const { lock } = target;
   // Replicas do not share the holder's pod if its identity is too long. The thief may then reach one that does not know the pod.
   const isShared = (target.memory.stored?.holder?.length ?? 0) <= identityLengthMax;
   const memory = isShared ? target.memory : { ...target.memory, known: noSharedLockFacts };
   const atMs = nextSecond(target);
   const moment = { memory, atMs };
-  const victim = victimRecordOf(target);
+  const victim = recordOf(target);
   const renewTime = victim.renewTime && timeAt(atMs);
-  const successor = simulatedPodRequester(`system:serviceaccount:${lock.namespace}:next`, 'next');
   // A lease without a renew time may count from its acquire time, so the simulated renewal moves that instead.
   const isLive = expiryOf(memory.stored?.state ?? null, null, target.now, 0).verdict === 'live';
   const acquireTime = renewTime === null ? (isLive ? timeAt(atMs) : null) : victim.acquireTime;
-  const write = writeOf(target, moment, () => ({ ...victim, renewTime, acquireTime }), victim, successor);
+  const write = writeOf(target, moment, () => ({ ...victim, renewTime, acquireTime }), victim, anybody);
   const storedAt = { memory, atMs: atMs + stampResolutionMs - 1 };
-  if (isTheftTargetHeld(target)) return { memory: afterWrite(storedAt, write, null), atMs };
-  const { holder } = victim;
-  const taken = {
-    kind: 'asserted',
-    uid: '',
-    replaces: null,
-    holder: holder ?? '',
-    renewTime: renewTime?.raw ?? null,
-  } as const;
-  const seen = afterWrite(moment, write, { ...taken, pod: requesterPodOf(successor) });
-  // The next holder must also be protected after an ordinary renewal, which skips the webhook.
-  return afterRenewal({ lock, memory: seen, now: { min: atMs, max: atMs } });
+  return { memory: afterWrite(storedAt, write, null), atMs };
 }
 
 function afterWrite({ memory, atMs }: LockMoment, write: LockWrite, effect: Decision['effect']): LockMemory {
@@ -287,7 +270,7 @@ function writeOf(
   requester: Requester,
 ): LockWrite {
   const before = memory.stored?.state ?? null;
-  const record = lockRecordOf(before) ?? emptyLockRecord;
+  const record = recordOf({ memory });
   const changed = step(record, {
     holder: `${requester.pod?.name ?? 'thief'}_${uuid}`,
     leaseDurationMs,
@@ -314,6 +297,6 @@ function writeOf(
   return { ...write, operation: before === null ? 'CREATE' : 'UPDATE', after };
 }
 
-function timeAt(ms: number): ClientWrittenTime {
+export function timeAt(ms: number): ClientWrittenTime {
   return { raw: String(ms), at: serverMs(ms) };
 }

@@ -90,10 +90,11 @@ function protectedSentence(
   { snapshot, survey, rows }: ProblemInputs,
   notable: ClusterProblem | undefined,
 ): string {
-  const { locks, addOns, leaseless } = survey;
+  const { locks, leftOut, addOns, leaseless } = survey;
   const rejected =
     locks.Enforcing === 0 ? 'thefts' : `every theft of ${countWithNoun(locks.Enforcing, 'lock')}`;
-  const unprotected = Object.values(leaseless).reduce((sum, each) => sum + each, addOns.length);
+  const others = [...Object.values(leaseless), leftOut.AuditOnly, leftOut.WarningOnly];
+  const unprotected = others.reduce((sum, each) => sum + each, addOns.length);
   const troubled = notable === undefined ? rows.filter((row) => rowProblemsOf(row).length > 0).length : 0;
   return [
     `${protectionAnswerLabels.yes}: lockwarden rejects ${rejected}.`,

@@ -15,7 +15,7 @@ import {
   type ProtectionState,
 } from '../../features/protection/protection.ts';
 import { builtInSettings } from '../../policy/built-in.ts';
-import type { LockRow } from './rows/lock-rows.ts';
+import { exposingGapsOf, type LockRow } from './rows/lock-rows.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 
 /** Locks that can be stolen for the same reason. The text is worded for the first. */
@@ -28,7 +28,7 @@ export interface LockSurvey {
   /** For a Lease that no policy selects by name or namespace. */
   readonly byDefault: ProtectionState;
   readonly locks: ProtectionCounts;
-  /** Excluded on purpose by the built-in defaults. `locks` counts them too. */
+  /** Excluded on purpose by the built-in defaults, or only observed. `locks` counts them too. */
   readonly leftOut: ProtectionCounts;
   /** The excluded locks of add-ons in `kube-system` that a policy could protect. */
   readonly addOns: readonly string[];
@@ -48,15 +48,15 @@ export function surveyLocks(snapshot: ClusterSnapshot, rows: readonly LockRow[])
   const addOns: string[] = [];
   const exposed = new Map<string, StealableLockGroup & { readonly locks: string[] }>();
   for (const row of rows) {
-    const { protection: state, gaps } = row;
+    const { protection: state } = row;
     if (state === null) continue;
     locks[state] += 1;
     if (!row.hasLease) leaseless[state] += 1;
     else if (builtInSettings(row, snapshot.ownNamespace) !== builtInDefaults && row.enforcement !== 'Deny') {
       leftOut[state] += 1;
-      if (row.isAddOn === true) addOns.push(describeLock(row));
+      if (row.isAddOn === true && row.enforcement === null) addOns.push(describeLock(row));
     } else if (installation.webhook === 'called' && !installation.isSuspended)
-      for (const gap of gaps ?? []) {
+      for (const gap of exposingGapsOf(row)) {
         const exposure = exposed.get(gapKey(gap)) ?? {
           cause: gap.cause,
           ...describeGap(gap),

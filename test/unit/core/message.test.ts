@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { decide } from '../../../src/core/decide.ts';
 import type { DecisionFacts } from '../../../src/core/facts.ts';
 import { withReleasersGroup } from '../../../src/core/identity.ts';
-import type { LockWrite } from '../../../src/core/lock.ts';
+import { emptyLockRecord, type LockState, type LockWrite } from '../../../src/core/lock.ts';
 import { quoteUntrustedText } from '../../../src/core/message.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
 import {
@@ -128,6 +128,23 @@ describe('the message of a violation', () => {
       expect(messageOf(write, known)).toContain('[lockwarden U11 ForeignRelease');
       expect(messageOf(write, known)).not.toContain(command);
     }
+  });
+
+  it('tells whoever replaces a live lock by an empty manifest to apply it, however long the names are', () => {
+    const known = facts({
+      observation: observedFor(1000),
+      bindings: { holderPod, holderProcess: 'running' },
+    });
+    const replacedBy = (reading: LockState['reading']) =>
+      messageOf(
+        { ...update(heldByA, { ...heldByA, reading }, user()), lock: { ...lock, name: 'x'.repeat(200) } },
+        known,
+      );
+    const advice = 'if a manifest empties this live lock, apply it instead';
+    expect(replacedBy({ kind: 'record', record: emptyLockRecord })).toContain(advice);
+    expect(replacedBy({ kind: 'none' })).toContain(advice);
+    expect(replacedBy({ kind: 'unreadable', why: 'it is not JSON' })).not.toContain(advice);
+    expect(replacedBy({ kind: 'record', record: record({ holder: null }) })).not.toContain(advice);
   });
 
   it('leaves advice out if there is no room for it', () => {

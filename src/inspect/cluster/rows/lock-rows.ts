@@ -3,9 +3,10 @@ import { describeLock, hasRecordInAnnotation, type LockRef } from '../../../core
 import type { HolderWithPodState, DurationlessLock } from '../../../core/locks/durationless-holders.ts';
 import type { DurationlessProgram } from '../../../core/locks/durationless.ts';
 import { mayBeLock } from '../../../core/locks/registry.ts';
+import { builtInDefaults } from '../../../core/settings.ts';
 import type { Interval } from '../../../core/time.ts';
 import type { FailoverForecast } from '../../../features/failover/outlook.ts';
-import type { ProtectionGap } from '../../../features/protection/gaps.ts';
+import { causesInLock, type ProtectionGap } from '../../../features/protection/gaps.ts';
 import {
   lockDisplayStateOf,
   printableName,
@@ -13,7 +14,7 @@ import {
 } from '../../../webhook/judge/lock-view.ts';
 import type { ProtectionState } from '../../../features/protection/protection.ts';
 import { isAddOnLock } from '../../../policy/add-ons.ts';
-import { isNodeLease, whyExcluded } from '../../../policy/built-in.ts';
+import { builtInSettings, isNodeLease, whyExcluded } from '../../../policy/built-in.ts';
 import { hasCamelLabel } from '../../locks/client-form.ts';
 import { camelPolicyYaml } from '../../locks/exception.ts';
 import { needsAttention, type LockFinding, type LockProblem } from '../../locks/finding-codes.ts';
@@ -258,4 +259,23 @@ export function shownFindingsOf({ findings }: LockRow): readonly LockFinding[] {
 /** No proof that all is well: only logs can show that a pod is still failing to acquire the lock. */
 export function isAbandonedLock({ findings }: Pick<LockRow, 'findings'>): boolean {
   return findings.some(({ code }) => code === 'abandoned');
+}
+
+/** The defaults do not enforce the rules for this lock, and no policy does either. That it is checked at all is no step back. */
+function isOnlyObserved(row: LockRow): boolean {
+  // No lock in lockwarden's own namespace has an enforcement, so that namespace need not be known.
+  return (
+    row.enforcement !== null && row.enforcement !== 'Deny' && builtInSettings(row, '') !== builtInDefaults
+  );
+}
+
+/** The gaps that `status` and `locks` warn of. */
+export function exposingGapsOf(row: LockRow): readonly ProtectionGap[] {
+  return isOnlyObserved(row) ? [] : gapsThatMatter(row);
+}
+
+/** How the holder of an abandoned lock used to write no longer does. */
+export function gapsThatMatter(row: Pick<LockRow, 'findings' | 'gaps'>): readonly ProtectionGap[] {
+  const gaps = row.gaps ?? [];
+  return isAbandonedLock(row) ? gaps.filter(({ cause }) => !causesInLock.includes(cause)) : gaps;
 }

@@ -1,12 +1,17 @@
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { renderExplanation } from '../../../../src/commands/explain/render.ts';
+import type { ProtectionGapCause } from '../../../../src/features/protection/gaps.ts';
 import { explained, held, type Situation } from '../../inspect/support/explanations.ts';
 import { local } from '../../policy/policies.ts';
 
 describe('explain', () => {
   const fences = ['lockfence/team/operator (Deny)'];
   const command = 'lockwarden release lease/election -n team --reason TEXT';
+  const enforcing = { state: 'Enforcing', gaps: [] } as const;
+  const open = (cause: ProtectionGapCause): Situation => ({
+    protection: { state: 'Partial', gaps: [{ cause, ways: ['EmptyAndTake'], subjects: [] }] },
+  });
   const unreadable = { ...held, reading: { kind: 'unreadable', why: 'it is not JSON' } } as const;
 
   it.each<[string, Situation]>([
@@ -25,6 +30,12 @@ describe('explain', () => {
         tombstone: { state: held, observation: null, holderPod: null, attribution: 'other' },
       },
     ],
+    ['\nBut no holder of it is known', { state: null, protection: enforcing }],
+    ['\nNo setting helps: the pod is known once', open('HolderUnknown')],
+    [
+      `echo '{"apiVersion":"coordination.k8s.io/v1","kind":"Lease","metadata":{"namespace":"team","name":"election"}}' | kubectl apply --server-side`,
+      open('NoStamps'),
+    ],
     ['\nFences are not known.\n', { limits: [{ consequence: 'fences are not known', error: null }] }],
     [`\nIts holder’s process has ended, so free it: ${command}\n`, { holderProcess: 'ended' }],
   ])('says %j', (text, situation) =>
@@ -41,6 +52,14 @@ describe('explain', () => {
     [command, { afterMs: 20_000 }],
   ])('omits %s', (text, situation) =>
     expect(renderExplanation(explained([], situation), 'table')).not.toMatch(text),
+  );
+
+  it.each<Situation>([{}, { protection: enforcing }, { isInstalled: false }, { namespace: 'kube-system' }])(
+    'says first that a lock does not exist, with %j',
+    (situation) =>
+      expect(renderExplanation(explained([], { ...situation, state: null }), 'table')).toMatch(
+        /^lease\/[\w-]+\/election does not exist\. /,
+      ),
   );
 
   it('says what would happen if the holder died now', () => {

@@ -1,12 +1,15 @@
 /** `status` and `locks` tell add-ons in kube-system from the control plane, and lead to a policy for them. */
-import { expect, it } from 'vitest';
-import { parseAllDocuments } from 'yaml';
+import { readFileSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { parse, parseAllDocuments } from 'yaml';
+import { runExplainCommand } from '../../../../src/commands/explain/explain.ts';
 import { runLocksCommand, type LocksCommandOptions } from '../../../../src/commands/locks/locks.ts';
 import { runStatusCommand } from '../../../../src/commands/status/status.ts';
 import type { LockRow } from '../../../../src/inspect/cluster/rows/lock-rows.ts';
 import { textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import { kubeSystemWebhookWarning } from '../../../../src/policy/add-ons.ts';
 import { apiVersion } from '../../../../src/policy/api.ts';
+import { ownWebhookConfigurationApiPath } from '../../../support/paths.ts';
 import { podObject } from '../../features/diagnosis/objects.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { install, metadataOf, ownNamespace } from '../../inspect/support/installed.ts';
@@ -80,6 +83,48 @@ it('status names them, and still ends with 0', async () => {
   expect(text).toMatch(/2 of add-ons excluded .*: issuer, scaler\n +6 excluded on purpose/);
   expect(text).toMatch(/lockwarden locks -n kube-system\n$/);
   expect(exitCode).toBe(0);
+});
+
+describe('under a policy that only observes kube-system', () => {
+  function observe(more: JsonObject = {}): void {
+    const webhooks = [{ failurePolicy: 'Ignore', rules: [{ resources: ['leases'] }] }];
+    cluster.objects.set(ownWebhookConfigurationApiPath, { metadata: metadataOf('lockwarden'), webhooks });
+    const policy = parse(readFileSync('policies/kube-system-observe/policy.yaml', 'utf8')) as {
+      spec: JsonObject;
+    };
+    cluster.lists.set(policies, [
+      { ...policy, metadata: metadataOf('observe'), spec: { ...policy.spec, ...more } },
+    ]);
+  }
+
+  it('status and locks count the same locks as audit only, and raise no alarm', async () => {
+    observe();
+    const options = {
+      namespace: ownNamespace,
+      output: 'table',
+      wait: false,
+      enforcing: true,
+      timeout: '1m',
+    } as const;
+    const status = await resultOf((io) => runStatusCommand({ kubeconfig, ...options }, io));
+    const { text } = await listed({});
+    const [count] = /\d+ audit only/.exec(text) ?? ['no count'];
+    expect(status.text).toContain(`${count}, on purpose`);
+    expect(status.exitCode).toBe(0);
+    expect(status.text + text).not.toMatch(/can be stolen|add-ons? /);
+  });
+
+  it.each([
+    ['Ignore', false],
+    ['Fail', true],
+  ])('explain warns of the failure policy %s: %s', async (failurePolicy, warns) => {
+    observe({ failurePolicy });
+    const options = { kubeconfig, lockwardenNamespace: ownNamespace, output: 'table' } as const;
+    const { text } = await resultOf((io) =>
+      runExplainCommand({ ...options, lock: 'lease/kube-system/kube-scheduler' }, io),
+    );
+    expect(text.includes('`failurePolicy` has no effect')).toBe(warns);
+  });
 });
 
 it('locks -A lists them, folds the control plane, and finds no problem', async () => {

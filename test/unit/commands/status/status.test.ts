@@ -346,6 +346,9 @@ describe('lockwarden status', () => {
   it('names invalid policies and locks with problems, which leave the cluster protected', async () => {
     cluster.lists.set(clusterPolicies, [wrongPolicy]);
     cluster.leases('team', { orders: { renewedAgoMs: 3_600_000 } });
+    // The lease had expired before the installation, so its holder says nothing about the protection.
+    const metadata = { name: 'lockwarden', creationTimestamp: new Date(t0 - 60_000).toISOString() };
+    cluster.objects.set(configuration, { ...cluster.objects.get(configuration), metadata });
     cluster.runElector('team');
     const { protected: isProtected, invalidPolicies, locks } = await data();
     expect(isProtected).toBe(true);

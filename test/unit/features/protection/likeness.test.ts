@@ -4,7 +4,9 @@ import type { PodRef } from '../../../../src/core/facts.ts';
 import { nextLockMemory } from '../../../../src/core/lock-memory.ts';
 import { lockKinds } from '../../../../src/core/lock.ts';
 import { builtInDefaults, type Settings } from '../../../../src/core/settings.ts';
+import { lockRecordOf } from '../../../../src/core/stamps.ts';
 import { monotonicMs, oneSecondIntervalFrom } from '../../../../src/core/time.ts';
+import { withLastHolder } from '../../../../src/features/protection/last-holder.ts';
 import { likenessOf } from '../../../../src/features/protection/likeness.ts';
 import { likeliestThiefOf, protectionWhileCalled } from '../../../../src/features/protection/protection.ts';
 import type { TheftTarget } from '../../../../src/features/protection/thefts.ts';
@@ -78,7 +80,7 @@ const targets: fc.Arbitrary<TheftTarget> = fc
   });
 
 const likeness = (target: TheftTarget, settings: Settings) =>
-  likenessOf(target, settings, likeliestThiefOf(target, settings));
+  likenessOf(withLastHolder(target), settings, likeliestThiefOf(target, settings));
 
 describe('like locks', () => {
   it('have the protection that a trial of their own finds', () => {
@@ -93,9 +95,28 @@ describe('like locks', () => {
       }),
       { numRuns: 3_000 },
     );
-    for (const each of ['vacant', '15000 false unknown', '15000 false seen', '15000 false found'])
+    for (const each of ['15000 false unknown', '15000 false seen', '15000 false found'])
       expect(likenesses).toContain(`Lease ${each}`);
   }, 60_000);
+
+  it(
+    'are as well protected after their lease has expired',
+    () =>
+      fc.assert(
+        fc.property(targets, fc.constantFrom(...someSettings), (given, settings) => {
+          const target = { ...given, holderProcess: 'running' as const };
+          const { leaseDurationMs, renewTime } = lockRecordOf(target.memory.stored?.state ?? null) ?? {};
+          // A lease of one second that has expired counts as released. A simulated renewal would set back a clock that is ahead.
+          fc.pre(leaseDurationMs !== 1_000 && (renewTime?.at ?? 0) <= t0);
+          const later = { ...target, now: oneSecondIntervalFrom(t0 + 3_600_000) };
+          expect(protectionWhileCalled(later, { ...settings })).toEqual(
+            protectionWhileCalled(target, { ...settings }),
+          );
+        }),
+        { numRuns: 300 },
+      ),
+    60_000,
+  );
 
   it('may be in different namespaces, with different holders and times', () => {
     const [one, other] = ['web-0', 'api-7d4b9c8f6d-bbbbb'].map((name, index) => {

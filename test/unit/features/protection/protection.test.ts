@@ -61,6 +61,7 @@ const failing = (task: string): InstallationState => ({
   failures: [{ replica: 'b', task, reason: 'no' }],
 });
 const twoSteps = 'EmptyAndTake ShortenAndTake DeleteAndCreate';
+const expired = { now: oneSecondIntervalFrom(t0 + 60_000) };
 const exempting = { exempt: { users: [account] } };
 
 describe('a theft now', () => {
@@ -142,10 +143,41 @@ describe('a theft now', () => {
     ['of an object without a record', 'Nothing NoRecord', { state: { reading: { kind: 'none' } } }],
     ['of a lock without stamps', 'WarningOnly NoStamps', { state: untracked }],
     ['after a release', 'Enforcing', { record: { holder: null, leaseDurationMs: 1_000 } }],
+    ['after the lease has expired', 'Enforcing', expired],
     [
-      'after the lease has expired',
+      'of an expired lock without a pod',
+      `Partial HolderUnknown ${twoSteps}`,
+      { ...expired, isPodKnown: false },
+    ],
+    [
+      'of one that had expired before the installation',
       'Enforcing',
-      { isPodKnown: false, now: oneSecondIntervalFrom(t0 + 60_000) },
+      { ...expired, isPodKnown: false, installation: { ...called, installedAtMs: t0 + 30_000 } },
+    ],
+    [
+      'of one that was live at the installation',
+      `Partial HolderUnknown ${twoSteps}`,
+      { ...expired, isPodKnown: false, installation: { ...called, installedAtMs: t0 + 5_000 } },
+    ],
+    [
+      'of an expired lock of a node',
+      `Partial SharedIdentity ${twoSteps}`,
+      { ...expired, record: { holder: 'node-1' } },
+    ],
+    [
+      'of an expired lease of two seconds',
+      'WarningOnly ShortLease',
+      { ...expired, record: { leaseDurationMs: 2_000 } },
+    ],
+    [
+      'after a release that leaves the identity',
+      'Enforcing',
+      { ...expired, record: { leaseDurationMs: 1_000 } },
+    ],
+    [
+      'after a node’s pod has ended',
+      `Partial SharedIdentity ${twoSteps}`,
+      { holderProcess: 'ended', record: { holder: 'node-1' } },
     ],
     ['if the holder’s pod is not known', `Partial HolderUnknown ${twoSteps}`, { isPodKnown: false }],
     [
@@ -217,6 +249,19 @@ describe('a theft now', () => {
     expect([state, ...causes].join(' ')).toBe(expected);
   });
 
+  it.each([
+    ['a', pod, 'Enforcing'],
+    ['node-1', pod, 'Partial'],
+    ['laptop', null, 'Partial'],
+  ])('of a released lock goes by the shared facts about its last holder %s', (holder, itsPod, state) => {
+    const [installation, target, settings] = argumentsOf({
+      record: { holder: null, leaseDurationMs: 1_000 },
+    });
+    const asserted = [{ uid: 'u', version: 3, holder, pod: itsPod, acquireTime: null, transitions: null }];
+    const memory = { ...target.memory, known: { asserted, deleted: null } };
+    expect(protectionOf(installation, { ...target, memory }, settings).state).toBe(state);
+  });
+
   it('is tried again when the settings of the same holder change', () => {
     const [installation, target, settings] = argumentsOf({});
     const [, , audited] = argumentsOf({ spec: { enforcement: 'Audit' } });
@@ -244,6 +289,7 @@ describe('an early takeover while lockwarden is down', () => {
     ['if the holder’s clock is behind', 'Switch', { record: behind }],
     ['if the holder writes labels', 'Switch', { state: labelled }],
     ['if both are true', 'Nothing SlowClock', { record: behind, state: labelled }],
+    ['if that lease has expired', 'Nothing SlowClock', { ...expired, record: behind, state: labelled }],
     ['if no replica has acted on a mild policy', 'Switch', { spec: { enforcement: 'Audit' } }],
     ['if no replica has acted on a closed one', 'Switch', { spec: { failurePolicy: 'Fail' } }],
     ['if a neighbour fails closed', 'Closed', { installation: closed }],

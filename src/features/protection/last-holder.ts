@@ -1,0 +1,100 @@
+/**
+ * A theft needs a live holder, so a lock that has none is tried as its last holder left it. Pure.
+ *
+ * INVARIANT: a lock does not look safer because its leader is down. Only if no holder is known do the settings alone decide.
+ */
+import { expiryOf } from '../../core/expiry.ts';
+import type { PodRef } from '../../core/facts.ts';
+import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../core/lock-memory.ts';
+import {
+  emptyLockRecord,
+  releasedLeaseDurationMs,
+  renewalStampsAt,
+  type LockRecord,
+  type LockState,
+} from '../../core/lock.ts';
+import { termMarksOf } from '../../core/shared-facts.ts';
+import { lockRecordOf } from '../../core/stamps.ts';
+import { holderPodsOf, type ObservedStoredLock } from '../../core/stored.ts';
+import { monotonicMs, serverMs } from '../../core/time.ts';
+import { isTheftTargetHeld, lacksManagedFields, timeAt, type TheftTarget } from './thefts.ts';
+
+/** LIMIT: a release erases the duration of the lease. This is client-go's default. */
+const usualLeaseMs = 15_000;
+
+/** Opens no gap by itself, so every theft that passes is due to the settings. */
+const flawless: Holder = { identity: 'any-0', pods: [{ namespace: '', name: 'any-0', uid: 'any' }] };
+
+interface Holder {
+  readonly identity: string;
+  /** The pods that wrote for it, oldest first. Empty if none is known. */
+  readonly pods: readonly PodRef[];
+}
+
+/** The last state that showed a holder. After a release or deletion, only a replica that watched it has one. */
+export function lastHeldOf({ stored, ending }: LockMemory): ObservedStoredLock | null {
+  return stored?.holder == null ? (ending?.promise ?? null) : stored;
+}
+
+/** The present holder, or else the last one that is known. */
+export function lastHolderOf(memory: LockMemory): Holder | null {
+  const [held, { asserted }] = [lastHeldOf(memory), memory.known];
+  if (held?.holder != null)
+    return { identity: held.holder, pods: holderPodsOf(held, asserted).filter((pod) => pod !== null) };
+  const last = asserted.at(-1);
+  return last === undefined ? null : { identity: last.holder, pods: last.pod === null ? [] : [last.pod] };
+}
+
+/** What the holder writes, or the last holder wrote. */
+export function victimRecordOf(target: TheftTarget): LockRecord {
+  const { memory } = target;
+  const record = lockRecordOf((lastHeldOf(memory) ?? memory.stored)?.state ?? null) ?? emptyLockRecord;
+  if (isTheftTargetHeld(target)) return record;
+  // Some clients leave their identity in a lock that they release.
+  if (record.holder !== null && record.leaseDurationMs !== releasedLeaseDurationMs) return record;
+  const held = { ...record, holder: (lastHolderOf(memory) ?? flawless).identity };
+  // A program that leaves an acquire time without a duration, as Pekko does, writes none while it holds the lock either.
+  if (record.acquireTime !== null && record.leaseDurationMs === null && record.renewTime === null)
+    return held;
+  return { ...held, leaseDurationMs: usualLeaseMs, renewTime: timeAt(0) };
+}
+
+/** The lock as it would be if its last holder had just renewed it. A held lock is returned as it is. */
+export function withLastHolder(target: TheftTarget): TheftTarget {
+  if (isTheftTargetHeld(target)) return target;
+  const { identity: holder, pods } = lastHolderOf(target.memory) ?? flawless;
+  const [victim, atMs] = [victimRecordOf(target), target.now?.max ?? 0];
+  const [renewTime, acquireTime] = [victim.renewTime && timeAt(atMs), victim.acquireTime && timeAt(atMs)];
+  const record = { ...victim, renewTime, acquireTime };
+  const state: LockState = {
+    uid: 'held again',
+    version: pods.length + 1,
+    reading: { kind: 'record', record },
+    stamps: renewalStampsAt(lacksManagedFields(target) ? null : serverMs(atMs)),
+    createdAt: null,
+    terminating: target.memory.stored?.state.terminating ?? false,
+  };
+  const asserted = pods.map((pod, index) => ({
+    ...termMarksOf(record),
+    uid: state.uid,
+    version: index + 1,
+    holder,
+    pod: { ...pod, namespace: pod.namespace || target.lock.namespace },
+  }));
+  const shown = { kind: 'shown', state, source: 'list', at: monotonicMs(atMs), serverNow: null } as const;
+  const memory = { ...nextLockMemory(emptyLockMemory, shown), known: { asserted, deleted: null } };
+  return { ...target, memory, now: { min: atMs, max: atMs }, holderProcess: 'running' };
+}
+
+/**
+ * Most clusters have leases that had expired before lockwarden was installed. Nobody has looked for the pods of their holders, so that none
+ * is known says nothing about them.
+ */
+export function withoutLeftover(target: TheftTarget, installedAtMs = 0): TheftTarget {
+  const { stored, known } = target.memory;
+  if (known.asserted.length > 0) return target;
+  const { verdict } = expiryOf(stored?.state ?? null, null, { min: installedAtMs, max: installedAtMs }, 0);
+  return verdict === 'expired' && !isTheftTargetHeld(target)
+    ? { ...target, memory: emptyLockMemory }
+    : target;
+}
