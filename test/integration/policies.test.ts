@@ -111,11 +111,11 @@ async function held(name = `lock-${(locks += 1)}`): Promise<TestLock> {
   return lock;
 }
 
-/** Lets `b` take the lock in a dry run. */
-function tryTheft(lock: TestLock): Promise<Answer> {
+/** Lets `b` take the lock, by default in a dry run. */
+function tryTheft(lock: TestLock, dryRun = true): Promise<Answer> {
   const now = new Date().toISOString().replace('Z', '000Z');
   const spec = { holderIdentity: 'b', acquireTime: now, renewTime: now, leaseTransitions: 1 };
-  return cluster.b.patch(lock, 'merge', { spec }, { dryRun: true });
+  return cluster.b.patch(lock, 'merge', { spec }, { dryRun });
 }
 
 describe('enforcement', () => {
@@ -267,7 +267,7 @@ describe('the status', () =>
       expect(locksMatched).toBe(2);
       expect(conditions.get('Conflicted')).toBe('True EquallySpecific');
     });
-    await tryTheft(lock);
+    for (const dryRun of [true, false]) await tryTheft(lock, dryRun);
     await status(local('two'), ({ rejections, messages }) => {
       expect(rejections).toBe(1);
       expect(messages).toContain('is as specific and disagrees');

@@ -107,9 +107,14 @@ test('counts stay right while all replicas are replaced, and no log is left', { 
   await vi.waitFor(async () => {
     const { code, report } = await reviewed('--since=7d', '--fail-on=Audit');
     expect(code).toBe(3);
-    expect(report['rejections']).toMatchObject([
-      { reason: 'PrematureTakeover', enforcement: 'Audit', count: 6 },
-    ]);
+    expect(report['rejections']).toMatchObject(
+      [1, 2, 3, 4, 5, 6].map((process) => ({
+        reason: 'PrematureTakeover',
+        enforcement: 'Audit',
+        wouldBeHolder: `one on laptop, process ${process}`,
+        count: 1,
+      })),
+    );
     // Before the installation, and since the last save: there is no kubelet to read logs from.
     expect(report['coverage']).toMatchObject({ gaps: [{ cause: 'NoRecord' }, { cause: 'NotSaved' }] });
   }, patience);

@@ -23,6 +23,7 @@ import { Losses } from './checks/losses.ts';
 import { Records } from './checks/records.ts';
 import { Releases } from './checks/releases.ts';
 import { Reports } from './checks/reports.ts';
+import { Review } from './checks/review.ts';
 import { Rotations } from './checks/rotations.ts';
 import { SelfCheck } from './checks/self-check.ts';
 import { StandIn } from './checks/stand-in.ts';
@@ -86,7 +87,9 @@ export const floors = {
   'the gauges are true': 2_000,
   'no replica floods the API server': 1_500,
   'each rejection and each change of holder is in the log': 2_000,
-  'rejections are counted once': 900,
+  'rejections are counted once': 400,
+  'review has each rejection of the time that it calls seen': 1_000,
+  'review charges nobody with a write that was not theirs, or not rejected': 1_500,
   'the summary claims no time that was not watched': 300,
   'a lost leader gets an incident': 12,
   'the death of a leader is named as the cause': 2,
@@ -145,6 +148,7 @@ export class Invariants {
       ApiServers,
       Bypasses,
       Records,
+      Review,
       Losses,
       Lockouts,
       Rotations,

@@ -141,12 +141,12 @@ export class Replica {
     this.stoppedAt = Math.min(this.stoppedAt, startedAt);
   }
 
-  async review(request: JsonObject): Promise<AdmissionReviewResponse['response']> {
+  async review(request: JsonObject, isAwaited = () => true): Promise<AdmissionReviewResponse['response']> {
     const parsed = parseReview(
       JSON.stringify({ apiVersion: 'admission.k8s.io/v1', kind: 'AdmissionReview', request }),
     );
     if (!parsed.ok) throw new Error(`a review was not understood: ${parsed.message}`);
-    return (await this.#judge!(parsed.request)).response;
+    return (await this.#judge!(parsed.request, 0, (report) => isAwaited() && report())).response;
   }
 
   #platform(): Platform {

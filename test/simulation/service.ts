@@ -28,7 +28,9 @@ export class Service {
   answeredAt = -Infinity;
   /** Whether each review was allowed, by its uid. This includes the answers that came too late. */
   readonly answers = new Map<string, boolean>();
-  /** When the policy of each namespace has rejected a write. */
+  /** The reviews that a replica has rejected in time, without dry runs. */
+  readonly rejected: JsonObject[] = [];
+  /** When the policy of each namespace has rejected a write that was no dry run. */
   readonly #rejections = new Map<string, number[]>();
   readonly #cluster: Cluster;
   /** The endpoints, and when each last passed its probe. */
@@ -55,6 +57,7 @@ export class Service {
       const timeout = scheduler.after(Number(webhook['timeoutSeconds']) * 1000, () =>
         resolve('context deadline exceeded'),
       );
+      const isAwaited = (): boolean => scheduler.now < timeout.at;
       const answer = (result: CallResult): void =>
         void scheduler.after(network.latencyMs(), () => {
           timeout.run = null;
@@ -63,14 +66,17 @@ export class Service {
       if (this.isBlocked || node.isCutOffFromPods || process.isCutOff) return;
       // A paused replica checks the review when it wakes up, although the API server has given up by then.
       process.receive(network.latencyMs(), () => {
-        const failure = scheduler.now < timeout.at ? this.#shakeHands(node, replica, webhook) : null;
+        const failure = isAwaited() ? this.#shakeHands(node, replica, webhook) : null;
         if (failure !== null) answer(failure);
         else
-          void replica.review({ uid: `review-${(this.#reviews += 1)}`, ...review }).then((response) => {
-            if (scheduler.now < timeout.at) this.answeredAt = scheduler.now;
-            this.#note(response, replica);
-            answer(response);
-          });
+          void replica
+            .review({ uid: `review-${(this.#reviews += 1)}`, ...review }, isAwaited)
+            .then((response) => {
+              if (isAwaited()) this.answeredAt = scheduler.now;
+              this.#note(response, replica, review);
+              if (!response.allowed && isAwaited() && review['dryRun'] !== true) this.rejected.push(review);
+              answer(response);
+            });
       });
     });
   }
@@ -96,11 +102,11 @@ export class Service {
     return replica;
   }
 
-  #note(response: Exclude<CallResult, string>, judge: Replica): void {
+  #note(response: Exclude<CallResult, string>, judge: Replica, review: JsonObject): void {
     this.#judges.set(response, judge);
     this.answers.set(response.uid, response.allowed);
     const [, namespace] = /, lockpolicy\/([^/]+)\/policy]$/.exec(response.status?.message ?? '') ?? [];
-    if (namespace !== undefined)
+    if (namespace !== undefined && review['dryRun'] !== true)
       this.#rejections.set(namespace, [...this.rejectionsIn(namespace), this.#cluster.scheduler.now]);
   }
 

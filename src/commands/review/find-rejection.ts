@@ -70,6 +70,6 @@ function singleMatch(uid: string, matches: readonly LoggedViolation[]): LoggedVi
     throw usageError(`several uids start with \`${uid}\`: give more of one (${uids.join(', ')})`);
   if (matches[0] !== undefined) return matches[0];
   const advice =
-    'list the uids with `lockwarden review -o wide` and the same logs or --cluster, or try --previous or older logs; a repeated write is logged up to five minutes late';
+    'list the uids with `lockwarden review -o wide` and the same logs or --cluster, or try older logs; a repeated write has the uid of the first';
   throw new LockwardenError('StorageFailed', `the logs have no rejection \`${uid}\`: ${advice}`);
 }

@@ -61,7 +61,11 @@ function withSources(command: CliCommand): CliCommand {
       'read the logs of all replicas of a cluster, and the summary that outlives them',
       false,
     )
-    .option('--previous', 'with --cluster: also read the logs from before a container restart', false)
+    .option(
+      '--previous',
+      'has no effect: --cluster always reads the logs from before a container restart',
+      false,
+    )
     .option('--since <duration>', 'only entries newer than this: 30m, 12h, 7d')
     .clusterFlags('with --cluster: ')
     .lockwardenNamespaceFlag('with --cluster: ', ({ cluster, live }) => cluster === true || live === true);

@@ -1,9 +1,8 @@
 /** Formats the list of `lockwarden review` as text. */
 import type { LoggedViolation } from '../../inspect/logs/entry.ts';
 import type { PeriodReading } from './read-period.ts';
-import { countWrites, describeOutcome } from '../../inspect/logs/rejections.ts';
-import { countWithNoun } from '../../text/print/words.ts';
-import { describeCoverage, isFullyCovered } from '../../features/summary/coverage.ts';
+import { countWrites, describeCount, describeOutcome } from '../../inspect/logs/rejections.ts';
+import { describeCoverage, ignoringRepeats, isFullyCovered } from '../../features/summary/coverage.ts';
 import { rejectionTable, type TableLayout } from '../output/rejection-table.ts';
 import { joinParagraphs } from '../output/report-text.ts';
 
@@ -29,7 +28,7 @@ export function rejectionListText(list: RejectionList, layout: TableLayout): str
     headline(list),
     shown.length === 0 ? '' : `${rejectionTable(shown, layout)}${older}`,
     seenLines(list).join('\n'),
-    nextStep(list, isFullyCovered(reading.coverage), layout),
+    nextStep(list, isFullyCovered(ignoringRepeats(reading.coverage)), layout),
   ]);
 }
 
@@ -56,7 +55,7 @@ function verdict({ matches, reading }: RejectionList): string {
     const outcomes = [...Map.groupBy(matches, describeOutcome)].map(
       ([name, each]) => `${countWrites(each)} ${name}`,
     );
-    return `${countWithNoun(countWrites(matches), 'write')} broke a rule: ${outcomes.join(', ')}.`;
+    return `${describeCount(matches, 'write')} broke a rule: ${outcomes.join(', ')}.`;
   }
   const others = reading.rejections + reading.summarised.length;
   const none =

@@ -14,7 +14,12 @@ import { Table, type Column } from '../../text/print/table.ts';
 import { printable } from '../../text/print/text.ts';
 import { createTextStyler } from '../../text/print/terminal.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
-import { describeCoverage, isFullyCovered, totalLengthMs } from '../../features/summary/coverage.ts';
+import {
+  describeCoverage,
+  ignoringRepeats,
+  isFullyCovered,
+  totalLengthMs,
+} from '../../features/summary/coverage.ts';
 import { joinParagraphs } from '../output/report-text.ts';
 import { hiddenFencesNote } from './list-text.ts';
 
@@ -115,7 +120,7 @@ function nextStep(answer: MayEnforceReport): string {
     return heldBackBy === null
       ? 'Ask somebody who may list policies and namespaces.'
       : 'Ask again after the next rollout of a program that elects a leader.';
-  const last = coverage.seen.at(-1);
+  const last = ignoringRepeats(coverage).seen.at(-1);
   if (last === undefined && namespace !== null && isExcludedNamespace(namespace))
     return 'lockwarden checks this namespace only if a policy names it: see policies/kube-system-observe.';
   if (last?.toMs !== coverage.toMs)

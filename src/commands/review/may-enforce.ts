@@ -7,6 +7,7 @@ import { formatPolicyAsYaml, type ExceptionPolicy } from '../../inspect/locks/ex
 import { enforcementLabel, isExcludedNamespace } from '../../policy/built-in.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import {
+  ignoringRepeats,
   timeCoverageOf,
   totalLengthMs,
   clipPeriods,
@@ -76,7 +77,7 @@ const unseenShareMax = 0.001;
  * violation.
  */
 export function isCoverageEnough(coverage: TimeCoverage): boolean {
-  const { gaps } = coverage;
+  const { gaps } = ignoringRepeats(coverage);
   return (
     totalLengthMs(gaps) <= unseenShareMax * totalLengthMs([coverage]) &&
     gaps.every(({ cause }) => !['Overflow', 'Bypassed', 'Unreadable'].includes(cause))
@@ -124,7 +125,7 @@ export async function checkMayEnforce(sources: LogSourceOptions, io: LogReaderIo
   const onEntry = (entry: LockLogEntry): void => {
     if (isRejected(entry)) logged.add(entry);
   };
-  const reading = await readPeriod({ ...sources, previous: true }, io, { onEntry });
+  const reading = await readPeriod(sources, io, { onEntry });
   const { summarised, changes } = reading;
   const coverage = whileJudged(reading.coverage, namespace, policies);
   const rejections = [...logged.entries(), ...summarised].filter(isRejected).sort((a, b) => a.atMs - b.atMs);

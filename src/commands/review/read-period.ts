@@ -11,13 +11,9 @@ import { isNamespaceMissing, nullOnKubeError } from '../../inspect/cluster/read.
 import { LogCollector, type LogListeners } from '../../inspect/logs/collector.ts';
 import type { LockLogEntry, LoggedViolation } from '../../inspect/logs/entry.ts';
 import { NoReplicasError, readLogs } from '../../inspect/logs/read.ts';
-import {
-  logPeriodStartMs,
-  LogSession,
-  type LogSourceOptions,
-  type LogReaderIo,
-} from '../../inspect/logs/source.ts';
-import { noSummary, readSummary, SummaryOverlap } from '../../inspect/logs/summary.ts';
+import { LogSession, type LogSourceOptions, type LogReaderIo } from '../../inspect/logs/source.ts';
+import { SummaryOverlap } from '../../inspect/logs/overlap.ts';
+import { noSummary, readPresentOutage, readSummary } from '../../inspect/logs/summary.ts';
 
 interface LogEntryListeners extends LogListeners {
   /** Leave out the summary. A timeline needs single records, and not counts. */
@@ -72,11 +68,14 @@ async function readFrom(
   { onEntry, onLoss, logsOnly = false }: LogEntryListeners,
 ): Promise<PeriodReading> {
   const { options: sources, io } = session;
-  const [fromMs, namespace] = [logPeriodStartMs(sources, io), sources.namespace ?? null];
+  // The period ends before anything is read, because the records lack what happens meanwhile.
+  const [nowMs, namespace] = [io.clock.wallMs(), sources.namespace ?? null];
+  const fromMs = sources.sinceMs === null ? null : nowMs - sources.sinceMs;
   const { summary, isFound, caveats } =
     sources.cluster && !logsOnly
       ? await readSummary(session.client, parseNamespace(sources.lockwardenNamespace))
       : noSummary;
+  const outage = isFound ? await readPresentOutage(session.client, sources.lockwardenNamespace, summary) : [];
   const beyond = new SummaryOverlap(summary, fromMs);
   const changes = { logged: 0, unsaved: 0 };
   const count = (entry: LockLogEntry): void => {
@@ -98,8 +97,11 @@ async function readFrom(
     io.onCaveat(`only the summary was read, and no log: ${why}`);
   }
   for (const caveat of caveats) io.onCaveat(caveat);
+  const query = { fromMs, nowMs, namespace };
+  // A timeline draws no holder in a gap, and repeats change no holder.
+  const repeats = logsOnly ? [] : collector.repeats.gaps(query);
   return {
-    coverage: collector.coverage({ fromMs, nowMs: io.clock.wallMs(), namespace }, summary),
+    coverage: collector.coverage(query, summary, [...outage, ...repeats]),
     summarised: beyond.unlogged(collector.replicaLogs),
     rejections: collector.rejections,
     changes: Math.max(changes.logged, changes.unsaved + beyond.changesIn(namespace)),

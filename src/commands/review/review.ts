@@ -16,8 +16,9 @@ import { followLogs } from '../../inspect/logs/read.ts';
 import { formatData } from '../../text/print/data.ts';
 import { printable } from '../../text/print/text.ts';
 import { supportsColour, terminalWidthOrInfinity } from '../../text/print/terminal.ts';
-import { coverageAsJson, isFullyCovered } from '../../features/summary/coverage.ts';
+import { coverageAsJson, ignoringRepeats, isFullyCovered } from '../../features/summary/coverage.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
+import { identityKeys, severalIdentities } from '../../webhook/log/identities.ts';
 import { parseFlagChoiceList } from '../cli/choice.ts';
 import { cannotFail, requireLock, requireNamespace } from '../cli/fail-on.ts';
 import { exitCodeForFindings } from '../cli/io.ts';
@@ -98,8 +99,7 @@ async function list(options: ListOptions, isMatch: Filter, limit: number, io: Re
   const note = ({ record }: LoggedViolation): void => {
     if (!record.dryRun) found.add(record.enforcement);
   };
-  // `--fail-on` also reads the logs of previous containers, so that a CI check does not miss rejections from before a restart.
-  const sources = await locateLogSources({ ...options, previous: options.previous || failOn.length > 0 });
+  const sources = await locateLogSources(options);
   if (failOn.length > 0 && sources.namespace === sources.lockwardenNamespace)
     throw cannotFail(
       '-n names the namespace of the locks, and those in lockwarden’s own are excluded; leave out -n',
@@ -133,7 +133,7 @@ async function list(options: ListOptions, isMatch: Filter, limit: number, io: Re
   );
 
   if (failOn.some((enforcement) => found.has(enforcement))) return exitCodeForFindings;
-  const { coverage } = reading;
+  const coverage = ignoringRepeats(reading.coverage);
   const isSeen = options.since === undefined ? coverage.seen.length > 0 : isFullyCovered(coverage);
   const isDamaged = coverage.gaps.some(({ cause }) => cause === 'Unreadable');
   if (failOn.length === 0 || (isSeen && !isDamaged)) return 0;
@@ -243,7 +243,8 @@ function createFilter(options: ReviewCommandOptions, sources: LogSourceOptions, 
     (namespace === null || record.namespace === namespace) &&
     (lock === null || (record.name === lock.name && (lock.kind === null || record.lockKind === lock.kind))) &&
     (reason === null || [record.rule, record.reason, ...record.alsoViolated].some(isReason)) &&
-    (holder === null || record.holder === holder || record.wouldBeHolder === holder);
+    (holder === null ||
+      identityKeys.some((key) => record[key] === holder || record[key] === severalIdentities));
 }
 
 /** An empty value usually comes from an unset shell variable, and would silently match nothing. */

@@ -6,7 +6,7 @@ import { reasonDescriptions } from '../../core/reasons.ts';
 import { formatTimeSpan as duration } from '../../core/span.ts';
 import { isPolicyRefString } from '../../policy/policy-ref.ts';
 import { quoteForShell } from '../../text/print/shell.ts';
-import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
+import { formatRfc3339Seconds } from '../../text/print/words.ts';
 import { clauseTexts } from './clauses.ts';
 import {
   lockDisplayName,
@@ -15,7 +15,7 @@ import {
   type LoggedViolation,
 } from '../../inspect/logs/entry.ts';
 import {
-  countWrites,
+  describeCount,
   isDuplicateIdentityRejection,
   repeatKey,
   isReplayed,
@@ -184,8 +184,7 @@ function* frequency(rejection: LoggedViolation, { rejections }: LockTimeline): I
   const others = rejections.filter((each) => each !== group);
   const otherReasons = [...new Set(others.map((each) => each.record.reason))].sort();
   if (others.length === 0) yield 'These logs tell of no other violation on this lock.';
-  else
-    yield `This lock had ${countWithNoun(countWrites(others), 'other violation')}: ${otherReasons.join(', ')}.`;
+  else yield `This lock had ${describeCount(others, 'other violation')}: ${otherReasons.join(', ')}.`;
 }
 
 const adviceByReason = {

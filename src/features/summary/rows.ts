@@ -1,11 +1,19 @@
 /** Merges the summary's rows (violations, holder changes and lost leaders) within their size limits. Pure. */
 import { parseLockRef } from '../../core/lock.ts';
+import { withCommonIdentities } from '../../webhook/log/identities.ts';
 import { spanningPeriodOf, mergePeriods, type TimePeriod } from './coverage.ts';
-import { tallyPeriodOf, violationRowKeyOf, type ActivitySummary, type WriteTally } from './summary.ts';
+import {
+  tallyPeriodOf,
+  violationRowKeyOf,
+  writerKeyOf,
+  type ActivitySummary,
+  type WriteTally,
+} from './summary.ts';
 import { trimFairly } from './fair-share.ts';
 import { mergeTallies } from './tally.ts';
 
 export type SummaryRows = Pick<ActivitySummary, 'violations' | 'changes' | 'incidents' | 'dropped'>;
+type Violation = SummaryRows['violations'][number];
 type Incident = SummaryRows['incidents'][number];
 type Dropped = SummaryRows['dropped'][number];
 
@@ -14,6 +22,8 @@ type Dropped = SummaryRows['dropped'][number];
  * fields take less than 200 KiB.
  */
 const bytesMax = { violations: 480 * 1024, incidents: 192 * 1024, changes: 128 * 1024 };
+/** LIMIT: a client that has a new identity at each start must not fill the summary, so its older rows are merged into one. */
+const rowsPerWriterMax = 16;
 /** LIMIT: enough to show a pattern. Orderly handovers are counted separately, so that rollouts do not displace a crash. */
 const incidentsPerLock = 10;
 /**
@@ -31,7 +41,7 @@ export function mergeSummaryRows(parts: readonly SummaryRows[], horizonMs = 0): 
   const all = <Key extends keyof SummaryRows>(key: Key) =>
     parts.flatMap<SummaryRows[Key][number]>((part) => part[key]);
   const violations = trimFairly(
-    addUp(all('violations'), ({ record }) => violationRowKeyOf(record), horizonMs),
+    limitEachWriter(addUp(all('violations'), ({ record }) => violationRowKeyOf(record), horizonMs)),
     bytesMax.violations,
     ({ record, tally }) => ({
       namespace: record.namespace,
@@ -61,6 +71,20 @@ export function mergeSummaryRows(parts: readonly SummaryRows[], horizonMs = 0): 
     incidents: incidents.kept,
     dropped: joinDropped(dropped),
   };
+}
+
+export function mergeViolationRows(first: Violation, next: Violation): Violation {
+  const record = withCommonIdentities(first.record, next.record);
+  return { ...first, record, tally: mergeTallies(first.tally, next.tally) };
+}
+
+function limitEachWriter(rows: readonly Violation[]): readonly Violation[] {
+  return [...Map.groupBy(rows, ({ record }) => writerKeyOf(record)).values()].flatMap((own) => {
+    if (own.length <= rowsPerWriterMax) return own;
+    const older = own.sort((a, b) => tallyPeriodOf(a.tally).toMs - tallyPeriodOf(b.tally).toMs);
+    const newest = older.splice(1 - rowsPerWriterMax);
+    return [older.reduce(mergeViolationRows), ...newest];
+  });
 }
 
 function addUp<Row extends { tally: WriteTally }>(

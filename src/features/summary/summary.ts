@@ -12,6 +12,7 @@ import type { ObjectLocation } from '../../kube-client/paths.ts';
 import { configMaps } from '../../kube-client/resources.ts';
 import { parseJson, type JsonObject } from '../../core/locks/json.ts';
 import type { TimePeriod } from './coverage.ts';
+import { identityKeys } from '../../webhook/log/identities.ts';
 import { summaryConfigMapName } from '../../webhook/replica/names.ts';
 
 export const summaryDataKey = 'summary.json';
@@ -50,7 +51,7 @@ const run = z.looseObject({
   isLogging: z.boolean(),
 });
 
-/** Violations that agree in all of these fields share a row. */
+/** Only violations that agree in all of these fields share a row. */
 const violationIdentity = z.looseObject({
   lockKind: z.string(),
   namespace: z.string(),
@@ -109,7 +110,15 @@ export function parseSummary(configMap: ConfigMap): ActivitySummary | null {
 }
 
 /** Equal if the same writer broke the same rules on the same lock, with the same outcome. */
+export function writerKeyOf(record: JsonObject): string {
+  return valuesOf(record, [...Object.keys(violationIdentity.shape), 'neverRefusedFor']);
+}
+
+/** Each replica has its own rows, so that a row is compared only with the log that has the same writes. */
 export function violationRowKeyOf(record: JsonObject): string {
-  const keys = [...Object.keys(violationIdentity.shape), 'neverRefusedFor'];
+  return writerKeyOf(record) + valuesOf(record, [...identityKeys, 'instance']);
+}
+
+function valuesOf(record: JsonObject, keys: readonly string[]): string {
   return JSON.stringify(keys.map((key) => record[key] ?? null));
 }

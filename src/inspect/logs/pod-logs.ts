@@ -10,6 +10,7 @@ import { nullOnKubeError } from '../cluster/read.ts';
 import type { LogCollector } from './collector.ts';
 import type { ReplicaLog } from './coverage.ts';
 import { parseLogLine, type SignOfLife } from './entry.ts';
+import { repeatWindowMs } from './repeats.ts';
 import type { LogSession, ReplicaRef, ReplicaSource } from './source.ts';
 
 interface ReplicaPod extends ReplicaRef {
@@ -36,19 +37,20 @@ const timestampLengthMax = 36;
 export const permanentErrors = ['forbidden', 'unauthorized', 'not-found', 'malformed'];
 
 export function podLogSource(session: LogSession, collector: LogCollector): ReplicaSource<ReplicaPod> {
-  const { lockwardenNamespace: namespace, sinceMs, previous } = session.options;
+  const { lockwardenNamespace: namespace, sinceMs } = session.options;
 
   function open(pod: ReplicaPod, query: Query, signal: AbortSignal) {
     // The API server accepts `sinceTime` or `sinceSeconds`, but not both.
     if (pod.sinceTime) query['sinceTime'] = pod.sinceTime;
-    else if (sinceMs !== null) query['sinceSeconds'] = String(Math.ceil(sinceMs / 1_000));
+    else if (sinceMs !== null)
+      query['sinceSeconds'] = String(Math.ceil(Math.max(sinceMs, repeatWindowMs) / 1_000));
     return openLog(session.client, pod, query, signal);
   }
 
   /** Warns of a pod that is gone or has not started, and returns the error, so that the other logs are still read. */
   async function tryRead(pod: ReplicaPod, query: Query, signal: AbortSignal): Promise<KubeError | null> {
     try {
-      await collector.addLog(await open(pod, query, signal));
+      await collector.addLog(await open(pod, query, signal), pod.isRunning && !('previous' in query));
       return null;
     } catch (error) {
       if (!(error instanceof KubeError) || error.kind === 'forbidden') throw error;
@@ -70,8 +72,7 @@ export function podLogSource(session: LogSession, collector: LogCollector): Repl
 
     async read(replicas, signal) {
       const reads = replicas.map(async (pod) => {
-        const hasPrevious =
-          previous && pod.hasRestarted && !(await tryRead(pod, { previous: 'true' }, signal));
+        const hasPrevious = pod.hasRestarted && !(await tryRead(pod, { previous: 'true' }, signal));
         const error = await tryRead(pod, {}, signal);
         if (!error || !pod.isRunning) collector.cover(await readLogPeriods(session.client, pod, hasPrevious));
         return error;
@@ -84,7 +85,7 @@ export function podLogSource(session: LogSession, collector: LogCollector): Repl
       try {
         const chunks = await open(pod, { follow: 'true' }, signal);
         if (!pod.sinceTime) collector.cover(await readLogPeriods(session.client, pod, false));
-        await collector.addLog(trackSinceTime(chunks, pod, onProgress));
+        await collector.addLog(trackSinceTime(chunks, pod, onProgress), true);
         return 'ended';
       } catch (error) {
         if (isKubeError(error, 'not-found')) return 'deleted';

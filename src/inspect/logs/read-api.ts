@@ -20,7 +20,8 @@ import { parseLoggedViolation, type LoggedViolation } from './entry.ts';
 import { permanentErrors, replicaPodOf } from './pod-logs.ts';
 import * as api from './read-api-client.ts';
 import { repeatKey } from './rejections.ts';
-import { logPeriodStartMs, type LogSession, type ReplicaRef, type ReplicaSource } from './source.ts';
+import { repeatWindowMs } from './repeats.ts';
+import type { LogSession, ReplicaRef, ReplicaSource } from './source.ts';
 
 interface Replica extends ReplicaRef, api.ReadApiEndpoint {
   /** Null with `--server`. */
@@ -62,7 +63,8 @@ export function readApiSource(session: LogSession, collector: LogCollector): Rep
   }
 
   async function createQuery(signal: AbortSignal): Promise<api.ReadApiQuery> {
-    const startMs = logPeriodStartMs(options, io);
+    const startMs =
+      options.sinceMs === null ? null : io.clock.wallMs() - Math.max(options.sinceMs, repeatWindowMs);
     const params = {
       ...(namespace !== undefined && { namespace }),
       ...(startMs !== null && { since: new Date(startMs).toISOString() }),

@@ -2,6 +2,7 @@
 import { asStringList } from '../../core/locks/json.ts';
 import { mergeRecords } from '../../webhook/log/record.ts';
 import { isSecondPodViolation } from '../../features/diagnosis/shared-identity.ts';
+import { countWithNoun } from '../../text/print/words.ts';
 import { replayReplicaName } from '../past-writes/past-records.ts';
 import { loggedLockKey, type LockLogEntry, type LoggedViolation } from './entry.ts';
 
@@ -9,8 +10,15 @@ type Violation = LoggedViolation['record'];
 
 /** The key that a rejection shares with its repeats. */
 export function repeatKey({ record, atMs }: LoggedViolation): string {
-  const { reviewUid, instance, rule, reason } = record;
-  return JSON.stringify([reviewUid || [loggedLockKey(record), atMs], instance, rule, reason]);
+  const { reviewUid, instance, rule, reason, holder, wouldBeHolder } = record;
+  return JSON.stringify([
+    reviewUid || [loggedLockKey(record), atMs],
+    instance,
+    rule,
+    reason,
+    holder,
+    wouldBeHolder,
+  ]);
 }
 
 /** Keeps the fields of the first write and the total count. Oldest first. */
@@ -28,6 +36,14 @@ function merge(a: LoggedViolation, b: LoggedViolation): LoggedViolation {
 
 export function countWrites(rejections: readonly LoggedViolation[]): number {
   return rejections.reduce((sum, { record }) => sum + record.count, 0);
+}
+
+/** Such as `3 writes` or `3 writes and 1 dry run`. */
+export function describeCount(rejections: readonly LoggedViolation[], noun: string): string {
+  const real = countWrites(rejections.filter(({ record }) => !record.dryRun));
+  const dry = countWrites(rejections) - real;
+  const parts = [real > 0 && countWithNoun(real, noun), dry > 0 && countWithNoun(dry, 'dry run')];
+  return parts.filter(Boolean).join(' and ');
 }
 
 /** Whether `lockwarden replay` found the violation in an audit log. Such a write was not really rejected. */

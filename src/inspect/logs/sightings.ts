@@ -2,6 +2,7 @@
  * Works out from the entries about one lock who held it when. The log has the writes that lockwarden allowed, but the API server may have
  * failed to store some of them. Pure.
  */
+import { severalIdentities } from '../../webhook/log/identities.ts';
 import type { LockLogEntry, LoggedHolderChange } from './entry.ts';
 import { isReplayed } from './rejections.ts';
 
@@ -43,6 +44,7 @@ function writesOf(entries: readonly LockLogEntry[]): readonly Write[] {
   const loggedChanges = new Set(changes.map(({ record }) => record.reviewUid));
   const writes = entries.flatMap(({ kind, atMs, lastMs, record }): Write[] => {
     if (kind === 'change') return [{ atMs, record, newHolder: record.newHolder }];
+    if (record.holder === severalIdentities) return [];
     // A violation that was allowed has changed the lock. That change may also have a line of its own.
     const isStored = (record.enforcement !== 'Deny' || isReplayed(record)) && !record.dryRun;
     if (isStored && holderTransitions.includes(record.transition))

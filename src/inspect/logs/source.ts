@@ -18,6 +18,7 @@ export interface LogSourceOptions extends KubeconfigFlags {
   readonly files: readonly string[];
 
   readonly cluster: boolean;
+  /** Has no effect. */
   readonly previous: boolean;
   readonly lockwardenNamespace: string;
 

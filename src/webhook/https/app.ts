@@ -9,13 +9,14 @@
  * The JSON middleware of express is not used, because it answers errors in HTML and decompresses bodies.
  */
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
+import { setImmediate } from 'node:timers/promises';
 import express, { type Request, type Response } from 'express';
 import type { Clock } from '../../runtime/clock.ts';
 import { canaryLeaseName } from '../../core/canary.ts';
 import type { WebhookMetrics, MalformedRequestCause } from '../metrics/metrics.ts';
 import type { Log } from '../log/logger.ts';
 import { BodyReader, type BufferedRequestBody } from './body.ts';
-import type { AdmissionHandler } from '../judge/handler.ts';
+import type { AdmissionHandler, RejectionReceipt } from '../judge/handler.ts';
 import type { JudgeDependencies } from '../judge/judge.ts';
 import type { RequestLimits } from './limits.ts';
 import { errorResponse, type AdmissionReviewResponse } from '../judge/response.ts';
@@ -74,9 +75,7 @@ async function serve(
   const body = await bodies.read(response.req);
   try {
     const review = readReview(options, body, response);
-    const judged = review === null ? null : judgeInTime(options, review, body.bytes.length, response);
-    const answer = judged instanceof Promise ? await judged : judged;
-    if (answer !== null) response.end(writeHead(response, 200, answer));
+    if (review !== null) await answerReview(options, review, body.bytes.length, response);
   } catch (error) {
     log.error({ err: error }, 'request failed');
     if (response.headersSent) response.destroy();
@@ -86,6 +85,38 @@ async function serve(
     metrics.inFlight.dec();
     metrics.durationSeconds.observe((clock.monotonicMs() - startMs) / 1000);
   }
+}
+
+async function answerReview(
+  options: AdmissionAppOptions,
+  review: AdmissionRequest,
+  bytes: number,
+  response: ServerResponse,
+): Promise<void> {
+  const reports: (() => void)[] = [];
+  let receipt: RejectionReceipt = (report) => reports.push(report);
+  const judged = judgeInTime(options, review, bytes, response, (report) => receipt(report));
+  const answer = judged instanceof Promise ? await judged : judged;
+  if (answer === null) return;
+  if (reports.length > 0 && (await hasCallerLeft(response))) {
+    options.metrics.malformed.inc({ cause: 'gone' });
+    return;
+  }
+  response.end(writeHead(response, 200, answer));
+  if (answer.response.allowed) return;
+  // If a policy rejects what could not be checked in time, the decision is still to come.
+  receipt = (report) => report();
+  reports.forEach(receipt);
+}
+
+/**
+ * An API server that has timed out closes the connection, and may store the write. After a stall, Node first reads the request, and notices
+ * the end of the connection only when it next polls its sockets.
+ */
+async function hasCallerLeft({ req: { socket } }: ServerResponse): Promise<boolean> {
+  await setImmediate();
+  await setImmediate();
+  return !socket.writable;
 }
 
 /** If the review is incomplete or invalid, sends an error and returns null. */
@@ -122,12 +153,13 @@ function judgeInTime(
   review: AdmissionRequest,
   bytes: number,
   response: ServerResponse,
+  onceDelivered: RejectionReceipt,
 ): AdmissionReviewResponse | Promise<AdmissionReviewResponse | null> {
   // Each probe of the canary must use a new connection, because a reused one tests neither the Service nor the certificate.
   if (review.dryRun && review.name === canaryLeaseName && review.namespace === options.ownNamespace)
     response.shouldKeepAlive = false;
   try {
-    const answer = options.judge(review, bytes);
+    const answer = options.judge(review, bytes, onceDelivered);
     return answer instanceof Promise ? waitFor(answer, options, review, response) : answer;
   } catch (error) {
     return answerFailed(options, review, error);

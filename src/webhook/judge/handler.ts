@@ -13,10 +13,14 @@ import {
 } from './response.ts';
 import type { AdmissionRequest } from './review.ts';
 
+/** Takes the function that reports a rejection, and calls it if the API server gets that answer. Otherwise the write was not rejected. */
+export type RejectionReceipt = (report: () => void) => void;
+
 /** It is never cancelled, so slow steps need their own timeouts. */
 export type AdmissionHandler = (
   request: AdmissionRequest,
   bytes?: number,
+  onceDelivered?: RejectionReceipt,
 ) => AdmissionReviewResponse | Promise<AdmissionReviewResponse>;
 
 /** Hears each decision, except those on the canary. Must not throw or block. */
@@ -35,20 +39,26 @@ export function createAdmissionHandler(
   warn: PolicyWarnings = () => [],
   canaryWarnings: () => readonly string[] = () => [],
 ): AdmissionHandler {
-  function conclude(uid: string, write: LockWrite, decision: Decision | null): AdmissionReviewResponse {
+  function conclude(
+    uid: string,
+    write: LockWrite,
+    decision: Decision | null,
+    onceDelivered: RejectionReceipt,
+  ): AdmissionReviewResponse {
     if (decision === null) return allowedResponse(uid);
     if (judge.isCanary(write)) return answerCanary(uid, write, decision, canaryWarnings());
-    report?.(write, decision, uid);
+    if (decision.outcome === 'Deny') onceDelivered(() => report?.(write, decision, uid));
+    else report?.(write, decision, uid);
     return withTestMark(answer(uid, decision), judge.testedUntilMs(write));
   }
 
-  return (request, bytes) => {
+  return (request, bytes, onceDelivered = (now) => now()) => {
     if (request.kind.group === apiGroup) return allowedResponse(request.uid, { warnings: warn(request) });
     const write = toLockWrite(request);
     if ('notALock' in write) return uncheckedResponse(request.uid, write.notALock);
     const judged = judge.judge(write, bytes);
-    if (!(judged instanceof Promise)) return conclude(request.uid, write, judged);
-    return judged.then((decision) => conclude(request.uid, write, decision));
+    if (!(judged instanceof Promise)) return conclude(request.uid, write, judged, onceDelivered);
+    return judged.then((decision) => conclude(request.uid, write, decision, onceDelivered));
   };
 }
 

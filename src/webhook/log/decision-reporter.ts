@@ -89,7 +89,7 @@ export class DecisionReporter {
     const { instance, nowMs, clock, log, policies, dropped, listeners, memories } = this.#options;
     const now = clock.monotonicMs();
     const judged = { reviewUid, instance, atMs: nowMs() };
-    if (decision.outcome === 'Deny') policies.countRejection(decision.policy);
+    if (decision.outcome === 'Deny' && !write.dryRun) policies.countRejection(decision.policy);
     const violation = buildRejectionRecord(write, decision, judged);
     if (violation !== null) {
       for (const each of listeners) each.violated(violation);

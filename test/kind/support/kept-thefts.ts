@@ -43,8 +43,10 @@ export class KeptThefts {
     const report: unknown = JSON.parse(ran.stdout);
     const counts = (listAt(report, 'rejections') as JsonObject[]).map(({ count }) => Number(count));
     expect(counts.reduce((sum, count) => sum + count, 0)).toBe(this.#count);
-    // On a busy machine, a canary may time out. That is a gap of its own kind.
+    // On a busy machine, a canary may time out. That is a gap of its own kind, and so are the last seconds.
     const gaps = listAt(report, 'coverage', 'gaps');
-    expect(gaps.filter((gap) => textAt(gap, 'cause') !== 'NoRecord')).toEqual([]);
+    expect(gaps.filter((gap) => !['NoRecord', 'StandIn', 'Repeats'].includes(textAt(gap, 'cause')))).toEqual(
+      [],
+    );
   }
 }

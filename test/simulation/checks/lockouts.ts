@@ -31,7 +31,9 @@ export class Lockouts implements Check {
     cluster.api.etcd.listen(({ kind, before, object, isDeletion }) => {
       if (isDeletion || !['Lease', 'ConfigMap', 'Endpoints'].includes(kind)) return;
       const [then, now] = [readingOf(before), readingOf(object)];
-      if (now.holder === '' || (now.holder === then.holder && now.renewedMs === then.renewedMs)) return;
+      const isStripped = Number.isNaN(now.renewedMs) && !Number.isNaN(then.renewedMs);
+      const isRenewed = now.renewedMs !== then.renewedMs && !isStripped;
+      if (now.holder === '' || (now.holder === then.holder && !isRenewed)) return;
       this.#renewedAt.set(nameOf(kind, object), cluster.scheduler.now);
       this.#streaks.delete(nameOf(kind, object));
     });

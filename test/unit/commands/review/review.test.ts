@@ -200,7 +200,7 @@ describe('lockwarden review --cluster', () => {
   }
 
   it('reads all replicas, and reports one that cannot be read', async () => {
-    const { log, options } = await startCluster({ a: 1, b: 0 });
+    const { log, options } = await startCluster({ a: 0, b: 0 });
     const running = list({ ...options, since: '60m' });
     const request = await log('a');
     expect(request.url.search).toBe('?timestamps=true&container=lockwarden&sinceSeconds=3600');
@@ -210,9 +210,9 @@ describe('lockwarden review --cluster', () => {
     expect((await running).err).toContain('the log of b is left out');
   });
 
-  it('reads the log from before a restart with --previous', async () => {
+  it.each([true, false])('reads the log from before a restart (--previous: %s)', async (previous) => {
     const { log, options } = await startCluster({ a: 1, b: 0 });
-    const running = list({ ...options, previous: true });
+    const running = list({ ...options, previous });
     for (const pod of ['a', 'a', 'b']) {
       const request = await log(pod);
       const reviewUid = `${pod} ${request.url.searchParams.has('previous')}`;

@@ -48,6 +48,17 @@ describe('violations', () => {
     expect(violations.map(({ tally }) => tally)).toEqual([[10, 20, 30].map((ms) => [t0 + ms, t0 + ms, 1])]);
   });
 
+  it('of one pod have a row for each of its newest identities, and one for the rest', () => {
+    const { violations } = summaryOf(
+      batchOf({}, (unsaved) => {
+        for (let ms = 0; ms < 40; ms += 1) unsaved.addViolation(violation(ms, { wouldBeHolder: `id-${ms}` }));
+      }),
+    );
+    const counts = violations.map((row) => [row.record['wouldBeHolder'], countOf(row.tally)]);
+    const newest = Array.from({ length: 15 }, (_, age) => [`id-${39 - age}`, 1]);
+    expect(counts).toEqual([...newest, ['(several)', 25]]);
+  });
+
   it('keep their exact count over a week, and the last hour stays apart', () => {
     let tally: WriteTally = [];
     for (let ms = 0; ms <= 7 * dayMs; ms += 60_000) tally = mergeTallies(tally, [[ms, ms, 1]]);

@@ -262,6 +262,50 @@ describe('reviews beyond the memory limit', () => {
   });
 });
 
+describe('a rejection', () => {
+  /** Rejects once `isDecided` resolves, or at once without it. */
+  function rejecting(isDecided?: () => Promise<unknown>) {
+    const counts = { decided: 0, reported: 0 };
+    const judge: AdmissionHandler = ({ uid }, _, onceDelivered) => {
+      const conclude = (): AdmissionReviewResponse => {
+        counts.decided += 1;
+        onceDelivered?.(() => (counts.reported += 1));
+        return rejectedResponse(uid, { message: 'held by `a`' });
+      };
+      return isDecided?.().then(conclude) ?? conclude();
+    };
+    return { judge, counts };
+  }
+
+  it('is reported once it is sent', async () => {
+    const { judge, counts } = rejecting();
+    const { post } = await start(judge);
+    expect((await post(leaseReviewBody())).review.response.allowed).toBe(false);
+    expect(counts).toEqual({ decided: 1, reported: 1 });
+  });
+
+  it('is not reported if the write was let pass because the check took too long', async () => {
+    const decision = Promise.withResolvers<undefined>();
+    const { judge, counts } = rejecting(() => decision.promise);
+    const { post } = await start(judge, { judgeTimeoutMs: 20 });
+    expect((await post(leaseReviewBody())).review.response.allowed).toBe(true);
+    decision.resolve(undefined);
+    await setImmediate();
+    expect(counts).toEqual({ decided: 1, reported: 0 });
+  });
+
+  it('is not reported if the caller had left before its request was read', async () => {
+    const { judge, counts } = rejecting();
+    const { raw, malformed } = await start(judge);
+    const body = leaseReviewBody();
+    const { socket, until } = raw(head(body.length) + body);
+    await until((received) => received.includes('held by'));
+    socket.end(head(body.length) + body);
+    await expect.poll(() => malformed('gone'), soon).toBe(1);
+    expect(counts).toEqual({ decided: 2, reported: 1 });
+  });
+});
+
 describe('a judge', () => {
   const late = Promise.withResolvers<AdmissionReviewResponse>();
   const lateFailure = Promise.withResolvers<AdmissionReviewResponse>();

@@ -106,9 +106,9 @@ describe('a violation', () => {
     expect([events, counted]).toEqual([[`${enforcement} lock-uid x1`], []]);
   });
 
-  it('in a dry run leaves no Event', () => {
+  it('in a dry run leaves no Event, and does not count for its policy', () => {
     report({ dryRun: true });
-    expect([records, events, counted]).toEqual([[record({ dryRun: true })], [], ['built-in defaults']]);
+    expect([records, events, counted]).toEqual([[record({ dryRun: true })], [], []]);
   });
 
   it('has null for unknown and unbounded values', () => {

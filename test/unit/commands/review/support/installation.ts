@@ -1,6 +1,7 @@
 /** A cluster with pods of lockwarden, their logs and a summary. Times are in minutes before now. */
 import { onTestFinished } from 'vitest';
 import { objectPath } from '../../../../../src/kube-client/paths.ts';
+import { heartbeatLocation } from '../../../../../src/inspect/cluster/installation.ts';
 import { systemClock } from '../../../../../src/runtime/clock.ts';
 import { runReviewCommand, type ReviewCommandOptions } from '../../../../../src/commands/review/review.ts';
 import { runReviewShowCommand, type ReviewShowOptions } from '../../../../../src/commands/review/show.ts';
@@ -84,6 +85,8 @@ export interface Installation {
   readonly isEnforcing?: boolean;
   /** The name of a Lease in `team`. */
   readonly lease?: string;
+  /** The spec of lockwarden's heartbeat. */
+  readonly heartbeat?: object;
   readonly hasFence?: boolean;
   readonly forbidden?: readonly string[];
 }
@@ -123,6 +126,8 @@ export async function install(installation: Installation): Promise<Commands> {
   for (const path of forbidden) cluster.forbidden.add(path);
   servePods(cluster, pods);
   if (installation.lease !== undefined) cluster.leases('team', { [installation.lease]: {} });
+  if (installation.heartbeat !== undefined)
+    cluster.objects.set(objectPath(heartbeatLocation('lockwarden-system')), { spec: installation.heartbeat });
   servePolicies(cluster, installation);
   if (installation.hasFence === true)
     cluster.lists.set('/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings', [

@@ -1,0 +1,127 @@
+/** Finds the writes that both the logs and the summary have, so that none is counted twice. In doubt, a write is in both. Pure. */
+import { enforcementActions } from '../../core/reasons.ts';
+import * as stored from '../../features/summary/summary.ts';
+import { mergeViolationRows } from '../../features/summary/rows.ts';
+import { identityKeys, severalIdentities } from '../../webhook/log/identities.ts';
+import { areLogsComplete, type ReplicaLog } from './coverage.ts';
+import { entryKey, parseLoggedViolation, type LockLogEntry, type LoggedViolation } from './entry.ts';
+
+type Row = stored.ActivitySummary['violations'][number];
+type Buckets = stored.WriteTally;
+
+/** A log line whose writes the summary has too. The bucket has the most that it can have, and `countMin` the least. */
+interface SavedLine {
+  readonly rowKey: string;
+  readonly bucket: stored.TallyBucket;
+  readonly countMin: number;
+}
+
+interface Writer {
+  readonly rows: readonly Row[];
+  /** The time of its first write in the summary. */
+  readonly firstMs: number;
+  readonly lines: Map<string, SavedLine>;
+}
+
+/** `count` of the row's writes are not in the logs. */
+interface Unlogged extends Row {
+  readonly count: number;
+}
+
+export class SummaryOverlap {
+  readonly #summary: stored.ActivitySummary;
+  readonly #fromMs: number;
+  readonly #writers = new Map<string, Writer>();
+
+  constructor(summary: stored.ActivitySummary, fromMs: number | null) {
+    this.#summary = summary;
+    this.#fromMs = fromMs ?? 0;
+    for (const [key, all] of Map.groupBy(summary.violations, ({ record }) => stored.writerKeyOf(record))) {
+      const firstMs = Math.min(...all.map(({ tally }) => stored.tallyPeriodOf(tally).fromMs));
+      const byKey = Map.groupBy(all, ({ record }) => stored.violationRowKeyOf(record));
+      const rows = [...byKey.values()].map((same) => same.reduce(mergeViolationRows));
+      this.#writers.set(key, { rows, firstMs, lines: new Map() });
+    }
+  }
+
+  addLogged(entry: LoggedViolation): void {
+    const { record, atMs, lastMs } = entry;
+    const writer = this.#writers.get(stored.writerKeyOf(record));
+    if (!writer || record.dryRun || lastMs < Math.max(writer.firstMs, this.#fromMs)) return;
+    const run = this.runThatSaved(entry);
+    if (!run) return;
+    // A line that sums up repeats may begin before or end after what the run has saved. Only its first and last write have known times.
+    const unsaved = Number(atMs < run.fromMs) + Number(lastMs > run.savedMs);
+    const countMax = record.count - unsaved;
+    const isMixed = identityKeys.some((key) => record[key] === severalIdentities);
+    writer.lines.set(entryKey(entry), {
+      rowKey: stored.violationRowKeyOf(record),
+      bucket: [atMs, lastMs, countMax],
+      countMin: atMs < this.#fromMs ? 1 : unsaved === 0 || isMixed ? countMax : 2 - unsaved,
+    });
+  }
+
+  runThatSaved({ record, atMs, lastMs }: LockLogEntry): stored.ReplicaRun | undefined {
+    return this.#summary.runs.find(
+      (run) =>
+        run.id !== '' && run.replica === record.instance && lastMs >= run.fromMs && atMs <= run.savedMs,
+    );
+  }
+
+  /** The number of saved changes of holder that certainly fall into the period. */
+  changesIn(namespace: string | null): number {
+    const rows = this.#summary.changes.filter((row) => namespace === null || row.namespace === namespace);
+    return total(rows.flatMap(({ tally }) => tally).filter(([fromMs]) => fromMs >= this.#fromMs));
+  }
+
+  /** One entry for each row of the summary with writes that the logs lack. It has the fields of the row's first violation. */
+  unlogged(logs: readonly ReplicaLog[]): readonly LoggedViolation[] {
+    const rows = [...this.#writers.values()].flatMap((writer) => this.#unloggedOf(writer, logs));
+    return rows.flatMap(({ record, tally, count }) => {
+      const { fromMs, toMs } = stored.tallyPeriodOf(tally);
+      const [firstSeen, lastSeen] = [fromMs, toMs].map((ms) => new Date(ms).toISOString());
+      const enforcement = enforcementActions.find((each) => each === record.enforcement) ?? 'Audit';
+      return parseLoggedViolation({ ...record, count, firstSeen, lastSeen }, enforcement, null) ?? [];
+    });
+  }
+
+  #unloggedOf({ rows, lines }: Writer, logs: readonly ReplicaLog[]): readonly Unlogged[] {
+    const byRow = Map.groupBy(lines.values(), ({ rowKey }) => rowKey);
+    const unlogged: Unlogged[] = [];
+    /** Logged writes that another row counts than their own, because rows or lines were combined. */
+    let strays = 0;
+    for (const { record, tally } of rows) {
+      const key = stored.violationRowKeyOf(record);
+      const own = byRow.get(key) ?? [];
+      byRow.delete(key);
+      const logged = own.map(({ bucket }) => bucket);
+      const inPeriod = tally.filter(([, toMs]) => toMs >= this.#fromMs);
+      strays += Math.max(0, own.reduce((sum, { countMin }) => sum + countMin, 0) - total(inPeriod));
+      const saved = lines.size > 0 ? this.#withoutBlurredStart(inPeriod, logs) : inPeriod;
+      const count = total(saved) - total(logged);
+      if (count > 0) unlogged.push({ record, tally: withoutLogged(saved, logged), count });
+    }
+    strays += total([...byRow.values()].flat().map(({ bucket }) => bucket));
+    if (strays === 0) return unlogged;
+    const count = unlogged.reduce((sum, each) => sum + each.count, -strays);
+    return count > 0 ? [{ ...(unlogged as Row[]).reduce(mergeViolationRows), count }] : [];
+  }
+
+  /** A bucket that begins before the period has writes that were not asked for. Complete logs tell better which those are. */
+  #withoutBlurredStart(saved: Buckets, logs: readonly ReplicaLog[]): Buckets {
+    const [[fromMs, toMs] = [Infinity, Infinity], ...later] = saved;
+    if (fromMs >= this.#fromMs) return saved;
+    return areLogsComplete({ summary: this.#summary, logs }, { fromMs: this.#fromMs, toMs }) ? later : saved;
+  }
+}
+
+/** Drops the newest buckets of time if the logs have all their writes. */
+function withoutLogged(saved: Buckets, logged: Buckets): Buckets {
+  const loggedFromMs = logged.reduce((first, [fromMs]) => Math.min(first, fromMs), Infinity);
+  const before = saved.filter(([fromMs]) => fromMs < loggedFromMs);
+  return total(saved) - total(before) <= total(logged) ? before : saved;
+}
+
+function total(buckets: Buckets): number {
+  return buckets.reduce((sum, [, , count]) => sum + count, 0);
+}
