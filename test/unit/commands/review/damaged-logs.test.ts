@@ -16,9 +16,14 @@ function gate(lines: readonly string[], options: Partial<ReviewCommandOptions> =
   return runReviewCommand({ ...sources, ...flags, ...options }, fakeIo(lines).io);
 }
 
-it('does not pass, wherever a rejection is cut', async () => {
-  for (let length = 1; length < rejection.length; length += 1) {
-    const [head, tail] = [rejection.slice(0, length), rejection.slice(-Math.max(4, length))];
+const start = { level: 'warn', time: '', msg: '', detail: '' };
+
+it.each([
+  ['last', rejection],
+  ['first', JSON.stringify({ ...start, ...(JSON.parse(rejection) as object) })],
+])('does not pass, wherever a rejection with `msg` %s is cut', async (_, line) => {
+  for (let length = 1; length < line.length; length += 1) {
+    const [head, tail] = [line.slice(0, length), line.slice(-Math.max(4, length))];
     for (const rest of [[head], [head, ...after], [head + quiet('03:02:00')], [tail, ...after]])
       await expect(gate([...before, ...rest]), rest[0]).rejects.toThrow(unreadable);
   }
@@ -31,6 +36,10 @@ it.each([
   ['has a damaged message', rejection.replace('write rejected', 'wri')],
   ['lacks its lock', rejectionLine('03:01:00', { name: undefined })],
   ['was cut by a log shipper', JSON.stringify({ log: rejection.slice(0, 200) })],
+  [
+    'may be in an outage that is cut short',
+    `{"level":"warn","time":"${at('03:01:00')}","msg":"switch stood watch",`,
+  ],
   ['was overwritten with zeros', ` ${' '.padEnd(100, '\0')}`],
 ])('does not pass if a rejection %s', async (_, line) => {
   await expect(gate([...before, line, ...after])).rejects.toThrow(unreadable);
