@@ -7,7 +7,7 @@ isolate(process.env);
 // thousands of cases would run for every mutant, and a mutant that only they kill shows a gap in the named tests.
 export default defineConfig({
   test: {
-    include: ['test/unit/core/{,semantics/,thefts/}*.test.ts'],
+    include: ['test/unit/core/{,holder/,memory/,names/,rules/,time/,semantics/,thefts/}*.test.ts'],
     exclude: ['test/unit/core/*properties.test.ts'],
     setupFiles: ['test/support/setup.ts'],
     // The core has no state, and starting a worker for each file takes longer than the tests.

@@ -4,7 +4,7 @@
  */
 import type { WebhookConfiguration } from '../kube-client/objects.ts';
 import type { MonotonicClock } from '../runtime/ports.ts';
-import { stampResolutionMs } from '../core/time.ts';
+import { stampResolutionMs } from '../core/time/time.ts';
 
 /**
  * LIMIT: an API server usually loads a written configuration within a second. The longer wait of a rotation is not used, because no other

@@ -1,7 +1,7 @@
 /**
  * How long certificates are valid, and how long a rotation waits. These may be as short as seconds, so that tests can run many rotations.
  */
-import { formatTimeSpan } from '../core/span.ts';
+import { formatTimeSpan } from '../core/time/span.ts';
 import type { ValidityPeriod } from './authority.ts';
 
 export interface CertificateLifetimes {

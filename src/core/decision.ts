@@ -1,9 +1,9 @@
 /** The decision on one write to a lock. It is pure data, so that it can be logged, replayed and compared. */
-import type { Expiry } from './expiry.ts';
+import type { Expiry } from './time/expiry.ts';
 import type { PodRef, ProcessLookup } from './facts.ts';
 import type { LockState } from './lock.ts';
 import type { Enforcement, ViolationReason } from './reasons.ts';
-import type { ResourceVersion } from './resource-version.ts';
+import type { ResourceVersion } from './memory/resource-version.ts';
 import type { LockWriteKind } from './transition.ts';
 
 /** The clauses of docs/semantics.md. Each rule implements one or more. */

@@ -1,9 +1,9 @@
 /** What a replica knows about a lock when it decides on a write. Every field has a value for "unknown", which never causes a rejection. */
 import type { LockKind, LockState } from './lock.ts';
-import type { HolderProcessState, Tenancy } from './process.ts';
-import type { ResourceVersion } from './resource-version.ts';
-import type { ServerTimeBounds } from './server-clock.ts';
-import type { Interval, ServerMs } from './time.ts';
+import type { HolderProcessState, Tenancy } from './holder/process.ts';
+import type { ResourceVersion } from './memory/resource-version.ts';
+import type { ServerTimeBounds } from './time/server-clock.ts';
+import type { Interval, ServerMs } from './time/time.ts';
 
 /**
  * When this replica saw a renewal stored. `ageMs` is measured on the monotonic clock. `stampedAt` is the write's managedFields timestamp,

@@ -2,8 +2,8 @@
  * The model of a lock of any kind: the election record that clients write, the API server's stamps (managedFields timestamps), and a write
  * that would change them. `src/core/locks` translates Kubernetes objects into these types.
  */
-import type { ResourceVersion } from './resource-version.ts';
-import type { ServerMs } from './time.ts';
+import type { ResourceVersion } from './memory/resource-version.ts';
+import type { ServerMs } from './time/time.ts';
 
 interface KindTraits {
   readonly group: string;

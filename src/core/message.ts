@@ -2,12 +2,12 @@
  * Builds the message that a client gets for a rule violation: the lock, its holder, the age of the last renewal and how that is known, the
  * time left to wait, the rule and the policy. The message of a rejection drops details until it is short enough.
  */
-import { mayBreakRules, type RuleContext } from './context.ts';
-import { wasLockNeverHeld } from './ending.ts';
-import { isTimed, type RenewalTimeSource, type HeldLeaseExpiry } from './expiry.ts';
+import { mayBreakRules, type RuleContext } from './rules/context.ts';
+import { wasLockNeverHeld } from './memory/ending.ts';
+import { isTimed, type RenewalTimeSource, type HeldLeaseExpiry } from './time/expiry.ts';
 import { describeLock, testNamespacePrefix, type LockRef } from './lock.ts';
 import { reasonDescriptions } from './reasons.ts';
-import type { RuleFinding } from './finding.ts';
+import type { RuleFinding } from './rules/finding.ts';
 
 /** LIMIT: the API server does not truncate Status messages, but logs and Events do. */
 const messageMaxLength = 1024;

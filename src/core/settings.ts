@@ -6,7 +6,7 @@ import {
   type Enforcement,
   type ViolationReason,
 } from './reasons.ts';
-import type { CelWrite } from './view.ts';
+import type { CelWrite } from './rules/view.ts';
 
 /** A CEL expression that a write must satisfy, compiled to a pure function. `holds` returns null if evaluation fails. */
 export interface CompiledPolicyCondition {

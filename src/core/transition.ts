@@ -1,6 +1,6 @@
 /** Classifies a write to a lock as a takeover, renewal, release and so on. The kinds are the rows of the table in docs/semantics.md. */
 import { emptyLockRecord, type LockRecord, type LockWrite } from './lock.ts';
-import { lockRecordOf } from './stamps.ts';
+import { lockRecordOf } from './time/stamps.ts';
 
 /**
  * `acquire` takes a free lock, `takeover` replaces a holder, `unheld` updates a lock that stays free, and the `strip-` kinds remove the

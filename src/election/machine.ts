@@ -4,7 +4,7 @@
  * The state machine has no clock, timer or API client: times and random numbers arrive with the events. Tests can therefore describe an
  * election step by step in a table, and simulate thousands of elections in a second.
  */
-import type { MonotonicMs } from '../core/time.ts';
+import type { MonotonicMs } from '../core/time/time.ts';
 import { formatMicroTime } from '../core/locks/recorded-time.ts';
 import { isSameLeaseRecord, type LeaseRecord, type StoredLease } from './record.ts';
 import {

@@ -6,7 +6,7 @@
  * - The time left of this process's own leadership is measured with whichever clock shows more elapsed time. If the wall clock was set
  *   back, leadership is not guaranteed until the next renewal.
  */
-import type { MonotonicMs } from '../core/time.ts';
+import type { MonotonicMs } from '../core/time/time.ts';
 import type { LeaseRecord, StoredLease } from './record.ts';
 import type { StateMachineConfig } from './timing.ts';
 

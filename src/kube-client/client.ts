@@ -7,7 +7,7 @@
 import * as http from 'node:http';
 import * as https from 'node:https';
 import { setTimeout as delay } from 'node:timers/promises';
-import { monotonicMs } from '../core/time.ts';
+import { monotonicMs } from '../core/time/time.ts';
 import { messageOf, systemErrorCodeOf } from '../runtime/errors.ts';
 import { chunksOf } from './chunks.ts';
 import { ConnectionPool } from './connections.ts';

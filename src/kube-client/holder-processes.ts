@@ -10,7 +10,7 @@ import {
   holderProcessStateOf,
   type PodProcessStatus,
   type HolderProcessState,
-} from '../core/process.ts';
+} from '../core/holder/process.ts';
 import type { KubeClient } from './client.ts';
 import { isObjectNotFound } from './errors.ts';
 import { podProcessesOf, watchHolderPod } from './pod-reports.ts';

@@ -1,7 +1,7 @@
 /** Reads and watches pods, to find out whether a holder's processes still run. */
 import type { PodRef, ProcessLookup } from '../core/facts.ts';
-import { uuidsIn } from '../core/pod-names.ts';
-import { isHolderPod, type ContainerRunStatus, type PodProcessStatus } from '../core/process.ts';
+import { uuidsIn } from '../core/holder/pod-names.ts';
+import { isHolderPod, type ContainerRunStatus, type PodProcessStatus } from '../core/holder/process.ts';
 import { responseBytesMax, type KubeClient } from './client.ts';
 import { kubeErrorFromWatch } from './errors.ts';
 import { parseJsonLines } from './json-lines.ts';

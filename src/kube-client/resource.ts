@@ -1,5 +1,5 @@
 /** Which objects a list or a watch selects, and the metadata that identifies each. */
-import { parseVersion } from '../core/resource-version.ts';
+import { parseVersion } from '../core/memory/resource-version.ts';
 import { asText, fieldsOf, isObject, objectAt } from '../core/locks/json.ts';
 import type { ResourceCollection } from './paths.ts';
 

@@ -1,5 +1,5 @@
 /** Samples the API server's clock from `Date` headers. */
-import { stampResolutionMs, type Interval, type MonotonicMs } from '../core/time.ts';
+import { stampResolutionMs, type Interval, type MonotonicMs } from '../core/time/time.ts';
 import type { KubeClient, KubeRequest } from './client.ts';
 import { Loop } from '../runtime/loop.ts';
 import type { MonotonicClock, Sleep } from '../runtime/ports.ts';

@@ -7,7 +7,7 @@
  *
  * Objects that fail the client-side filter are dropped as they are parsed. Of the others, only the namespace, name and uid are kept.
  */
-import type { MonotonicMs } from '../core/time.ts';
+import type { MonotonicMs } from '../core/time/time.ts';
 import { Backoff, type BackoffOptions } from '../runtime/backoff.ts';
 import { responseBytesMax, type KubeClient, type KubeStream } from './client.ts';
 import { kubeErrorFromWatch, KubeError } from './errors.ts';

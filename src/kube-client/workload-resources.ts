@@ -1,5 +1,5 @@
 /** The API resources of the workloads that a pod's name can suggest. */
-import type { Workload } from '../core/pod-names.ts';
+import type { Workload } from '../core/holder/pod-names.ts';
 import type { Deployment } from './objects.ts';
 import type { Resource } from './paths.ts';
 import { daemonSets, deployments, statefulSets } from './resources.ts';

@@ -2,7 +2,7 @@
  * Tells the locks of add-ons in `kube-system` from the locks of the control plane. lockwarden excludes both kinds from protection by
  * default, so the distinction affects only the advice that commands print.
  */
-import { matchesAnyName } from '../core/known-programs.ts';
+import { matchesAnyName } from '../core/names/known-programs.ts';
 import type { LockRef } from '../core/lock.ts';
 import { unenforcedLockNames } from './built-in.ts';
 

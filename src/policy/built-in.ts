@@ -3,9 +3,9 @@
  * warnings because their clients take them over early by design. The defaults depend only on names, never on content that a writer can put
  * into an object.
  */
-import { matchesAnyName, exceptedPrograms, programsWithHabit } from '../core/known-programs.ts';
+import { matchesAnyName, exceptedPrograms, programsWithHabit } from '../core/names/known-programs.ts';
 import type { LockRef } from '../core/lock.ts';
-import { isNeighbourLock } from '../core/neighbours.ts';
+import { isNeighbourLock } from '../core/names/neighbours.ts';
 import { enforcementSeverity, type Enforcement } from '../core/reasons.ts';
 import { builtInDefaults, type Settings } from '../core/settings.ts';
 import type { Labels } from './selector.ts';

@@ -3,7 +3,7 @@
  * and loop nesting, so an accepted expression cannot fail on an absent field. expression-cost.ts limits their run time.
  */
 import { Environment, type ASTNode } from '@marcbachmann/cel-js';
-import type { CelWrite } from '../core/view.ts';
+import type { CelWrite } from '../core/rules/view.ts';
 import { CelCostMeter, celStepsMax, type CelStepBudget } from './expression-cost.ts';
 import { matchesPattern } from './pattern.ts';
 

@@ -7,7 +7,7 @@
  * SOURCE: https://github.com/nodejs/node/issues/47724 (performance.now() does not count suspend)
  */
 import { uptime } from 'node:os';
-import { monotonicMs, type MonotonicMs } from '../core/time.ts';
+import { monotonicMs, type MonotonicMs } from '../core/time/time.ts';
 
 /** The source of monotonic and wall-clock time. It is injected, so that tests can use a clock that they advance by hand. */
 export interface Clock {

@@ -1,5 +1,5 @@
 /** The interfaces that are injected into background tasks (clock, sleep and logger), and timer helpers that are built on them. */
-import type { MonotonicMs } from '../core/time.ts';
+import type { MonotonicMs } from '../core/time/time.ts';
 
 /** For code that must not read the wall clock. */
 export interface MonotonicClock {

@@ -1,5 +1,5 @@
 /** A token bucket for rate limiting. The caller passes in the current time, so the bucket reads no clock. */
-import type { MonotonicMs } from '../core/time.ts';
+import type { MonotonicMs } from '../core/time/time.ts';
 
 /** Allows up to `burst` events at once after an idle period, and `perSecond` events in the long run. */
 export interface RateLimit {

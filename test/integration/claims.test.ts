@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { createKubeClient } from '../../src/kube-client/client.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { processIo } from '../../src/commands/cli/io.ts';
-import { garbageCollectorUser } from '../../src/core/identity.ts';
+import { garbageCollectorUser } from '../../src/core/holder/identity.ts';
 import type { LockKind } from '../../src/core/lock.ts';
 import type { ViolationReason } from '../../src/core/reasons.ts';
 import type { LockExplanation } from '../../src/commands/explain/explanation.ts';

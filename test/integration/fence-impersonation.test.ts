@@ -9,7 +9,7 @@ import { runFenceSuggestCommand } from '../../src/commands/fence/suggest.ts';
 import { canImpersonate } from '../../src/inspect/cluster/impersonation.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { monotonicMs } from '../../src/core/time.ts';
+import { monotonicMs } from '../../src/core/time/time.ts';
 import { checkImpersonation } from '../../src/features/fences/impersonation.ts';
 import { FenceReconciler } from '../../src/features/fences/reconciler.ts';
 import { objectsWith } from '../../tools/render.ts';

@@ -12,7 +12,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect, inject, test } from
 
 import { createKubeClient } from '../../src/kube-client/client.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
-import { lockRecordOf } from '../../src/core/stamps.ts';
+import { lockRecordOf } from '../../src/core/time/stamps.ts';
 import { parseReview } from '../../src/webhook/judge/review.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
 import { readLock } from '../../src/core/locks/registry.ts';

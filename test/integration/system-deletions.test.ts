@@ -1,7 +1,7 @@
 /** Namespaces must be able to terminate. So system controllers may delete locks under any policy, even while lockwarden is down. */
 import { afterAll, beforeAll, describe, expect, inject, it, vi } from 'vitest';
 
-import { controlPlaneDeleters } from '../../src/core/identity.ts';
+import { controlPlaneDeleters } from '../../src/core/holder/identity.ts';
 import { lockKinds } from '../../src/core/lock.ts';
 import { reasonDescriptions, type ViolationReason } from '../../src/core/reasons.ts';
 import { createKubeClient, type KubeClient } from '../../src/kube-client/client.ts';

@@ -1,6 +1,6 @@
 /** The API server of the search: one lock object, and what a request does to it. The replay checks this model against a real one. */
 import { renewalStampsAt, type LockKind, type LockState, type RecordReading } from '../../src/core/lock.ts';
-import { serverMs } from '../../src/core/time.ts';
+import { serverMs } from '../../src/core/time/time.ts';
 
 /** The election record. Times are Unix milliseconds. */
 export interface Fields {

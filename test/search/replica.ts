@@ -1,13 +1,13 @@
 /** A replica in the search: the real judge and the real memory, as a value. */
 import type { LeaseEndedBy, Decision } from '../../src/core/decision.ts';
-import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../src/core/lock-memory.ts';
+import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../src/core/memory/lock-memory.ts';
 import type { LockState, LockWrite } from '../../src/core/lock.ts';
-import { missingInputOf } from '../../src/core/missing.ts';
-import type { HolderProcessState } from '../../src/core/process.ts';
-import { recallFacts } from '../../src/core/recall.ts';
+import { missingInputOf } from '../../src/core/memory/missing.ts';
+import type { HolderProcessState } from '../../src/core/holder/process.ts';
+import { recallFacts } from '../../src/core/memory/recall.ts';
 import type { Settings } from '../../src/core/settings.ts';
-import type { SharedLockFacts } from '../../src/core/shared-facts.ts';
-import { monotonicMs, type Interval } from '../../src/core/time.ts';
+import type { SharedLockFacts } from '../../src/core/memory/shared-facts.ts';
+import { monotonicMs, type Interval } from '../../src/core/time/time.ts';
 import { resolvedLookup, Judge, type JudgeDependencies } from '../../src/webhook/judge/judge.ts';
 
 export interface WatchEvent {

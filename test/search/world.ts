@@ -1,12 +1,16 @@
 /** One state of the search: a lock, two replicas and the truth. `after` applies a step to it, and checks both properties. */
 import type { Decision } from '../../src/core/decision.ts';
-import { nextLockMemory } from '../../src/core/lock-memory.ts';
+import { nextLockMemory } from '../../src/core/memory/lock-memory.ts';
 import type { LockState, LockWrite } from '../../src/core/lock.ts';
-import { deletionDelayMs } from '../../src/core/missing.ts';
+import { deletionDelayMs } from '../../src/core/memory/missing.ts';
 import type { Settings } from '../../src/core/settings.ts';
-import { mergeSharedFacts, noSharedLockFacts, type SharedLockFacts } from '../../src/core/shared-facts.ts';
-import { holderPodsOf } from '../../src/core/stored.ts';
-import { monotonicMs } from '../../src/core/time.ts';
+import {
+  mergeSharedFacts,
+  noSharedLockFacts,
+  type SharedLockFacts,
+} from '../../src/core/memory/shared-facts.ts';
+import { holderPodsOf } from '../../src/core/memory/stored.ts';
+import { monotonicMs } from '../../src/core/time/time.ts';
 import { fieldsOf, isSent, outcome, proposed, stateOf, type LockObject } from './object.ts';
 import * as replicas from './replica.ts';
 import type { Replica, Review, WatchEvent } from './replica.ts';

@@ -1,7 +1,7 @@
 /** A process on simulated time. It runs only when one of its timers or some input is due, so it can be paused and killed at any moment. */
 import type { Sleep } from '../../src/runtime/ports.ts';
 import type { Clock } from '../../src/runtime/clock.ts';
-import { monotonicMs } from '../../src/core/time.ts';
+import { monotonicMs } from '../../src/core/time/time.ts';
 import type { Scheduler, Timer } from './scheduler.ts';
 
 /** The true time at the start of each run, in Unix milliseconds. */

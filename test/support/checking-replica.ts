@@ -1,7 +1,7 @@
 import type { Decision } from '../../src/core/decision.ts';
 import type { LockWrite } from '../../src/core/lock.ts';
 import { builtInDefaults } from '../../src/core/settings.ts';
-import { monotonicMs } from '../../src/core/time.ts';
+import { monotonicMs } from '../../src/core/time/time.ts';
 import { Judge, type JudgeDependencies } from '../../src/webhook/judge/judge.ts';
 import { LockMemories } from '../../src/webhook/judge/lock-memories.ts';
 import { lock, t0, wholeSecond } from './locks.ts';

@@ -5,8 +5,8 @@
 import type { DecisionFacts, RenewalObservation, LeaseTombstone } from '../../src/core/facts.ts';
 import { emptyDecisionFacts } from '../../src/core/facts.ts';
 import type { LockRecord, LockRef, LockState, LockWrite, Requester, Stamp } from '../../src/core/lock.ts';
-import { lockRecordOf } from '../../src/core/stamps.ts';
-import { serverMs, type ServerMs } from '../../src/core/time.ts';
+import { lockRecordOf } from '../../src/core/time/stamps.ts';
+import { serverMs, type ServerMs } from '../../src/core/time/time.ts';
 
 /** The moment at which most tests begin: an arbitrary whole second. */
 export const t0 = Date.parse('2026-03-01T12:00:00.000Z');

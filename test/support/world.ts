@@ -6,9 +6,9 @@ import { resolvedLookup } from '../../src/webhook/judge/judge.ts';
 import type { LockMemories } from '../../src/webhook/judge/lock-memories.ts';
 import type { Decision } from '../../src/core/decision.ts';
 import type { LockState, Requester } from '../../src/core/lock.ts';
-import type { HolderProcessState } from '../../src/core/process.ts';
-import type { SharedLockFacts } from '../../src/core/shared-facts.ts';
-import { monotonicMs } from '../../src/core/time.ts';
+import type { HolderProcessState } from '../../src/core/holder/process.ts';
+import type { SharedLockFacts } from '../../src/core/memory/shared-facts.ts';
+import { monotonicMs } from '../../src/core/time/time.ts';
 import { JudgingReplica } from './checking-replica.ts';
 import { lock, record, stored, t0, wholeSecond, type RecordOptions } from './locks.ts';
 

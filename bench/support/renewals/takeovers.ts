@@ -2,9 +2,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import type { KubeClient } from '../../../src/kube-client/client.ts';
-import { termMarksOf } from '../../../src/core/shared-facts.ts';
-import { lockRecordOf } from '../../../src/core/stamps.ts';
-import { monotonicMs } from '../../../src/core/time.ts';
+import { termMarksOf } from '../../../src/core/memory/shared-facts.ts';
+import { lockRecordOf } from '../../../src/core/time/stamps.ts';
+import { monotonicMs } from '../../../src/core/time/time.ts';
 import { readLease } from '../../../src/core/locks/lease.ts';
 import {
   buildFactShard,

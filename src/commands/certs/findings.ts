@@ -9,7 +9,7 @@ import { ownElectionLeaseName } from '../../webhook/replica/names.ts';
 import { replicasConfigMapName, type ReplicaReport } from '../../webhook/replica/presence.ts';
 import { caSecretName } from '../../certificates/secret-store.ts';
 import type { CertsFacts, WebhookTrust } from './facts.ts';
-import { formatTimeSpan } from '../../core/span.ts';
+import { formatTimeSpan } from '../../core/time/span.ts';
 import { quotedList, shortFingerprint } from './words.ts';
 import { formatRfc3339Seconds, joinWords } from '../../text/print/words.ts';
 

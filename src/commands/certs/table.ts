@@ -1,6 +1,6 @@
 /** Formats the report of `lockwarden certs status` as tables. */
 import { rotationPhases } from '../../certificates/plan.ts';
-import { formatTimeSpan } from '../../core/span.ts';
+import { formatTimeSpan } from '../../core/time/span.ts';
 import { emptyCell } from '../../text/print/cells.ts';
 import { Table, type Column } from '../../text/print/table.ts';
 import { createTextStyler } from '../../text/print/terminal.ts';

@@ -9,7 +9,7 @@ import {
   type Help,
   type ParseOptionsResult,
 } from 'commander';
-import { lockArgumentForms } from '../../core/kind-names.ts';
+import { lockArgumentForms } from '../../core/names/kind-names.ts';
 import { mayMeanOpposite } from '../../text/input/nearest.ts';
 import { TerminalWidthHelp, wrapHelpParagraphs } from './help.ts';
 import { moveCommandFirst } from './leading-flags.ts';

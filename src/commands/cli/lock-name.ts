@@ -1,7 +1,7 @@
 /** Parses lock names in every form that lockwarden and kubectl print. */
 import type { KubeConfig } from '@kubernetes/client-node';
 import { contextNamespace } from '../../kube-client/login/kubeconfig.ts';
-import { lockArgumentForms } from '../../core/kind-names.ts';
+import { lockArgumentForms } from '../../core/names/kind-names.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
 import { lockKindApiInfo, lockKinds, type LockKind, type LockRef } from '../../core/lock.ts';
 import { usageError, type LockwardenError } from '../../runtime/errors.ts';

@@ -1,7 +1,7 @@
 /** Implements `--wait` and `--timeout`: polls the cluster until a condition holds, and prints what is still pending. */
 import type { Clock } from '../../runtime/clock.ts';
 import { KubeError } from '../../kube-client/errors.ts';
-import { formatTimeSpan } from '../../core/span.ts';
+import { formatTimeSpan } from '../../core/time/span.ts';
 import { usageError } from '../../runtime/errors.ts';
 import { parseDurationFlagMs } from '../../policy/duration.ts';
 import { printable } from '../../text/print/text.ts';

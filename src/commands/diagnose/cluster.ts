@@ -6,7 +6,7 @@ import { configMaps, namespaces } from '../../kube-client/resources.ts';
 import type { Labels } from '../../policy/selector.ts';
 import { isMarkedAsTest } from '../../policy/test-namespaces.ts';
 import { parseLockRef, describeLock, type LockKind, type LockRef } from '../../core/lock.ts';
-import { lastRenewalStamp } from '../../core/stamps.ts';
+import { lastRenewalStamp } from '../../core/time/stamps.ts';
 import { lockoutsConfigMapName } from '../../webhook/replica/names.ts';
 import { readLockouts } from '../../features/lockouts/lockout.ts';
 import { addLockEvidence, mayBeElectionLock } from '../../features/diagnosis/elections.ts';

@@ -1,6 +1,6 @@
 /** Adds the problems that `lockwarden locks` finds to `lockwarden diagnose`, so that a user need not run both commands. */
 import { describeLock, parseLockRef } from '../../core/lock.ts';
-import { isOwnLock } from '../../core/neighbours.ts';
+import { isOwnLock } from '../../core/names/neighbours.ts';
 import { findCandidatesByLock, listedPodOf } from '../../features/diagnosis/candidates.ts';
 import type { DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
 import type { LockLossDiagnosis, LockLossIncident } from '../../features/diagnosis/incident.ts';

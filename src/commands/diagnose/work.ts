@@ -1,5 +1,5 @@
 /** Reports from an audit log whether two pods of one workload were writing at once, and what the log lacks for that answer. */
-import { serviceAccountOf } from '../../core/identity.ts';
+import { serviceAccountOf } from '../../core/holder/identity.ts';
 import { isLockNameIncomplete, type PartialLockName } from '../../features/diagnosis/lock-names.ts';
 import { describeOverlap, type OverlapReport } from '../../features/diagnosis/work/concurrent-work.ts';
 import type { OverlapDetector, UserWrites } from '../../features/diagnosis/work/overlaps.ts';

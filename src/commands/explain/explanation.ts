@@ -5,11 +5,11 @@ import { describeLock, hasRecordInAnnotation, type LockRef, type Requester } fro
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
 import { deadHolderReportsOf, type DurationlessLock } from '../../core/locks/durationless-holders.ts';
 import { releaseCommandLine } from '../../core/message.ts';
-import { isHeldOnPurpose, tenancyOf, type HolderProcessState } from '../../core/process.ts';
+import { isHeldOnPurpose, tenancyOf, type HolderProcessState } from '../../core/holder/process.ts';
 import { compatibleProfile, type Enforcement, type ViolationReason } from '../../core/reasons.ts';
 import { overrideSettings, floorAndOwnSettings, type Settings } from '../../core/settings.ts';
-import { lockRecordOf } from '../../core/stamps.ts';
-import type { Interval } from '../../core/time.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
+import type { Interval } from '../../core/time/time.ts';
 import type { FailoverForecast } from '../../features/failover/outlook.ts';
 import { describeGap, type GapDescription, type ProtectionGap } from '../../features/protection/gaps.ts';
 import type { Protection, ProtectionState, OutageProtection } from '../../features/protection/protection.ts';
@@ -162,7 +162,7 @@ export interface ExplanationInputs extends LockWithHolderProcess, Pick<LockExpla
 
 /**
  * For a holder's pod that is known only by its name, and not from the token that acquired the lock. SOURCE: the rule that lets another
- * client act as such a holder is `mayBeRealHolder` in src/core/found-pod.ts.
+ * client act as such a holder is `mayBeRealHolder` in src/core/holder/found-pod.ts.
  */
 const ofFoundPod =
   'the holder’s pod is known only by its name, so until the next change of holder, a client without a pod may act as the holder if it uses the same field manager';

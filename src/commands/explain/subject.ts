@@ -1,6 +1,6 @@
 /** Picks from a snapshot of the cluster what `lockwarden explain` needs about one lock. Pure. */
 import { describeLock, type LockRef } from '../../core/lock.ts';
-import { lockRecordOf } from '../../core/stamps.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
 import { findBlockingFailure, describeFailure, worstFailureOf } from '../../webhook/replica/tasks.ts';
 import {
   protectionWhileDown,

@@ -3,7 +3,7 @@
  * standby.
  */
 import { describeLock } from '../../core/lock.ts';
-import { containsPodName } from '../../core/pod-names.ts';
+import { containsPodName } from '../../core/holder/pod-names.ts';
 import { podNamePattern } from '../../features/fences/pods.ts';
 import type { CandidatePodWrite } from '../../features/fences/suggest.ts';
 import { mayBeLeaderWork } from '../../features/diagnosis/work/overlaps.ts';

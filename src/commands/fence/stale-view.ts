@@ -2,7 +2,7 @@
  * Tells from dry runs whether an API server evaluates a fence against an outdated copy of the Lease (docs/limits.md#a-frozen-view). Pure.
  */
 import type { Lease } from '../../kube-client/objects.ts';
-import { stampResolutionMs } from '../../core/time.ts';
+import { stampResolutionMs } from '../../core/time/time.ts';
 import { isQuoteStale } from '../../webhook/registration/stale-view.ts';
 import type { LockFence } from '../../features/fences/api.ts';
 import { fenceMarginSeconds, quotedRenewTime } from '../../features/fences/expressions.ts';

@@ -11,7 +11,7 @@ import type { Pod } from '../../kube-client/objects.ts';
 import { leases as leaseResource, pods as podResource } from '../../kube-client/resources.ts';
 import { listWithoutPaging } from '../../kube-client/list.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
-import { resolveHolderPod } from '../../core/holder-pod.ts';
+import { resolveHolderPod } from '../../core/holder/holder-pod.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { usageError } from '../../runtime/errors.ts';
 import { lockFenceKind, type LockFenceObject } from '../../features/fences/api.ts';

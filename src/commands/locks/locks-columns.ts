@@ -1,6 +1,6 @@
 /** The columns of the table that `lockwarden locks` prints. */
 import type { LockRef } from '../../core/lock.ts';
-import { formatTimeSpan } from '../../core/span.ts';
+import { formatTimeSpan } from '../../core/time/span.ts';
 import { isGuessedElsewhere } from '../../inspect/cluster/pods/pod-index.ts';
 import { rowProblemsOf, shownFindingsOf, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
 import { protectionStates } from '../../features/protection/protection.ts';

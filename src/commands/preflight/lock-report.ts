@@ -3,7 +3,7 @@ import { isSecondPodViolation } from '../../features/diagnosis/shared-identity.t
 import type { LockRef } from '../../core/lock.ts';
 import { formatSeconds } from '../../core/message.ts';
 import type { Settings } from '../../core/settings.ts';
-import type { Interval } from '../../core/time.ts';
+import type { Interval } from '../../core/time/time.ts';
 import { whyExcluded } from '../../policy/built-in.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { ElectionClient } from '../../inspect/locks/client-form.ts';

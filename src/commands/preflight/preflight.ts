@@ -3,7 +3,7 @@
  * nothing to the cluster.
  */
 import { createKubeClient } from '../../kube-client/client.ts';
-import { formatTimeSpan } from '../../core/span.ts';
+import { formatTimeSpan } from '../../core/time/span.ts';
 import { parseDurationFlagMs } from '../../policy/duration.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
 import { usageError } from '../../runtime/errors.ts';

@@ -1,6 +1,6 @@
 /** Formats the report of `lockwarden preflight` as text. */
 import { describeLock } from '../../core/lock.ts';
-import { formatTimeSpan } from '../../core/span.ts';
+import { formatTimeSpan } from '../../core/time/span.ts';
 import {
   cellLengthMax,
   clockOffsetCell,

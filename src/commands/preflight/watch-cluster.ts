@@ -1,6 +1,6 @@
 /** Watches a cluster's locks, so that `lockwarden preflight` can say which writes would be rejected. It writes nothing. */
 import { describeLock } from '../../core/lock.ts';
-import { monotonicMs } from '../../core/time.ts';
+import { monotonicMs } from '../../core/time/time.ts';
 import { mayBeElectionLock } from '../../features/diagnosis/elections.ts';
 import { gapsPerAnalysis } from '../../features/diagnosis/renewal-series.ts';
 import { countWithNoun } from '../../text/print/words.ts';

@@ -5,7 +5,7 @@
 import { isKubeError, KubeError } from '../../kube-client/errors.ts';
 import type { LockObject } from '../../kube-client/lock-resources.ts';
 import type { ObjectResponse } from '../../kube-client/requests.ts';
-import { releasersGroup } from '../../core/identity.ts';
+import { releasersGroup } from '../../core/holder/identity.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { usageError } from '../../runtime/errors.ts';
 import { fetchLock, type FetchedLock } from '../../inspect/cluster/one-lock.ts';

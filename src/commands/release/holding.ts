@@ -1,10 +1,10 @@
 /** Describes a lock's holder, and decides whether the lock may be freed without --force. Pure. */
 import type { PodRef } from '../../core/facts.ts';
-import { expiryOf } from '../../core/expiry.ts';
+import { expiryOf } from '../../core/time/expiry.ts';
 import { quoteUntrustedText, formatSeconds } from '../../core/message.ts';
-import type { HolderProcessState } from '../../core/process.ts';
-import { formatTimeSpan } from '../../core/span.ts';
-import { lockRecordOf } from '../../core/stamps.ts';
+import type { HolderProcessState } from '../../core/holder/process.ts';
+import { formatTimeSpan } from '../../core/time/span.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
 import { leaseDisplayOf, type LockDisplayState } from '../../webhook/judge/lock-view.ts';
 import { printable } from '../../text/print/text.ts';
 import type { FetchedLock } from '../../inspect/cluster/one-lock.ts';

@@ -12,7 +12,7 @@ import {
 import { lockLocation, type LockObject } from '../../kube-client/lock-resources.ts';
 import type { AuthenticatedUser } from '../../kube-client/own-user.ts';
 import { create, sendObjectRequest, type ObjectResponse } from '../../kube-client/requests.ts';
-import { releasersGroup } from '../../core/identity.ts';
+import { releasersGroup } from '../../core/holder/identity.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { releaseFieldManager, releaseReasonAnnotation } from '../../core/locks/write.ts';
 import { apiVersionOf, newLock, releasedLock } from '../../core/locks/lock-object.ts';

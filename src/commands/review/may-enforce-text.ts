@@ -1,5 +1,5 @@
 /** Formats the answer of `lockwarden review --may-enforce`. */
-import { formatTimeSpan } from '../../core/span.ts';
+import { formatTimeSpan } from '../../core/time/span.ts';
 import { formatPolicyAsYaml } from '../../inspect/locks/exception.ts';
 import {
   isCoverageEnough,

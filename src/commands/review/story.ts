@@ -3,7 +3,7 @@ import { sharedIdentityRemedy } from '../../features/diagnosis/shared-identity.t
 import { textAt } from '../../core/locks/json.ts';
 import { quoteUntrustedText, formatSeconds } from '../../core/message.ts';
 import { reasonDescriptions } from '../../core/reasons.ts';
-import { formatTimeSpan as duration } from '../../core/span.ts';
+import { formatTimeSpan as duration } from '../../core/time/span.ts';
 import { isPolicyRefString } from '../../policy/policy-ref.ts';
 import { quoteForShell } from '../../text/print/shell.ts';
 import { formatRfc3339Seconds } from '../../text/print/words.ts';

@@ -1,5 +1,5 @@
 /** `lockwarden review timeline`: draws who held a lock when, the periods without a holder, and the rejected writes. */
-import { formatTimeSpan } from '../../core/span.ts';
+import { formatTimeSpan } from '../../core/time/span.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
 import { formatData } from '../../text/print/data.ts';
 import { countWithNoun } from '../../text/print/words.ts';

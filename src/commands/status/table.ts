@@ -1,6 +1,6 @@
 /** Formats the report of `lockwarden status` as text: a headline, a section for each topic, and what to do next. */
 import { parseLockRef } from '../../core/lock.ts';
-import { formatTimeSpan } from '../../core/span.ts';
+import { formatTimeSpan } from '../../core/time/span.ts';
 import { describeFailure } from '../../webhook/replica/tasks.ts';
 import {
   describeProtectionCounts,

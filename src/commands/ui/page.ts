@@ -3,7 +3,7 @@
  *
  * INVARIANT: every text goes through `escapeHtml`, because lock names and holder identities are untrusted.
  */
-import { formatTimeSpan } from '../../core/span.ts';
+import { formatTimeSpan } from '../../core/time/span.ts';
 import { findingCodes, needsAttention } from '../../inspect/locks/finding-codes.ts';
 import { shownFindingsOf, rowProblemsOf } from '../../inspect/cluster/rows/lock-rows.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';

@@ -5,7 +5,7 @@
  * those of all components.
  */
 import { caSecretName } from '../../certificates/secret-store.ts';
-import { canaryLeaseName } from '../../core/canary.ts';
+import { canaryLeaseName } from '../../core/names/canary.ts';
 import { lockFenceResource } from '../../features/fences/api.ts';
 import { fencePolicyNamePrefix } from '../../features/fences/objects.ts';
 import type { KubeObject, ObjectMeta } from '../../kube-client/objects.ts';

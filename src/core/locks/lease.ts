@@ -3,8 +3,8 @@
  * SOURCE: https://github.com/kubernetes/api/blob/master/coordination/v1/types.go (LeaseSpec)
  */
 import type { LockState } from '../lock.ts';
-import { parseVersion } from '../resource-version.ts';
-import { lockRecordOf } from '../stamps.ts';
+import { parseVersion } from '../memory/resource-version.ts';
+import { lockRecordOf } from '../time/stamps.ts';
 import { asText, reuseStringIfEqual } from './json.ts';
 import { parseTimestampMs, readClientWrittenTime } from './recorded-time.ts';
 import { readStamps, type OwnedPaths } from './stamps.ts';

@@ -3,7 +3,7 @@
  * that way. It can still be compared for equality, which is enough to detect a renewal.
  */
 import type { ClientWrittenTime } from '../lock.ts';
-import { serverMs, type ServerMs } from '../time.ts';
+import { serverMs, type ServerMs } from '../time/time.ts';
 
 /**
  * Matches an RFC 3339 timestamp. A space in place of the `T` and a missing UTC offset are accepted too, because some clients write those.

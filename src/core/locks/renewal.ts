@@ -3,7 +3,7 @@
  * the CLI handle it on a fast path.
  */
 import type { LockState } from '../lock.ts';
-import { lockRecordOf } from '../stamps.ts';
+import { lockRecordOf } from '../time/stamps.ts';
 
 export function isPlainRenewal(before: LockState, after: LockState): boolean {
   const [then, now] = [lockRecordOf(before), lockRecordOf(after)];

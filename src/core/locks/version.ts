@@ -1,4 +1,4 @@
-import { parseVersion, type ResourceVersion } from '../resource-version.ts';
+import { parseVersion, type ResourceVersion } from '../memory/resource-version.ts';
 import { asText } from './json.ts';
 import { metadataOf } from './fields.ts';
 

@@ -6,7 +6,7 @@ import { hash } from 'node:crypto';
 import { z } from 'zod';
 import type { ConfigMap } from '../../kube-client/objects.ts';
 import { describeLock, type LockRef, type LockState } from '../../core/lock.ts';
-import { lockRecordOf } from '../../core/stamps.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
 import { parseJson } from '../../core/locks/json.ts';
 import { bypassSchema, type Bypass } from './bypass.ts';
 

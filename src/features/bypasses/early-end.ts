@@ -2,11 +2,11 @@
  * Detects stored writes that ended a holder's lease before it expired. The detection does not use the webhook's rules, so a mistake in
  * those rules cannot hide a theft from it. Pure.
  */
-import { isDeletionOfLease, mergeEnding, type MergedEnding } from '../../core/ending.ts';
-import type { LockMemory } from '../../core/lock-memory.ts';
+import { isDeletionOfLease, mergeEnding, type MergedEnding } from '../../core/memory/ending.ts';
+import type { LockMemory } from '../../core/memory/lock-memory.ts';
 import type { LockState } from '../../core/lock.ts';
-import { isByAnotherManager, lockRecordOf } from '../../core/stamps.ts';
-import type { ObservedStoredLock } from '../../core/stored.ts';
+import { isByAnotherManager, lockRecordOf } from '../../core/time/stamps.ts';
+import type { ObservedStoredLock } from '../../core/memory/stored.ts';
 import { lockWriteKindOf } from '../../core/transition.ts';
 import type { LeaseEndingWriteKind } from './bypass.ts';
 import { classifyManager } from '../history/event.ts';

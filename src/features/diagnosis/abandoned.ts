@@ -1,7 +1,7 @@
 /** Matches locks to workloads by the pod names of their holders. A workload's key is `KIND/NAMESPACE/NAME`. Pure. */
 import { describeLock, type LockRef, type LockState } from '../../core/lock.ts';
-import { workloadOf, type Workload } from '../../core/pod-names.ts';
-import { lockRecordOf } from '../../core/stamps.ts';
+import { workloadOf, type Workload } from '../../core/holder/pod-names.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
 import type { DiagnosisFactOfKind, LockLoss } from './evidence.ts';
 import { roundingMs } from './timing.ts';
 

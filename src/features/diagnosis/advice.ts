@@ -1,5 +1,5 @@
 /** The advice for each cause of a loss: what to change or, if the cause is unknown, which evidence would reveal it. Pure. */
-import { lockKindPatterns } from '../../core/kind-names.ts';
+import { lockKindPatterns } from '../../core/names/kind-names.ts';
 import { annotationLockKinds } from '../../core/lock.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
 import { quoteForShell } from '../../text/print/shell.ts';

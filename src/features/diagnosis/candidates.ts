@@ -4,7 +4,7 @@
  */
 import type { Pod } from '../../kube-client/objects.ts';
 import { parseLockRef } from '../../core/lock.ts';
-import { containsNodeName } from '../../core/pod-names.ts';
+import { containsNodeName } from '../../core/holder/pod-names.ts';
 import { withCandidate, type CandidatePod } from '../history/candidates.ts';
 import { hasWorkloadMoved, guessWorkloadKey } from './abandoned.ts';
 import type {

@@ -2,9 +2,9 @@
  * Reads evidence from lockwarden's log lines about violations and changes of holder. Every version logs these, even one that does not
  * diagnose losses.
  */
-import { resolveHolderPod } from '../../core/holder-pod.ts';
-import { serviceAccountOf } from '../../core/identity.ts';
-import { containsPodName, workloadOf } from '../../core/pod-names.ts';
+import { resolveHolderPod } from '../../core/holder/holder-pod.ts';
+import { serviceAccountOf } from '../../core/holder/identity.ts';
+import { containsPodName, workloadOf } from '../../core/holder/pod-names.ts';
 import { printable } from '../../text/print/text.ts';
 import { isSecondPodViolation } from './shared-identity.ts';
 import { leaseExpiryToleranceMs } from '../history/term.ts';

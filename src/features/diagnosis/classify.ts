@@ -3,7 +3,7 @@
  *
  * INVARIANT: each cause needs evidence of its own. None is inferred from the absence of others, and the answer in doubt is `Unknown`.
  */
-import { containsPodName } from '../../core/pod-names.ts';
+import { containsPodName } from '../../core/holder/pod-names.ts';
 import { isLiveAtAge, leaseExpiryToleranceMs } from '../history/term.ts';
 import { isReleasePrompt, earliest, mayHaveReleased, type Circumstances } from './circumstances.ts';
 import type { LockLossCause } from './evidence.ts';

@@ -1,6 +1,6 @@
 /** Tells elections from Leases with another purpose, and reads what a lock object reveals about its past holders. */
 import { describeLock, type LockRef, type LockState } from '../../core/lock.ts';
-import { lastRenewalStamp, lockRecordOf } from '../../core/stamps.ts';
+import { lastRenewalStamp, lockRecordOf } from '../../core/time/stamps.ts';
 import { builtInSettings, isExcludedNamespace, nodeLeaseNamespace } from '../../policy/built-in.ts';
 import { isKubectlOrLockwarden } from '../history/event.ts';
 import { leaseExpiryToleranceMs } from '../history/term.ts';

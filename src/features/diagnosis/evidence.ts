@@ -7,7 +7,7 @@
  * pods `NAMESPACE/NAME`. Times are Unix milliseconds.
  */
 import { z } from 'zod';
-import { lockKindPatterns } from '../../core/kind-names.ts';
+import { lockKindPatterns } from '../../core/names/kind-names.ts';
 import type { Lockout } from '../lockouts/lockout.ts';
 import { printable } from '../../text/print/text.ts';
 import { bypassSchema } from '../bypasses/bypass.ts';

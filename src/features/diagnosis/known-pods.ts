@@ -3,8 +3,8 @@
  * guess is accepted only if other evidence shows that pod, or if only a pod could have such a name. Pure.
  */
 import { parseLockRef } from '../../core/lock.ts';
-import { guessPodNames } from '../../core/holder-pod.ts';
-import { workloadOf, containsPodName } from '../../core/pod-names.ts';
+import { guessPodNames } from '../../core/holder/holder-pod.ts';
+import { workloadOf, containsPodName } from '../../core/holder/pod-names.ts';
 import { addOnNamespace, isAddOnLock } from '../../policy/add-ons.ts';
 import {
   isCandidateFact,

@@ -1,5 +1,5 @@
 /** A pod may run the control plane of another cluster, and log the name of a lock that this cluster has too. */
-import { hostInIdentity } from '../../core/pod-names.ts';
+import { hostInIdentity } from '../../core/holder/pod-names.ts';
 import { guessWorkloadKey } from './abandoned.ts';
 import { isCandidateFact, type DiagnosisEvidence, type LockAcquisition } from './evidence.ts';
 import { usualLeaseMs } from './timing.ts';

@@ -1,8 +1,8 @@
 /** Reads facts about a holder from its Pod and from the Lease of its node. */
 import type { ContainerState, ContainerStatus, Lease, Pod } from '../../kube-client/objects.ts';
 import { containersOf, statusesOf } from '../../kube-client/pod-reports.ts';
-import { resolveHolderPod } from '../../core/holder-pod.ts';
-import { lastRenewalStamp, lockRecordOf } from '../../core/stamps.ts';
+import { resolveHolderPod } from '../../core/holder/holder-pod.ts';
+import { lastRenewalStamp, lockRecordOf } from '../../core/time/stamps.ts';
 import { readLock } from '../../core/locks/registry.ts';
 import { printable } from '../../text/print/text.ts';
 import { evidenceLengthMax, type DiagnosisFact, type DiagnosisFactOfKind } from './evidence.ts';

@@ -1,6 +1,6 @@
 /** Describes the evidence about a loss in sentences for the user. Pure. */
 import { formatSeconds } from '../../core/message.ts';
-import { formatTimeSpan } from '../../core/span.ts';
+import { formatTimeSpan } from '../../core/time/span.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
 import { describeBypass } from '../bypasses/bypass.ts';
 import type { Circumstances } from './circumstances.ts';

@@ -1,6 +1,6 @@
 /** Follows the renewals of the Leases that a policy lets lockwarden release early. */
 import { describeLock, type LockRef } from '../../core/lock.ts';
-import { isSameRenewal, type ObservedStoredLock } from '../../core/stored.ts';
+import { isSameRenewal, type ObservedStoredLock } from '../../core/memory/stored.ts';
 import { nextPace, type CoveredLock } from './holding.ts';
 
 export class CoveredLocks {

@@ -5,7 +5,7 @@
  * SOURCE: client-go's MultiLock: https://github.com/kubernetes/client-go/blob/v0.26.15/tools/leaderelection/resourcelock/multilock.go
  */
 import { annotationLockKinds, type LockKind, type LockRef, type LockState } from '../../core/lock.ts';
-import { lockRecordOf } from '../../core/stamps.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
 
 /** The kind of the other lock, if any. `stateOf` returns null for a lock that is not known. */
 export function dualLockKindOf(lock: LockRef, stateOf: (lock: LockRef) => LockState | null): LockKind | null {

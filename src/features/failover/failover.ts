@@ -6,8 +6,8 @@
  */
 import { Loop } from '../../runtime/loop.ts';
 import type { LockRef } from '../../core/lock.ts';
-import { tenancyOf } from '../../core/process.ts';
-import { isSameRenewal, type ObservedStoredLock } from '../../core/stored.ts';
+import { tenancyOf } from '../../core/holder/process.ts';
+import { isSameRenewal, type ObservedStoredLock } from '../../core/memory/stored.ts';
 import { isKubeError } from '../../kube-client/errors.ts';
 import type { LeaderTask } from '../../election/leader-task.ts';
 import type { Term } from '../../election/term.ts';

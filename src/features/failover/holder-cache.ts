@@ -7,7 +7,7 @@ import { isKubeError, KubeError } from '../../kube-client/errors.ts';
 import { podProcessesOf, readSamePod } from '../../kube-client/pod-reports.ts';
 import type { Logger, MonotonicClock } from '../../runtime/ports.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
-import type { PodProcessStatus } from '../../core/process.ts';
+import type { PodProcessStatus } from '../../core/holder/process.ts';
 import type { DeadHolderSettings } from '../../policy/policy.ts';
 import type { HolderFenceQuery, HolderFenceChecker } from './fences.ts';
 import type { FenceCheckResult } from './plan.ts';

@@ -1,9 +1,9 @@
 /** The state of each *covered* lock: one that a policy lets lockwarden release early if its holder dies. */
 import type { LockRef, LockState } from '../../core/lock.ts';
-import type { Tenancy } from '../../core/process.ts';
-import type { ResourceVersion } from '../../core/resource-version.ts';
-import { lockRecordOf } from '../../core/stamps.ts';
-import type { ObservedStoredLock } from '../../core/stored.ts';
+import type { Tenancy } from '../../core/holder/process.ts';
+import type { ResourceVersion } from '../../core/memory/resource-version.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
+import type { ObservedStoredLock } from '../../core/memory/stored.ts';
 import { noHolderEvidence, type DeadHolderEvidence, type Inquiry } from './plan.ts';
 import { nextRhythm, podWatchStartsAt, watchedRenewalOf, type RenewalRhythm } from './rhythm.ts';
 import type { HolderDeclaredDead } from './self-check.ts';

@@ -7,7 +7,7 @@ import {
   tenancyOf,
   whyCrashUnprovable,
   type PodProcessStatus,
-} from '../../core/process.ts';
+} from '../../core/holder/process.ts';
 import type { DeadHolderSettings } from '../../policy/policy.ts';
 import { dualLockMessage } from './dual-lock.ts';
 import type { FenceCheckResult } from './plan.ts';

@@ -2,7 +2,7 @@
  * Decides whether a late holder's lock is released now, or which evidence must be collected first. Times are on the monotonic clock. Pure.
  */
 import type { PodRef } from '../../core/facts.ts';
-import { containsPodName, workloadOf } from '../../core/pod-names.ts';
+import { containsPodName, workloadOf } from '../../core/holder/pod-names.ts';
 import {
   isHeldOnPurpose,
   isHolderPod,
@@ -10,7 +10,7 @@ import {
   type ProcessEndProof,
   type PodProcessStatus,
   type Tenancy,
-} from '../../core/process.ts';
+} from '../../core/holder/process.ts';
 import type { DeadHolderSettings } from '../../policy/policy.ts';
 import { provenSilenceMs, type ReadChain } from './read-chain.ts';
 import { renewalDeadlinesOf, podWatchStartsAt, type RenewalDeadlines, type RenewalRhythm } from './rhythm.ts';

@@ -2,7 +2,7 @@
  * Rate-limits the early releases of each lock. Otherwise an object that crashes every leader that reconciles it would crash all candidates
  * within seconds. The count starts again when another lockwarden replica becomes leader.
  */
-import type { MonotonicMs } from '../../core/time.ts';
+import type { MonotonicMs } from '../../core/time/time.ts';
 
 /** LIMIT: three crashes of a lock's holders in ten minutes can be chance; more suggest a fault that will also hit the next holder. */
 const releasesMax = 3;

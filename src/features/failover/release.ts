@@ -4,7 +4,7 @@ import type { KubeClient } from '../../kube-client/client.ts';
 import { lockLocation } from '../../kube-client/lock-resources.ts';
 import type { Lease } from '../../kube-client/objects.ts';
 import { patch } from '../../kube-client/requests.ts';
-import type { ResourceVersion } from '../../core/resource-version.ts';
+import type { ResourceVersion } from '../../core/memory/resource-version.ts';
 import { formatMicroTime } from '../../core/locks/recorded-time.ts';
 
 /** @throws KubeError; `conflict` if the Lease has changed since `version` */

@@ -5,7 +5,7 @@ import type { Sleep } from '../../runtime/ports.ts';
 import type { PodRef } from '../../core/facts.ts';
 import { describeLock, type LockRef, type LockKind, type LockState } from '../../core/lock.ts';
 import { quoteUntrustedText, formatSeconds, truncateText } from '../../core/message.ts';
-import { holderClockBehindMs, tenancyOf } from '../../core/process.ts';
+import { holderClockBehindMs, tenancyOf } from '../../core/holder/process.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { DeadHolderSettings } from '../../policy/policy.ts';
 import { dualLockMessage } from './dual-lock.ts';

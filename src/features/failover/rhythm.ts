@@ -1,7 +1,7 @@
 /** Measures a holder's *rhythm*, the gaps between its recent renewals, and derives when its next renewal is late. Pure. */
-import { lastRenewalStamp, lockRecordOf } from '../../core/stamps.ts';
-import type { ObservedStoredLock } from '../../core/stored.ts';
-import { stampResolutionMs } from '../../core/time.ts';
+import { lastRenewalStamp, lockRecordOf } from '../../core/time/stamps.ts';
+import type { ObservedStoredLock } from '../../core/memory/stored.ts';
+import { stampResolutionMs } from '../../core/time/time.ts';
 
 /** One renewal by three clocks: the replica's, the API server's and the holder's. */
 export interface WatchedRenewal {

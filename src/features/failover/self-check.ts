@@ -1,8 +1,8 @@
 /** Detects a write by a holder that was declared dead, which shows that the evidence for early releases is unreliable. Pure. */
-import { uuidsIn } from '../../core/pod-names.ts';
-import { proveProcessEnded, type PodProcessStatus, type Tenancy } from '../../core/process.ts';
-import type { ResourceVersion } from '../../core/resource-version.ts';
-import { stampResolutionMs } from '../../core/time.ts';
+import { uuidsIn } from '../../core/holder/pod-names.ts';
+import { proveProcessEnded, type PodProcessStatus, type Tenancy } from '../../core/holder/process.ts';
+import type { ResourceVersion } from '../../core/memory/resource-version.ts';
+import { stampResolutionMs } from '../../core/time/time.ts';
 
 /** A held lock as one write stored it. */
 interface Held {

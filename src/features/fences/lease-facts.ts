@@ -1,13 +1,13 @@
 /** Derives what `gaps.ts` needs to know about the Leases of a fence's namespace. Replicas and commands both use this file. Pure. */
 import type { Pod } from '../../kube-client/objects.ts';
-import { expiryOf, isTimed } from '../../core/expiry.ts';
+import { expiryOf, isTimed } from '../../core/time/expiry.ts';
 import type { RenewalObservation, PodRef } from '../../core/facts.ts';
-import { resolveHolderPod } from '../../core/holder-pod.ts';
-import type { LockMemory } from '../../core/lock-memory.ts';
+import { resolveHolderPod } from '../../core/holder/holder-pod.ts';
+import type { LockMemory } from '../../core/memory/lock-memory.ts';
 import type { LockRef, LockState } from '../../core/lock.ts';
-import { lockRecordOf } from '../../core/stamps.ts';
-import { holderPodsOf, holderPodOf } from '../../core/stored.ts';
-import type { Interval } from '../../core/time.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
+import { holderPodsOf, holderPodOf } from '../../core/memory/stored.ts';
+import type { Interval } from '../../core/time/time.ts';
 import { startsWithPodName } from './pods.ts';
 
 export interface FenceLeases {

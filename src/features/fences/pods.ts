@@ -3,7 +3,7 @@ import {
   deploymentPodSuffixPattern,
   statefulSetOrdinalPattern,
   randomPodSuffixPattern,
-} from '../../core/pod-names.ts';
+} from '../../core/holder/pod-names.ts';
 
 /** LIMIT: identities are made of host names, which are cut at this length. */
 export const podNameLengthMax = 63;

@@ -1,7 +1,7 @@
 /**
  * Works out who held a lock when, from the writes that a watch or a log shows. They must come in time order. Pure.
  *
- * INVARIANT: the history only reports. The webhook decides by core/lock-memory.ts, and failover relies on its own proof.
+ * INVARIANT: the history only reports. The webhook decides by core/memory/lock-memory.ts, and failover relies on its own proof.
  * INVARIANT: less evidence gives a vaguer answer, never a different one.
  */
 import { releasedLeaseDurationMs, type LockRecord } from '../../core/lock.ts';

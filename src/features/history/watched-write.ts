@@ -10,9 +10,9 @@ import {
   type LockState,
   type Stamp,
 } from '../../core/lock.ts';
-import { lastRenewalStamp, lockRecordOf, startOfLease, stampOfWrite } from '../../core/stamps.ts';
-import { isSameRenewal, type ObservedStoredLock } from '../../core/stored.ts';
-import { stampResolutionMs, type MonotonicMs } from '../../core/time.ts';
+import { lastRenewalStamp, lockRecordOf, startOfLease, stampOfWrite } from '../../core/time/stamps.ts';
+import { isSameRenewal, type ObservedStoredLock } from '../../core/memory/stored.ts';
+import { stampResolutionMs, type MonotonicMs } from '../../core/time/time.ts';
 import { classifyManager, type LockReleaserKind, type LockWriteEvent } from './event.ts';
 import { isLiveAtAge } from './term.ts';
 

@@ -1,6 +1,6 @@
 /** Lints a policy's CEL expressions for comparisons of a variable with a value that it can never have. */
 import { parse, type ASTNode } from '@marcbachmann/cel-js';
-import type { Expiry } from '../../core/expiry.ts';
+import type { Expiry } from '../../core/time/expiry.ts';
 import { lockKinds, type LockWrite } from '../../core/lock.ts';
 import type { LockWriteKind } from '../../core/transition.ts';
 import type { FieldPath } from '../../text/input/yaml.ts';

@@ -3,7 +3,7 @@
  * Lint does not know the holder, so it reports only what is false whoever that is.
  */
 import { parse, serialize, type ASTNode } from '@marcbachmann/cel-js';
-import type { CelWrite } from '../../core/view.ts';
+import type { CelWrite } from '../../core/rules/view.ts';
 import { compileExpression, subexpressionsOf } from '../../policy/expression.ts';
 import type { Policy } from '../../policy/policy.ts';
 import { variableNameOf } from './comparisons.ts';

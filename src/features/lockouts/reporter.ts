@@ -4,8 +4,8 @@
  */
 import type { Decision } from '../../core/decision.ts';
 import { describeLock, type LockRef, type LockWrite } from '../../core/lock.ts';
-import type { ResourceVersion } from '../../core/resource-version.ts';
-import { isSameRenewal, type ObservedStoredLock } from '../../core/stored.ts';
+import type { ResourceVersion } from '../../core/memory/resource-version.ts';
+import { isSameRenewal, type ObservedStoredLock } from '../../core/memory/stored.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import { lockoutsConfigMapName } from '../../webhook/replica/names.ts';
 import {

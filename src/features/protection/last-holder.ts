@@ -3,9 +3,9 @@
  *
  * INVARIANT: a lock does not look safer because its leader is down. Only if no holder is known do the settings alone decide.
  */
-import { expiryOf } from '../../core/expiry.ts';
+import { expiryOf } from '../../core/time/expiry.ts';
 import type { PodRef } from '../../core/facts.ts';
-import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../core/lock-memory.ts';
+import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../core/memory/lock-memory.ts';
 import {
   emptyLockRecord,
   releasedLeaseDurationMs,
@@ -13,10 +13,10 @@ import {
   type LockRecord,
   type LockState,
 } from '../../core/lock.ts';
-import { termMarksOf } from '../../core/shared-facts.ts';
-import { lockRecordOf } from '../../core/stamps.ts';
-import { holderPodsOf, type ObservedStoredLock } from '../../core/stored.ts';
-import { monotonicMs, serverMs } from '../../core/time.ts';
+import { termMarksOf } from '../../core/memory/shared-facts.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
+import { holderPodsOf, type ObservedStoredLock } from '../../core/memory/stored.ts';
+import { monotonicMs, serverMs } from '../../core/time/time.ts';
 import { isTheftTargetHeld, lacksManagedFields, timeAt, type TheftTarget } from './thefts.ts';
 
 /** LIMIT: a release erases the duration of the lease. This is client-go's default. */

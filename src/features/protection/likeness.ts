@@ -3,16 +3,21 @@
  *
  * INVARIANT: locks with the same settings and the same likeness have the same protection. Whatever is unusual has no likeness.
  */
-import { expiryOf } from '../../core/expiry.ts';
+import { expiryOf } from '../../core/time/expiry.ts';
 import type { PodRef } from '../../core/facts.ts';
-import { identityLengthMax } from '../../core/holder-pod.ts';
-import { isExempt, requesterPodOf } from '../../core/identity.ts';
-import type { LockMemory } from '../../core/lock-memory.ts';
+import { identityLengthMax } from '../../core/holder/holder-pod.ts';
+import { isExempt, requesterPodOf } from '../../core/holder/identity.ts';
+import type { LockMemory } from '../../core/memory/lock-memory.ts';
 import { emptyLockRecord, type Requester } from '../../core/lock.ts';
-import { containsNodeName, containsPodName, hostInIdentity, isSameWorkload } from '../../core/pod-names.ts';
+import {
+  containsNodeName,
+  containsPodName,
+  hostInIdentity,
+  isSameWorkload,
+} from '../../core/holder/pod-names.ts';
 import type { Settings } from '../../core/settings.ts';
-import { lockRecordOf } from '../../core/stamps.ts';
-import { holderPodsOf } from '../../core/stored.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
+import { holderPodsOf } from '../../core/memory/stored.ts';
 import { isAnonymousThief, type TheftTarget } from './thefts.ts';
 
 /** The lock must be held. */

@@ -5,12 +5,12 @@
  * conditions of policies.
  */
 import { emptyDecisionFacts } from '../../core/facts.ts';
-import { serviceAccountOf, isExempt } from '../../core/identity.ts';
+import { serviceAccountOf, isExempt } from '../../core/holder/identity.ts';
 import { emptyLockRecord, hasRecordInAnnotation, type LockRef, type Requester } from '../../core/lock.ts';
 import { builtInDefaults, type Settings } from '../../core/settings.ts';
-import type { SharedLockFacts } from '../../core/shared-facts.ts';
-import { lockRecordOf } from '../../core/stamps.ts';
-import type { ObservedTerm } from '../../core/stored.ts';
+import type { SharedLockFacts } from '../../core/memory/shared-facts.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
+import type { ObservedTerm } from '../../core/memory/stored.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
 import { dependsOnRequester } from '../../policy/policy.ts';
 import {

@@ -6,11 +6,11 @@
  */
 import { decide } from '../../core/decide.ts';
 import type { Decision } from '../../core/decision.ts';
-import { expiryOf } from '../../core/expiry.ts';
+import { expiryOf } from '../../core/time/expiry.ts';
 import { emptyDecisionFacts, type KnownHolderPods } from '../../core/facts.ts';
-import { identityLengthMax } from '../../core/holder-pod.ts';
-import { garbageCollectorUser } from '../../core/identity.ts';
-import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../core/lock-memory.ts';
+import { identityLengthMax } from '../../core/holder/holder-pod.ts';
+import { garbageCollectorUser } from '../../core/holder/identity.ts';
+import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../core/memory/lock-memory.ts';
 import {
   emptyLockRecord,
   protectedLeaseMaxMs,
@@ -23,13 +23,13 @@ import {
   type ClientWrittenTime,
   type Requester,
 } from '../../core/lock.ts';
-import type { HolderProcessState } from '../../core/process.ts';
-import { recallFacts } from '../../core/recall.ts';
-import { laterVersion, versionPlus } from '../../core/resource-version.ts';
+import type { HolderProcessState } from '../../core/holder/process.ts';
+import { recallFacts } from '../../core/memory/recall.ts';
+import { laterVersion, versionPlus } from '../../core/memory/resource-version.ts';
 import type { Settings } from '../../core/settings.ts';
-import { noSharedLockFacts } from '../../core/shared-facts.ts';
-import { lastRenewalStamp, lockRecordOf } from '../../core/stamps.ts';
-import { monotonicMs, serverMs, stampResolutionMs, type Interval } from '../../core/time.ts';
+import { noSharedLockFacts } from '../../core/memory/shared-facts.ts';
+import { lastRenewalStamp, lockRecordOf } from '../../core/time/stamps.ts';
+import { monotonicMs, serverMs, stampResolutionMs, type Interval } from '../../core/time/time.ts';
 
 export interface TheftTarget {
   readonly lock: LockRef;

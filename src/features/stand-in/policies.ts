@@ -17,7 +17,7 @@ import type {
 } from '../../kube-client/objects.ts';
 import { withSuspensionCheck } from '../../webhook/registration/suspension.ts';
 import type { SpecClauseId } from '../../core/decision.ts';
-import { controlPlaneDeleters } from '../../core/identity.ts';
+import { controlPlaneDeleters } from '../../core/holder/identity.ts';
 import { reasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
 import {
   admissionBinding,

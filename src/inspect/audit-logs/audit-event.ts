@@ -1,7 +1,7 @@
 /** Extracts the writes to locks from an audit event. It never throws. */
 import { asList, asText, isObject, type JsonObject } from '../../core/locks/json.ts';
 import { hasRecordInAnnotation, kindOfResource, type LockKind, type LockRef } from '../../core/lock.ts';
-import { monotonicMs, type MonotonicMs } from '../../core/time.ts';
+import { monotonicMs, type MonotonicMs } from '../../core/time/time.ts';
 import { parseTimestampMs as millisecondsOf } from '../../core/locks/recorded-time.ts';
 import { lockKindOf } from '../../core/locks/registry.ts';
 import { requesterOf } from '../../core/locks/write.ts';

@@ -1,5 +1,5 @@
 /** Selects the audit events that each command needs. Most lines are discarded without parsing their JSON. */
-import { lockKindPatterns } from '../../core/kind-names.ts';
+import { lockKindPatterns } from '../../core/names/kind-names.ts';
 import { workloadKindOfResource } from '../../kube-client/workload-resources.ts';
 import { mayBeLeaderWork } from '../../features/diagnosis/work/overlaps.ts';
 import { isWriteVerb, targetKindOf } from './audit-event.ts';

@@ -1,11 +1,11 @@
 /** Reconstructs who held each lock when from the successful writes in an audit log, which must come in time order. It never throws. */
-import { isIdentityOfOnePod } from '../../core/identity.ts';
+import { isIdentityOfOnePod } from '../../core/holder/identity.ts';
 import { describeLock, emptyLockRecord, type LockRef } from '../../core/lock.ts';
 import { metadataOf } from '../../core/locks/fields.ts';
 import { asText } from '../../core/locks/json.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { podNameKey, podUidKey } from '../../core/locks/write.ts';
-import { lockRecordOf } from '../../core/stamps.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
 import { isSystemLease } from '../../features/diagnosis/elections.ts';
 import {
   classifyManager,

@@ -1,5 +1,5 @@
 /** Sorts audit events into the order in which their writes were stored in etcd, and drops duplicates. */
-import type { ResourceVersion } from '../../core/resource-version.ts';
+import type { ResourceVersion } from '../../core/memory/resource-version.ts';
 import { sortLines, sortNearlySorted } from '../../text/input/sort-lines.ts';
 import { asList, asText, isObject } from '../../core/locks/json.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';

@@ -1,8 +1,8 @@
 /** Checks whether each API server calls the webhook, by trying to steal the canary on several new connections. */
 import type { KubeClient } from '../../kube-client/client.ts';
 import type { MonotonicClock } from '../../runtime/ports.ts';
-import { canaryIdentities } from '../../core/canary.ts';
-import { formatTimeSpan } from '../../core/span.ts';
+import { canaryIdentities } from '../../core/names/canary.ts';
+import { formatTimeSpan } from '../../core/time/span.ts';
 import { CanaryLeaseClient } from '../../webhook/canary/canary-lease.ts';
 import {
   ProbeConnection,

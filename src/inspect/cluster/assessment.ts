@@ -1,5 +1,5 @@
 /** Turns a snapshot into what all commands show: the rows of the locks, the cluster's problems, and whether it is protected. Pure. */
-import { formatTimeSpan } from '../../core/span.ts';
+import { formatTimeSpan } from '../../core/time/span.ts';
 import type { ProtectionCounts } from '../../features/protection/protection.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import {

@@ -4,7 +4,7 @@
  */
 import type { Lease } from '../../kube-client/objects.ts';
 import type { ServerTimeSample } from '../../kube-client/server-time.ts';
-import { oneSecondIntervalFrom, serverMs, type Interval } from '../../core/time.ts';
+import { oneSecondIntervalFrom, serverMs, type Interval } from '../../core/time/time.ts';
 import { readServerReport } from '../../webhook/heartbeat/server-report.ts';
 import type { LockHistoryStore } from '../locks/lock-store.ts';
 

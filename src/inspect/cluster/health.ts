@@ -3,7 +3,7 @@
  * replicas fail. Pure.
  */
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
-import { formatTimeSpan } from '../../core/span.ts';
+import { formatTimeSpan } from '../../core/time/span.ts';
 import { leaseRecordFromSpec, type LeaseRecord } from '../../election/record.ts';
 import { isAdmissionPolicy, metadataNameOf } from '../../webhook/registration/admission-paths.ts';
 import {

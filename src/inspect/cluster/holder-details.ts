@@ -2,8 +2,8 @@
 import { KubeError } from '../../kube-client/errors.ts';
 import { readPodByName } from '../../kube-client/pod-reports.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
-import type { HolderProcessState } from '../../core/process.ts';
-import { lockRecordOf } from '../../core/stamps.ts';
+import type { HolderProcessState } from '../../core/holder/process.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
 import { HolderFenceChecker } from '../../features/failover/fences.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
 import type { LockLoader } from './lock-loader.ts';

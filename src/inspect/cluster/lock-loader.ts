@@ -5,7 +5,7 @@ import { lockLocation, lockResources, type LockObject } from '../../kube-client/
 import { get } from '../../kube-client/requests.ts';
 import type { WatchedObject, WatchedResource } from '../../kube-client/resource.ts';
 import { lockKindApiInfo, lockKinds, type LockKind, type LockRef } from '../../core/lock.ts';
-import type { Interval, MonotonicMs } from '../../core/time.ts';
+import type { Interval, MonotonicMs } from '../../core/time/time.ts';
 import {
   watchedShards,
   parseFactShard,

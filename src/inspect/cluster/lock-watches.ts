@@ -8,7 +8,7 @@ import { Watch, type WatchEventHandler } from '../../kube-client/watch.ts';
 import { lockKindApiInfo, lockKinds, type LockKind, type LockRef } from '../../core/lock.ts';
 import { mayBeDurationlessLock } from '../../core/locks/durationless.ts';
 import { mayBeLock } from '../../core/locks/registry.ts';
-import type { MonotonicMs } from '../../core/time.ts';
+import type { MonotonicMs } from '../../core/time/time.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import type { LockHistoryStore } from '../locks/lock-store.ts';
 import { observedWriteOf, type ObservedLockWrite } from '../locks/seen-write.ts';

@@ -3,7 +3,7 @@
  * evidence of problems; and lockwarden's own objects.
  */
 import { readPodUser } from '../../kube-client/holder-requester.ts';
-import { resolveHolderPod } from '../../core/holder-pod.ts';
+import { resolveHolderPod } from '../../core/holder/holder-pod.ts';
 import { describeLock, type LockRef, type Requester } from '../../core/lock.ts';
 import { readReleaseStop } from '../../features/failover/stop.ts';
 import { exemptsAnyAccount } from '../../features/protection/protection.ts';

@@ -7,7 +7,7 @@ import type { KubeClient, KubeResponse } from '../../kube-client/client.ts';
 import { KubeError } from '../../kube-client/errors.ts';
 import type { ObjectLocation } from '../../kube-client/paths.ts';
 import { sampleServerTime, type ServerTimeSample } from '../../kube-client/server-time.ts';
-import { monotonicMs } from '../../core/time.ts';
+import { monotonicMs } from '../../core/time/time.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { missingDateHeaderError, toObjectRead, type ObjectRead } from './installation.ts';
 import { distinctUnreadData, type UnreadData } from './limits.ts';

@@ -5,8 +5,8 @@
 import type { KubeError } from '../../kube-client/errors.ts';
 import type { LockKind, Requester } from '../../core/lock.ts';
 import type { DurationlessLock } from '../../core/locks/durationless-holders.ts';
-import type { HolderProcessState } from '../../core/process.ts';
-import type { MonotonicMs } from '../../core/time.ts';
+import type { HolderProcessState } from '../../core/holder/process.ts';
+import type { MonotonicMs } from '../../core/time/time.ts';
 import type { FailoverForecastInput } from '../../features/failover/outlook.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import type { LockLossIncident } from '../../features/diagnosis/incident.ts';

@@ -1,5 +1,5 @@
 /** Counts a cluster's locks by their protection against theft. Locks whose protection is not known are not counted. Pure. */
-import { emptyLockMemory } from '../../core/lock-memory.ts';
+import { emptyLockMemory } from '../../core/memory/lock-memory.ts';
 import { describeLock } from '../../core/lock.ts';
 import { builtInDefaults } from '../../core/settings.ts';
 import {

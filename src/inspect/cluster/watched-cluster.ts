@@ -5,7 +5,7 @@ import { timerSleep } from '../../runtime/ports.ts';
 import type { ObjectDeletedUnseen, WatchedObject } from '../../kube-client/resource.ts';
 import { Watch, type WatchEventHandler } from '../../kube-client/watch.ts';
 import type { PodRef } from '../../core/facts.ts';
-import type { MonotonicMs } from '../../core/time.ts';
+import type { MonotonicMs } from '../../core/time/time.ts';
 import type { ObservedLockWrite } from '../locks/seen-write.ts';
 import { markHealthUnread } from './health-objects.ts';
 import type { UnreadData } from './limits.ts';

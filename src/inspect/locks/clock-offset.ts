@@ -4,7 +4,7 @@
  * a second, and several narrow it further.
  */
 import type { ClientWrittenTime } from '../../core/lock.ts';
-import { enclosingInterval, intersect, type Interval } from '../../core/time.ts';
+import { enclosingInterval, intersect, type Interval } from '../../core/time/time.ts';
 
 /** The extra uncertainty of a renew time in whole seconds, as in a leader annotation. */
 const wholeSecondMs = 1_000;

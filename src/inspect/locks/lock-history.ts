@@ -10,10 +10,10 @@ import {
   type LockState,
   type ClientWrittenTime,
 } from '../../core/lock.ts';
-import type { LockMemory } from '../../core/lock-memory.ts';
-import { lastRenewalStamp, lockRecordOf, stampOfWrite } from '../../core/stamps.ts';
-import { holderPodOf } from '../../core/stored.ts';
-import { oneSecondIntervalFrom, type Interval, type MonotonicMs } from '../../core/time.ts';
+import type { LockMemory } from '../../core/memory/lock-memory.ts';
+import { lastRenewalStamp, lockRecordOf, stampOfWrite } from '../../core/time/stamps.ts';
+import { holderPodOf } from '../../core/memory/stored.ts';
+import { oneSecondIntervalFrom, type Interval, type MonotonicMs } from '../../core/time/time.ts';
 import type { LockEntry } from '../../webhook/judge/lock-table.ts';
 import { watchedWriteOf } from '../../features/history/watched-write.ts';
 import { classifyManager, type LockWriteEvent } from '../../features/history/event.ts';

@@ -1,7 +1,7 @@
 /** The locks that commands have seen in lists, watches and audit logs. Deleted locks are kept, because reports need their history. */
 import { describeLock, type LockKind, type LockRef } from '../../core/lock.ts';
-import type { SharedLockFacts } from '../../core/shared-facts.ts';
-import type { MonotonicMs } from '../../core/time.ts';
+import type { SharedLockFacts } from '../../core/memory/shared-facts.ts';
+import type { MonotonicMs } from '../../core/time/time.ts';
 import { LockTable } from '../../webhook/judge/lock-table.ts';
 import type { JsonObject } from '../../core/locks/json.ts';
 import { LockHistory } from './lock-history.ts';

@@ -1,8 +1,8 @@
 /** The warnings of `preflight` and `locks` about misconfigured locks. Each function returns null if its warning does not apply. */
 import { protectedLeaseMaxMs, type LockRecord } from '../../core/lock.ts';
 import { formatSeconds } from '../../core/message.ts';
-import { formatTimeSpan } from '../../core/span.ts';
-import { stampResolutionMs } from '../../core/time.ts';
+import { formatTimeSpan } from '../../core/time/span.ts';
+import { stampResolutionMs } from '../../core/time/time.ts';
 import type { LockHistory } from './lock-history.ts';
 import type { RenewalStatistics } from './lock-renewals.ts';
 

@@ -4,9 +4,9 @@
  */
 import type { Decision, WriteEffect } from '../../core/decision.ts';
 import type { LockState, Requester } from '../../core/lock.ts';
-import type { LockMemory } from '../../core/lock-memory.ts';
-import { holderPodOf, isPodFactOutdated, podIfSeen } from '../../core/stored.ts';
-import { lastRenewalStamp, lockRecordOf, stampOfWrite } from '../../core/stamps.ts';
+import type { LockMemory } from '../../core/memory/lock-memory.ts';
+import { holderPodOf, isPodFactOutdated, podIfSeen } from '../../core/memory/stored.ts';
+import { lastRenewalStamp, lockRecordOf, stampOfWrite } from '../../core/time/stamps.ts';
 import { isPlainRenewal } from '../../core/locks/renewal.ts';
 import type { LockStateChange, ObservedLockWrite } from './seen-write.ts';
 

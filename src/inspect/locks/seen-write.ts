@@ -6,7 +6,7 @@ import {
   type LockWrite,
   type Requester,
 } from '../../core/lock.ts';
-import type { MonotonicMs } from '../../core/time.ts';
+import type { MonotonicMs } from '../../core/time/time.ts';
 import { asText, asUnchecked, type JsonObject } from '../../core/locks/json.ts';
 import { readLock } from '../../core/locks/registry.ts';
 import { readResourceVersion } from '../../core/locks/version.ts';

@@ -8,11 +8,11 @@
 import { decide } from '../../core/decide.ts';
 import type { Decision } from '../../core/decision.ts';
 import type { DecisionFacts } from '../../core/facts.ts';
-import { withReleasersGroup } from '../../core/identity.ts';
+import { withReleasersGroup } from '../../core/holder/identity.ts';
 import { lockKindApiInfo, type LockRef, type LockWrite } from '../../core/lock.ts';
 import { strictProfile } from '../../core/reasons.ts';
 import { overrideSettings, type Settings } from '../../core/settings.ts';
-import { lockRecordOf, stampOfWrite } from '../../core/stamps.ts';
+import { lockRecordOf, stampOfWrite } from '../../core/time/stamps.ts';
 import { lockWriteKindOf } from '../../core/transition.ts';
 import { mayBeLock } from '../../core/locks/registry.ts';
 import { builtInSettings } from '../../policy/built-in.ts';
@@ -32,7 +32,7 @@ import {
   type LockStateChange,
   type ObservedLockWrite,
 } from '../locks/seen-write.ts';
-import { dryRunHolderIdentity } from '../../core/canary.ts';
+import { dryRunHolderIdentity } from '../../core/names/canary.ts';
 import { specOf } from '../../core/locks/fields.ts';
 
 export interface PastWriteCheckerOptions {

@@ -1,7 +1,7 @@
 /** Formats the values that the commands' tables show in their cells: holders, durations and clock offsets. */
 import { formatSeconds } from '../../core/message.ts';
-import { hostInIdentity } from '../../core/pod-names.ts';
-import type { Interval } from '../../core/time.ts';
+import { hostInIdentity } from '../../core/holder/pod-names.ts';
+import type { Interval } from '../../core/time/time.ts';
 
 /** LIMIT: the maximum width of a column. */
 export const cellLengthMax = 60;

@@ -2,7 +2,7 @@
 import { KubeError } from '../../kube-client/errors.ts';
 import type { MonotonicClock } from '../../runtime/ports.ts';
 import { retryOnConflict } from '../../kube-client/retry-on-conflict.ts';
-import { canaryIdentities } from '../../core/canary.ts';
+import { canaryIdentities } from '../../core/names/canary.ts';
 import type { CanaryTakeoverResult, CanaryLeaseClient, CanaryReading } from './canary-lease.ts';
 import type { CanaryAttempt } from './canary-path.ts';
 

@@ -2,11 +2,11 @@
  * The canary: a Lease that lockwarden tries to steal in dry runs, to prove that the API server calls the webhook. Its managedFields show it
  * live, so even a replica that has just started must reject the theft. Any replica renews it, by compare-and-swap.
  */
-import { canaryLeaseName, canarySettings, canaryIdentities } from '../../core/canary.ts';
-import { expiryOf, isTimed } from '../../core/expiry.ts';
+import { canaryLeaseName, canarySettings, canaryIdentities } from '../../core/names/canary.ts';
+import { expiryOf, isTimed } from '../../core/time/expiry.ts';
 import { stampsMax } from '../../core/lock.ts';
-import { renewTimeStampOf } from '../../core/stamps.ts';
-import { oneSecondIntervalFrom } from '../../core/time.ts';
+import { renewTimeStampOf } from '../../core/time/stamps.ts';
+import { oneSecondIntervalFrom } from '../../core/time/time.ts';
 import type { KubeClient, KubeResponse } from '../../kube-client/client.ts';
 import { KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
 import type { Lease } from '../../kube-client/objects.ts';

@@ -6,7 +6,7 @@
  */
 import { KubeError } from '../../kube-client/errors.ts';
 import { canaryWebhookName, causeWebhookName } from '../registration/webhook-configuration.ts';
-import { canaryWarning } from '../../core/canary.ts';
+import { canaryWarning } from '../../core/names/canary.ts';
 
 export const canaryRemedies = {
   allowed:

@@ -4,8 +4,8 @@
  * Servers are tracked by connection, because some providers give all their API servers the same name. Two connections count as one server
  * unless their names, clocks or results differ.
  */
-import type { ResourceVersion } from '../../core/resource-version.ts';
-import { enclosingInterval, intersect, type Interval } from '../../core/time.ts';
+import type { ResourceVersion } from '../../core/memory/resource-version.ts';
+import { enclosingInterval, intersect, type Interval } from '../../core/time/time.ts';
 import type { CanaryCheckFailure } from './canary-outcome.ts';
 import {
   failuresToBlame,

@@ -1,5 +1,5 @@
 /** Reports the results of probes in the log, the metrics and `/readyz`. */
-import { monotonicMs } from '../../core/time.ts';
+import { monotonicMs } from '../../core/time/time.ts';
 import {
   isWebhookFault,
   canaryRemedies,

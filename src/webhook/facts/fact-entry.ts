@@ -3,13 +3,13 @@
  * as untrusted input, and every part has a size limit.
  */
 import { z } from 'zod';
-import { compareVersions, parseVersion, type ResourceVersion } from '../../core/resource-version.ts';
-import { identityLengthMax } from '../../core/holder-pod.ts';
-import { podIfSeen } from '../../core/stored.ts';
+import { compareVersions, parseVersion, type ResourceVersion } from '../../core/memory/resource-version.ts';
+import { identityLengthMax } from '../../core/holder/holder-pod.ts';
+import { podIfSeen } from '../../core/memory/stored.ts';
 import { parseJson } from '../../core/locks/json.ts';
 import { describeLock, lockKinds, type LockRef } from '../../core/lock.ts';
-import type { HolderPodFact, LockDeletionFact, SharedLockFacts } from '../../core/shared-facts.ts';
-import { serverMs } from '../../core/time.ts';
+import type { HolderPodFact, LockDeletionFact, SharedLockFacts } from '../../core/memory/shared-facts.ts';
+import { serverMs } from '../../core/time/time.ts';
 import { readClientWrittenTime } from '../../core/locks/recorded-time.ts';
 
 /** LIMIT: this fits four holder pods and one deletion, with the longest values that occur together in practice. */

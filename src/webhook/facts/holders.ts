@@ -10,9 +10,9 @@ import { Loop, retryAfterOf } from '../../runtime/loop.ts';
 import { podProcessesOf, readPodByName } from '../../kube-client/pod-reports.ts';
 import { TokenBucket } from '../../runtime/token-bucket.ts';
 import type { Decision } from '../../core/decision.ts';
-import { expiryOf } from '../../core/expiry.ts';
-import { matchPodToHolder } from '../../core/found-pod.ts';
-import { identityLengthMax, guessPodNames, resolveHolderPod } from '../../core/holder-pod.ts';
+import { expiryOf } from '../../core/time/expiry.ts';
+import { matchPodToHolder } from '../../core/holder/found-pod.ts';
+import { identityLengthMax, guessPodNames, resolveHolderPod } from '../../core/holder/holder-pod.ts';
 import {
   describeLock,
   type RecordWithRequester,
@@ -20,9 +20,9 @@ import {
   type LockWrite,
   type Requester,
 } from '../../core/lock.ts';
-import { tenancyOf } from '../../core/process.ts';
-import { lockRecordOf } from '../../core/stamps.ts';
-import type { ObservedStoredLock } from '../../core/stored.ts';
+import { tenancyOf } from '../../core/holder/process.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
+import type { ObservedStoredLock } from '../../core/memory/stored.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import { isNodeLease } from '../../policy/built-in.ts';
 import { setInLruMap } from '../../runtime/lru.ts';

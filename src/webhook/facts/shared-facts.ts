@@ -6,8 +6,8 @@
  * Anyone who may write ConfigMaps in the namespace is trusted.
  */
 import { describeLock, type LockRef } from '../../core/lock.ts';
-import { mergeSharedFacts, noSharedLockFacts, type SharedLockFacts } from '../../core/shared-facts.ts';
-import type { MonotonicMs } from '../../core/time.ts';
+import { mergeSharedFacts, noSharedLockFacts, type SharedLockFacts } from '../../core/memory/shared-facts.ts';
+import type { MonotonicMs } from '../../core/time/time.ts';
 import { isKubeError, isPermanentRejection, KubeError } from '../../kube-client/errors.ts';
 import type { ConfigMap } from '../../kube-client/objects.ts';
 import { sendObjectRequest, get } from '../../kube-client/requests.ts';

@@ -1,7 +1,7 @@
 /** The log record after an outage: how long the stand-in was awake, and which Leases were acquired meanwhile. Pure. */
 import { describeLock, type LockState } from '../../core/lock.ts';
-import { lockRecordOf } from '../../core/stamps.ts';
-import { stampResolutionMs } from '../../core/time.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
+import { stampResolutionMs } from '../../core/time/time.ts';
 import type { LockMemories } from '../judge/lock-memories.ts';
 import type { WebhookOutage } from './heartbeat-record.ts';
 

@@ -12,7 +12,7 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import { setImmediate } from 'node:timers/promises';
 import express, { type Request, type Response } from 'express';
 import type { Clock } from '../../runtime/clock.ts';
-import { canaryLeaseName } from '../../core/canary.ts';
+import { canaryLeaseName } from '../../core/names/canary.ts';
 import type { WebhookMetrics, MalformedRequestCause } from '../metrics/metrics.ts';
 import type { Log } from '../log/logger.ts';
 import { BodyReader, type BufferedRequestBody } from './body.ts';

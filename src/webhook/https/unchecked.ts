@@ -2,7 +2,7 @@
  * Answers a write whose check has failed or timed out. The lock's policy decides; by default the write passes with a warning. Deletions by
  * Kubernetes' own controllers always pass.
  */
-import { controlPlaneDeleters } from '../../core/identity.ts';
+import { controlPlaneDeleters } from '../../core/holder/identity.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { responsiblePolicyFor, type Settings } from '../../core/settings.ts';
 import { lockKindOf } from '../../core/locks/registry.ts';

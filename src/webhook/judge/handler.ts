@@ -1,5 +1,5 @@
 /** Handles one admission request: reads it as a write to a lock, decides on the write, reports the decision and builds the response. */
-import { isWarnOnlyProbe, canaryWarning } from '../../core/canary.ts';
+import { isWarnOnlyProbe, canaryWarning } from '../../core/names/canary.ts';
 import type { Decision } from '../../core/decision.ts';
 import type { LockWrite } from '../../core/lock.ts';
 import { toLockWrite } from '../../core/locks/write.ts';

@@ -3,9 +3,9 @@
  * forgets deleted locks.
  */
 import type { LeaseEndedBy, WriteEffect } from '../../core/decision.ts';
-import { isLegitimateEnd } from '../../core/ending.ts';
+import { isLegitimateEnd } from '../../core/memory/ending.ts';
 import type { PodRef } from '../../core/facts.ts';
-import type { LockMemoryEvent, LockMemory } from '../../core/lock-memory.ts';
+import type { LockMemoryEvent, LockMemory } from '../../core/memory/lock-memory.ts';
 import {
   describeLock,
   protectedLeaseMaxMs,
@@ -13,11 +13,11 @@ import {
   type LockRef,
   type LockState,
 } from '../../core/lock.ts';
-import { caughtUpMemory } from '../../core/recall.ts';
-import type { ResourceVersion } from '../../core/resource-version.ts';
-import type { SharedLockFacts } from '../../core/shared-facts.ts';
-import { holderPodsOf, type ObservedStoredLock } from '../../core/stored.ts';
-import type { Interval, MonotonicMs } from '../../core/time.ts';
+import { caughtUpMemory } from '../../core/memory/recall.ts';
+import type { ResourceVersion } from '../../core/memory/resource-version.ts';
+import type { SharedLockFacts } from '../../core/memory/shared-facts.ts';
+import { holderPodsOf, type ObservedStoredLock } from '../../core/memory/stored.ts';
+import type { Interval, MonotonicMs } from '../../core/time/time.ts';
 import { LockTable, type LockEntry } from './lock-table.ts';
 import { ProcessPauseDetector } from './pauses.ts';
 

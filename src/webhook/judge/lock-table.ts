@@ -2,15 +2,15 @@
  * The table of lock memories, with an estimate of the API server's clock, for replicas and for commands that check past writes. It reads no
  * clock and does no I/O.
  */
-import { whoEndedLease } from '../../core/admitted.ts';
-import { wasLockNeverHeld } from '../../core/ending.ts';
+import { whoEndedLease } from '../../core/memory/admitted.ts';
+import { wasLockNeverHeld } from '../../core/memory/ending.ts';
 import type { DecisionFacts, Namesake, RenewalObservation, PodRef } from '../../core/facts.ts';
 import {
   emptyLockMemory,
   nextLockMemory,
   type LockMemoryEvent,
   type LockMemory,
-} from '../../core/lock-memory.ts';
+} from '../../core/memory/lock-memory.ts';
 import {
   describeLock,
   annotationLockKinds,
@@ -18,17 +18,17 @@ import {
   type LockState,
   type LockWrite,
 } from '../../core/lock.ts';
-import { recallFacts } from '../../core/recall.ts';
+import { recallFacts } from '../../core/memory/recall.ts';
 import {
   withDateHeaderSample,
   serverTimeAt,
   unknownServerClock,
   type ServerClockEstimate,
   type ServerTimeBounds,
-} from '../../core/server-clock.ts';
-import { lockRecordOf } from '../../core/stamps.ts';
-import { holderPodOf, renewalObservationOf } from '../../core/stored.ts';
-import { serverMs, type Interval, type MonotonicMs } from '../../core/time.ts';
+} from '../../core/time/server-clock.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
+import { holderPodOf, renewalObservationOf } from '../../core/memory/stored.ts';
+import { serverMs, type Interval, type MonotonicMs } from '../../core/time/time.ts';
 import {
   flattenLockMemory,
   applyRenewalInPlace,

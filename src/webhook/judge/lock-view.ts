@@ -1,11 +1,11 @@
 /** Summarizes a lock for display: its holder, whether its lease has expired, and its policies. Pure. */
-import { expiryOf, isTimed, type Expiry } from '../../core/expiry.ts';
+import { expiryOf, isTimed, type Expiry } from '../../core/time/expiry.ts';
 import type { RenewalObservation } from '../../core/facts.ts';
 import type { LockRef, LockState } from '../../core/lock.ts';
 import type { Enforcement } from '../../core/reasons.ts';
 import { builtInDefaults } from '../../core/settings.ts';
-import { lockRecordOf, renewTimeStampOf } from '../../core/stamps.ts';
-import type { Interval } from '../../core/time.ts';
+import { lockRecordOf, renewTimeStampOf } from '../../core/time/stamps.ts';
+import type { Interval } from '../../core/time/time.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import { printable } from '../../text/print/text.ts';

@@ -1,5 +1,5 @@
 /** Rate-limits the lookups of a holder's pod that early takeovers cause, because a rejected client tries again in a loop. */
-import type { MonotonicMs } from '../../core/time.ts';
+import type { MonotonicMs } from '../../core/time/time.ts';
 
 /**
  * LIMIT: a client that is rejected now and then always gets a fresh answer, and one that retries in a loop learns of the holder's death at

@@ -4,13 +4,13 @@
  *
  * INVARIANT: `unflattenLockMemory(flattenLockMemory(memory))` equals `memory`. No decision depends on the form.
  */
-import { noAdmittedWrites } from '../../core/admitted.ts';
-import type { LockMemory } from '../../core/lock-memory.ts';
+import { noAdmittedWrites } from '../../core/memory/admitted.ts';
+import type { LockMemory } from '../../core/memory/lock-memory.ts';
 import type { LockRecord, LockState, Stamp } from '../../core/lock.ts';
-import { appendRenewTime, type RenewTimesByHolder } from '../../core/renew-times.ts';
-import { lockRecordOf } from '../../core/stamps.ts';
-import type { ObservedStoredLock } from '../../core/stored.ts';
-import { stampResolutionMs, type Interval, type ServerMs } from '../../core/time.ts';
+import { appendRenewTime, type RenewTimesByHolder } from '../../core/memory/renew-times.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
+import type { ObservedStoredLock } from '../../core/memory/stored.ts';
+import { stampResolutionMs, type Interval, type ServerMs } from '../../core/time/time.ts';
 
 export interface FlattenedLockMemory
   extends

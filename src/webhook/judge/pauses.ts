@@ -2,7 +2,7 @@
  * Notices that this process was paused. Admission requests wait in their sockets meanwhile, and the API server times out on them and stores
  * their writes. So the time at which such a request is read says nothing about when its write was made.
  */
-import type { MonotonicMs } from '../../core/time.ts';
+import type { MonotonicMs } from '../../core/time/time.ts';
 
 /** How often a timer must call `runs`. */
 export const pauseCheckMs = 1_000;

@@ -1,5 +1,5 @@
 /**
- * Lets an admission request wait briefly for a watch event or shared facts that could change the decision (`core/missing.ts`). Each change
+ * Lets an admission request wait briefly for a watch event or shared facts that could change the decision (`core/memory/missing.ts`). Each change
  * of the lock's memory wakes it. All waits of a request, and its pod lookup, share one deadline.
  */
 import { lookupDeadlineMs } from '../../kube-client/holder-processes.ts';
@@ -11,8 +11,8 @@ import {
   missingInputOf,
   type DecisionInputs,
   type MissingInput,
-} from '../../core/missing.ts';
-import type { MonotonicMs } from '../../core/time.ts';
+} from '../../core/memory/missing.ts';
+import type { MonotonicMs } from '../../core/time/time.ts';
 import type { LockMemories } from './lock-memories.ts';
 
 /** LIMIT: the wait ends before the deadline, because news often leads to a lookup of the holder's pod. */

@@ -4,7 +4,7 @@ import type { EventRecorder } from '../../kube-client/event-recorder.ts';
 import { repeatUntilAborted, type Logger, type MonotonicClock, type Sleep } from '../../runtime/ports.ts';
 import type { Decision } from '../../core/decision.ts';
 import type { LockRef, LockWrite } from '../../core/lock.ts';
-import type { MonotonicMs } from '../../core/time.ts';
+import type { MonotonicMs } from '../../core/time/time.ts';
 import { ViolationDeduplicator, type ViolationReport } from './deduplicator.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import type { RecentRejectionsStore } from './recent-rejections.ts';

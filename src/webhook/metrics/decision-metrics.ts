@@ -1,6 +1,6 @@
 /** The Prometheus metrics about admission decisions. No label value comes from the write, so clients cannot create new series. */
 import type { Decision } from '../../core/decision.ts';
-import { isTimed, type RenewalTimeSource } from '../../core/expiry.ts';
+import { isTimed, type RenewalTimeSource } from '../../core/time/expiry.ts';
 import { lockKinds, type LockWrite } from '../../core/lock.ts';
 import { allViolationReasons } from '../../core/reasons.ts';
 import { initAtZero, type MetricRegistry } from './registry.ts';

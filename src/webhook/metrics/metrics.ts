@@ -6,7 +6,7 @@
 import { collectDefaultMetrics } from 'prom-client';
 import type { Clock } from '../../runtime/clock.ts';
 import { lockKinds } from '../../core/lock.ts';
-import type { MonotonicMs } from '../../core/time.ts';
+import type { MonotonicMs } from '../../core/time/time.ts';
 import { createDecisionMetrics } from './decision-metrics.ts';
 import { MetricRegistry, initAtZero, type ComputedGauge } from './registry.ts';
 

@@ -13,8 +13,8 @@
  * A write that skips the webhook can do little harm: it keeps holder and duration, moves the renew time forward and at most a minute past
  * the API server's time, and adds no managedFields timestamp except the one that the API server wrote for it.
  */
-import { canaryLeaseName, canaryIdentities } from '../../core/canary.ts';
-import { controlPlaneDeleters } from '../../core/identity.ts';
+import { canaryLeaseName, canaryIdentities } from '../../core/names/canary.ts';
+import { controlPlaneDeleters } from '../../core/holder/identity.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
 import { all, any, hasNameCel, isUpdateCel, celList, celString, not } from './cel.ts';
 import {

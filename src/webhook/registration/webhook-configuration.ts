@@ -6,7 +6,7 @@ import type {
   WebhookConfiguration,
 } from '../../kube-client/objects.ts';
 import { webhookConfigurations } from '../../kube-client/resources.ts';
-import { lockResourcesByGroup } from '../../core/kind-names.ts';
+import { lockResourcesByGroup } from '../../core/names/kind-names.ts';
 import { lockKindApiInfo, annotationLockKinds, specLockKinds } from '../../core/lock.ts';
 import type { Enforcement } from '../../core/reasons.ts';
 import { apiGroup, clusterPolicyDefinition, lockPolicyDefinition } from '../../policy/api.ts';

@@ -7,7 +7,7 @@ import {
   type CertificateLifetimes,
 } from '../../certificates/lifetimes.ts';
 import { enforcementActions, type Enforcement } from '../../core/reasons.ts';
-import { formatTimeSpan } from '../../core/span.ts';
+import { formatTimeSpan } from '../../core/time/span.ts';
 import { jitterFactor } from '../../election/timing.ts';
 import { usageError, type LockwardenError } from '../../runtime/errors.ts';
 import { parseDurationFlagMs } from '../../policy/duration.ts';

@@ -2,7 +2,7 @@
 import type { KubeRequest } from '../../kube-client/client.ts';
 import { isPermanentRejection, type KubeError } from '../../kube-client/errors.ts';
 import { webhookConfigurationName } from '../registration/webhook-configuration.ts';
-import { canaryLeaseName } from '../../core/canary.ts';
+import { canaryLeaseName } from '../../core/names/canary.ts';
 import type { ReplicaTask } from './tasks.ts';
 import { textAt } from '../../core/locks/json.ts';
 import { quotedHeartbeatOf } from '../heartbeat/frozen-view.ts';

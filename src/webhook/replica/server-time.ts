@@ -4,7 +4,7 @@
  */
 import type { LockMemories } from '../judge/lock-memories.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import type { ServerTimeBounds } from '../../core/server-clock.ts';
+import type { ServerTimeBounds } from '../../core/time/server-clock.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { sampleServerTime, type ServerTimeSample } from '../../kube-client/server-time.ts';
 

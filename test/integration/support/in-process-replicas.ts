@@ -13,7 +13,7 @@ import { parseReview } from '../../../src/webhook/judge/review.ts';
 import { systemClock } from '../../../src/runtime/clock.ts';
 import type { LockRef } from '../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
-import type { SharedLockFacts } from '../../../src/core/shared-facts.ts';
+import type { SharedLockFacts } from '../../../src/core/memory/shared-facts.ts';
 import { LockWatches } from '../../../src/webhook/replica/lock-watch.ts';
 import { SharedFactsSyncer } from '../../../src/webhook/facts/shared-facts.ts';
 import type { KubeClient } from '../../../src/kube-client/client.ts';

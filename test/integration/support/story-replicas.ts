@@ -2,7 +2,7 @@
 import { expect, vi } from 'vitest';
 
 import type { LockRef } from '../../../src/core/lock.ts';
-import { mergeSharedFacts } from '../../../src/core/shared-facts.ts';
+import { mergeSharedFacts } from '../../../src/core/memory/shared-facts.ts';
 import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { systemClock } from '../../../src/runtime/clock.ts';
 import type { ReplicaChange } from '../../search/world.ts';

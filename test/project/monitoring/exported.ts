@@ -1,7 +1,7 @@
 /** What the program exports, as its registry has it. */
 import { pino } from 'pino';
 import { webCryptoIssuer } from '../../../src/certificates/issuer.ts';
-import { monotonicMs } from '../../../src/core/time.ts';
+import { monotonicMs } from '../../../src/core/time/time.ts';
 import { createMetrics } from '../../../src/webhook/metrics/metrics.ts';
 import { addFeatures } from '../../../src/features/all.ts';
 import type { KubeClient } from '../../../src/kube-client/client.ts';

@@ -9,7 +9,7 @@ import { runStatusCommand } from '../../../src/commands/status/status.ts';
 import { renderLockListPage } from '../../../src/commands/ui/page.ts';
 import { LockHistoryStore } from '../../../src/inspect/locks/lock-store.ts';
 import { LiveLocks, type UiPageContent } from '../../../src/commands/ui/live-locks.ts';
-import { monotonicMs } from '../../../src/core/time.ts';
+import { monotonicMs } from '../../../src/core/time/time.ts';
 import { suspensionPlace } from '../../../src/webhook/judge/suspension.ts';
 import { patience } from '../../support/patience.ts';
 import { failure } from '../kube-client/support/fake-api-server.ts';

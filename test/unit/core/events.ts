@@ -1,9 +1,9 @@
 /** Short ways to apply an event to a lock's memory. */
 import type { WriteEffect } from '../../../src/core/decision.ts';
-import { nextLockMemory, type LockMemory } from '../../../src/core/lock-memory.ts';
+import { nextLockMemory, type LockMemory } from '../../../src/core/memory/lock-memory.ts';
 import type { LockState } from '../../../src/core/lock.ts';
-import type { SharedLockFacts } from '../../../src/core/shared-facts.ts';
-import type { Interval, MonotonicMs } from '../../../src/core/time.ts';
+import type { SharedLockFacts } from '../../../src/core/memory/shared-facts.ts';
+import type { Interval, MonotonicMs } from '../../../src/core/time/time.ts';
 
 /** The basis of a write whose object and version are not known. */
 export const anyBasis = { uid: '', replaces: null } as const;

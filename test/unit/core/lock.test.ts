@@ -6,7 +6,7 @@ import {
   hasAllElectionFields,
   lockKinds,
 } from '../../../src/core/lock.ts';
-import { serverMs } from '../../../src/core/time.ts';
+import { serverMs } from '../../../src/core/time/time.ts';
 
 it.each(lockKinds)('the text form of a %s gives back its reference', (kind) => {
   const lock = { kind, namespace: 'lease', name: 'endpoints.example.com' };

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../src/core/decide.ts';
 import type { DecisionFacts } from '../../../src/core/facts.ts';
-import { withReleasersGroup } from '../../../src/core/identity.ts';
+import { withReleasersGroup } from '../../../src/core/holder/identity.ts';
 import { emptyLockRecord, type LockState, type LockWrite } from '../../../src/core/lock.ts';
 import { quoteUntrustedText } from '../../../src/core/message.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';

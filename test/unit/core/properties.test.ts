@@ -8,7 +8,7 @@ import { decide } from '../../../src/core/decide.ts';
 import type { DecisionFacts } from '../../../src/core/facts.ts';
 import type { LockRecord, LockState, LockWrite, Stamp } from '../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
-import { serverMs } from '../../../src/core/time.ts';
+import { serverMs } from '../../../src/core/time/time.ts';
 import { facts, lock, observedFor, pod, record, stored, t0, update } from '../../support/locks.ts';
 
 const { toleranceMs } = builtInDefaults;

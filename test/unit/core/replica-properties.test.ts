@@ -2,8 +2,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Decision } from '../../../src/core/decision.ts';
-import type { SharedLockFacts } from '../../../src/core/shared-facts.ts';
-import { lockRecordOf } from '../../../src/core/stamps.ts';
+import type { SharedLockFacts } from '../../../src/core/memory/shared-facts.ts';
+import { lockRecordOf } from '../../../src/core/time/stamps.ts';
 import { pod, type record } from '../../support/locks.ts';
 import { World } from '../../support/world.ts';
 

@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { withThrottleRetry } from '../../../src/kube-client/client.ts';
 import { kubeErrorFromStatus, type KubeError } from '../../../src/kube-client/errors.ts';
 import { retryThrottled } from '../../../src/kube-client/throttling.ts';
-import { monotonicMs } from '../../../src/core/time.ts';
+import { monotonicMs } from '../../../src/core/time/time.ts';
 
 /** Fails each attempt with `error`. Returns the timeouts of the attempts, and the kind of the last error. */
 async function attempts(error: KubeError, timeoutMs: number, signal?: AbortSignal) {

@@ -4,7 +4,7 @@ import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { timerSleep } from '../../../src/runtime/ports.ts';
 import { leases } from '../../../src/kube-client/resources.ts';
 import { handlerForAnyChange, Watch } from '../../../src/kube-client/watch.ts';
-import { monotonicMs } from '../../../src/core/time.ts';
+import { monotonicMs } from '../../../src/core/time/time.ts';
 
 it('a burst of events leaves time for other work', async () => {
   const object = { metadata: { namespace: 'team', name: 'orders', uid: 'u', resourceVersion: '2' } };

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { CelWrite } from '../../../src/core/view.ts';
+import type { CelWrite } from '../../../src/core/rules/view.ts';
 import { compileExpression } from '../../../src/policy/expression.ts';
 
 const view: CelWrite = {

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../src/core/decide.ts';
 import type { Decision } from '../../../src/core/decision.ts';
-import { isExempt } from '../../../src/core/identity.ts';
+import { isExempt } from '../../../src/core/holder/identity.ts';
 import { milderEnforcement, enforcementSeverity, type ViolationReason } from '../../../src/core/reasons.ts';
 import { suspendedSettings } from '../../../src/webhook/judge/suspension.ts';
 import {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { monotonicMs } from '../../../src/core/time.ts';
+import { monotonicMs } from '../../../src/core/time/time.ts';
 import { TokenBucket } from '../../../src/runtime/token-bucket.ts';
 
 describe('TokenBucket', () => {

@@ -1,5 +1,5 @@
 /** The layout that a lock's terminal and HTML timelines share: a row (lane) for each holder, the time axis, and captions. */
-import { formatTimeSpan as duration } from '../../../core/span.ts';
+import { formatTimeSpan as duration } from '../../../core/time/span.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../../text/print/words.ts';
 import type { LoggedViolation } from '../../../inspect/logs/entry.ts';
 import { countWrites, isReplayed } from '../../../inspect/logs/rejections.ts';

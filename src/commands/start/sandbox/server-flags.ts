@@ -1,5 +1,5 @@
 /** The flags of the embedded etcd and kube-apiserver. `folder` holds the control plane's certificates and keys. */
-import { lockResourcesByGroup } from '../../../core/kind-names.ts';
+import { lockResourcesByGroup } from '../../../core/names/kind-names.ts';
 import { lockKinds } from '../../../core/lock.ts';
 import { loopbackAddress } from './free-port.ts';
 

@@ -7,8 +7,8 @@ import type { ObjectLocation } from '../../../kube-client/paths.ts';
 import { get, getApiResources } from '../../../kube-client/requests.ts';
 import { sampleServerTime } from '../../../kube-client/server-time.ts';
 import type { Clock } from '../../../runtime/clock.ts';
-import { withDateHeaderSample, serverTimeAt, unknownServerClock } from '../../../core/server-clock.ts';
-import { serverMs } from '../../../core/time.ts';
+import { withDateHeaderSample, serverTimeAt, unknownServerClock } from '../../../core/time/server-clock.ts';
+import { serverMs } from '../../../core/time/time.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
 
 /** LIMIT: the `Date` header has whole seconds, so eight samples spread over a second reduce the error to an eighth of a second. */

@@ -1,8 +1,8 @@
 /** Computes, for offline policy tests, when and with which patch lockwarden would release a crashed leader's lock early. */
 import type { PodRef } from '../../../core/facts.ts';
 import type { LockKind, LockState } from '../../../core/lock.ts';
-import { proveProcessEnded, tenancyOf, type PodProcessStatus } from '../../../core/process.ts';
-import { lockRecordOf } from '../../../core/stamps.ts';
+import { proveProcessEnded, tenancyOf, type PodProcessStatus } from '../../../core/holder/process.ts';
+import { lockRecordOf } from '../../../core/time/stamps.ts';
 import { noHolderEvidence, planRelease } from '../../../features/failover/plan.ts';
 import { leaseReleasePatch } from '../../../features/failover/release.ts';
 import type { RenewalRhythm } from '../../../features/failover/rhythm.ts';

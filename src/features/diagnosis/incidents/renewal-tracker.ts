@@ -4,11 +4,11 @@
  * Listeners hear of every write except a punctual renewal. They hear of that too while a loss or a near miss of the lock is being followed
  * up, because it may settle the matter.
  */
-import { isIdentityOfOnePod } from '../../../core/identity.ts';
+import { isIdentityOfOnePod } from '../../../core/holder/identity.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
-import { lastRenewalStamp, lockRecordOf } from '../../../core/stamps.ts';
-import { type ObservedStoredLock } from '../../../core/stored.ts';
-import { stampResolutionMs } from '../../../core/time.ts';
+import { lastRenewalStamp, lockRecordOf } from '../../../core/time/stamps.ts';
+import { type ObservedStoredLock } from '../../../core/memory/stored.ts';
+import { stampResolutionMs } from '../../../core/time/time.ts';
 import { ApiServerAvailability } from '../contact.ts';
 import { mayBeElectionLock } from '../elections.ts';
 import { lossFromChange } from '../term-losses.ts';

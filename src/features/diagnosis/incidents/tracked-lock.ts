@@ -1,7 +1,7 @@
 /** What the diagnosis keeps about one lock. `trouble` and `suspect` are usually null while the lock is renewed on time. */
 import type { LockRef } from '../../../core/lock.ts';
-import type { ResourceVersion } from '../../../core/resource-version.ts';
-import type { ObservedStoredLock } from '../../../core/stored.ts';
+import type { ResourceVersion } from '../../../core/memory/resource-version.ts';
+import type { ObservedStoredLock } from '../../../core/memory/stored.ts';
 import type { DiagnosisFact, LockLoss } from '../evidence.ts';
 import { emptyHistory, type TermHistory } from '../../history/history.ts';
 import type { LeadershipTerm } from '../../history/term.ts';

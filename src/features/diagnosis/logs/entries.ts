@@ -2,7 +2,7 @@
  * Extracts the message, time and pod from a log line. It removes the prefixes of kubectl, stern and journald, and unpacks the JSON of
  * loggers and log consoles. Pure.
  */
-import { workloadOf } from '../../../core/pod-names.ts';
+import { workloadOf } from '../../../core/holder/pod-names.ts';
 import { findJsonRecords } from '../../../text/input/log-records.ts';
 import { parseJson, type JsonObject } from '../../../core/locks/json.ts';
 import { parseTimestampValue, findTimestampInText, type LogLineTimestamp } from './line-time.ts';

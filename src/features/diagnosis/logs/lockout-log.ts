@@ -4,8 +4,8 @@
  * anything.
  */
 import { z } from 'zod';
-import { canaryLeaseName } from '../../../core/canary.ts';
-import { lockKindPatterns } from '../../../core/kind-names.ts';
+import { canaryLeaseName } from '../../../core/names/canary.ts';
+import { lockKindPatterns } from '../../../core/names/kind-names.ts';
 import {
   isLiftedByRelease,
   lockoutEndMessage,

@@ -1,5 +1,5 @@
 /** Follows one process through its log, and finds when it led, and when it had a streak of failed requests for the lock. Pure. */
-import { hostInIdentity } from '../../../core/pod-names.ts';
+import { hostInIdentity } from '../../../core/holder/pod-names.ts';
 import { looksLikePodName } from '../known-pods.ts';
 import { printable } from '../../../text/print/text.ts';
 import type { TimePeriod } from '../../summary/coverage.ts';

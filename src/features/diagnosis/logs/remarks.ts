@@ -1,5 +1,5 @@
 /** Parses a remark: what one log entry says about an election, its lock and its error. Pure. */
-import { lockKindPatterns } from '../../../core/kind-names.ts';
+import { lockKindPatterns } from '../../../core/names/kind-names.ts';
 import { kindOfResource, lockKindApiInfo, lockKinds, annotationLockKinds } from '../../../core/lock.ts';
 import { printable } from '../../../text/print/text.ts';
 import { evidenceLengthMax } from '../evidence.ts';

@@ -1,7 +1,7 @@
 /** Predicts whether a policy would make lockwarden release a dead holder's lock early, as `lockwarden explain` does. Pure. */
 import { parseLockRef, type LockRef } from '../../../core/lock.ts';
-import { containsPodName } from '../../../core/pod-names.ts';
-import { lockRecordOf } from '../../../core/stamps.ts';
+import { containsPodName } from '../../../core/holder/pod-names.ts';
+import { lockRecordOf } from '../../../core/time/stamps.ts';
 import { forecastFailover, neededTermination, type NeededTermination } from '../../failover/outlook.ts';
 import { isControlPlaneLock } from '../../../policy/add-ons.ts';
 import { isExcludedNamespace } from '../../../policy/built-in.ts';

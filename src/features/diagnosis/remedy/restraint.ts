@@ -1,7 +1,7 @@
 /** The reasons not to advise a longer lease: it would do harm, the program does not need it, or the lease is long enough. Pure. */
 import { formatSeconds } from '../../../core/message.ts';
-import { containsNodeName, containsPodName, hostInIdentity } from '../../../core/pod-names.ts';
-import { lockRecordOf } from '../../../core/stamps.ts';
+import { containsNodeName, containsPodName, hostInIdentity } from '../../../core/holder/pod-names.ts';
+import { lockRecordOf } from '../../../core/time/stamps.ts';
 import { gaveUpAfterTakeover, type LockLossCause } from '../evidence.ts';
 import { usualDeadlineMs } from '../timing.ts';
 import { hasOwnerOfKind, isStaticPod } from './deployed.ts';

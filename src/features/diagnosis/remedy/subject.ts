@@ -3,7 +3,7 @@ import type { Container } from '../../../kube-client/objects.ts';
 import { containersOf } from '../../../kube-client/pod-reports.ts';
 import type { PodRef } from '../../../core/facts.ts';
 import { releasedLeaseDurationMs, type LockKind, type LockState } from '../../../core/lock.ts';
-import type { PodProcessStatus } from '../../../core/process.ts';
+import type { PodProcessStatus } from '../../../core/holder/process.ts';
 import { openShiftNamespacePrefix } from '../../../policy/built-in.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
 import type { Circumstances } from '../circumstances.ts';

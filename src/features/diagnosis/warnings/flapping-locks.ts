@@ -5,10 +5,10 @@ import {
   flappingSentence,
   flappingWindowMs,
   isFlapping,
-} from '../../../core/flapping.ts';
+} from '../../../core/memory/flapping.ts';
 import { describeLock, lockKinds, type LockKind, type LockRef } from '../../../core/lock.ts';
 import { apiVersionOf } from '../../../core/locks/lock-object.ts';
-import type { MonotonicMs } from '../../../core/time.ts';
+import type { MonotonicMs } from '../../../core/time/time.ts';
 import { isLockSharedByDesign } from '../rivals.ts';
 import { isLostToOther } from '../../history/change.ts';
 import { flappingReason } from '../holder-changes.ts';

@@ -1,8 +1,8 @@
 /** The metrics about held locks, holders and watch lag. Each watch event updates them, so a scrape scans no locks. */
 import type { Histogram } from 'prom-client';
 import { lockKinds, type LockKind, type LockRef } from '../../../core/lock.ts';
-import { isSameRenewal, type ObservedStoredLock } from '../../../core/stored.ts';
-import { stampResolutionMs } from '../../../core/time.ts';
+import { isSameRenewal, type ObservedStoredLock } from '../../../core/memory/stored.ts';
+import { stampResolutionMs } from '../../../core/time/time.ts';
 import type { PickDependencies } from '../../../webhook/replica/context.ts';
 
 /** LIMIT: the buckets reach several common leases (15 s), because a lag of one lease makes a holder look dead. */

@@ -2,7 +2,7 @@
 import type { Counter } from 'prom-client';
 import { createHash } from 'node:crypto';
 import { describeLock, lockKinds, type LockRef } from '../../../core/lock.ts';
-import { isSameRenewal } from '../../../core/stored.ts';
+import { isSameRenewal } from '../../../core/memory/stored.ts';
 import { mayBeElectionLock } from '../elections.ts';
 import { apiVersionOf } from '../../../core/locks/lock-object.ts';
 import {

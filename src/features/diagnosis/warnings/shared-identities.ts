@@ -5,11 +5,11 @@
 import { createHash } from 'node:crypto';
 import type { EventContent } from '../../../kube-client/event.ts';
 import type { Decision } from '../../../core/decision.ts';
-import { requesterPodOf } from '../../../core/identity.ts';
+import { requesterPodOf } from '../../../core/holder/identity.ts';
 import { describeLock, type LockRef, type LockState, type LockWrite } from '../../../core/lock.ts';
 import { apiVersionOf } from '../../../core/locks/lock-object.ts';
-import { lockRecordOf } from '../../../core/stamps.ts';
-import type { ObservedStoredLock } from '../../../core/stored.ts';
+import { lockRecordOf } from '../../../core/time/stamps.ts';
+import type { ObservedStoredLock } from '../../../core/memory/stored.ts';
 import type { LockWriteEvent } from '../../history/event.ts';
 import { nextHistory } from '../../history/history.ts';
 import type { LeadershipTerm } from '../../history/term.ts';

@@ -3,7 +3,7 @@
  * object in turn, or a former holder kept writing. The history of their locks then tells the cause. Some programs write from all replicas
  * on purpose, so such writes alone never count as two leaders. Pure.
  */
-import { isSameWorkload, containsPodName } from '../../../core/pod-names.ts';
+import { isSameWorkload, containsPodName } from '../../../core/holder/pod-names.ts';
 import { kubectlResourceName } from '../../fences/resources.ts';
 import type { PodBoundToToken } from '../../history/event.ts';
 import { doTermsOverlap } from '../../history/term.ts';

@@ -1,5 +1,5 @@
 /** Tells from the terms of locks whether a pod was a holder, a former holder or a standby when it made a request. Pure. */
-import { isSameWorkload, containsPodName } from '../../../core/pod-names.ts';
+import { isSameWorkload, containsPodName } from '../../../core/holder/pod-names.ts';
 import type { PodBoundToToken } from '../../history/event.ts';
 import { leaderWritesMin } from '../../history/contest.ts';
 import { mayBeLivenessLease, leaseExpiryToleranceMs, type LeadershipTerm } from '../../history/term.ts';

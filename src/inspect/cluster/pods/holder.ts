@@ -1,12 +1,12 @@
 /** Collects the clues from which the pod of a lock's holder can be found, such as its identity and field managers. Pure. */
-import { expiryOf } from '../../../core/expiry.ts';
+import { expiryOf } from '../../../core/time/expiry.ts';
 import type { PodRef } from '../../../core/facts.ts';
-import { isIdentityOfOnePod } from '../../../core/identity.ts';
-import type { LockMemory } from '../../../core/lock-memory.ts';
+import { isIdentityOfOnePod } from '../../../core/holder/identity.ts';
+import type { LockMemory } from '../../../core/memory/lock-memory.ts';
 import type { LockRef, LockState } from '../../../core/lock.ts';
-import { tenancyOf } from '../../../core/process.ts';
-import { holderPodOf } from '../../../core/stored.ts';
-import type { Interval } from '../../../core/time.ts';
+import { tenancyOf } from '../../../core/holder/process.ts';
+import { holderPodOf } from '../../../core/memory/stored.ts';
+import type { Interval } from '../../../core/time/time.ts';
 import { isSystemLease } from '../../../features/diagnosis/elections.ts';
 import type { LockHistoryStore } from '../../locks/lock-store.ts';
 

@@ -1,12 +1,12 @@
 /** Finds the pod that holds a lock, and whether that pod still runs. All commands get this answer from `PodIndex.resolve`. */
 import type { Pod } from '../../../kube-client/objects.ts';
-import { guessPodNames, staticPodName } from '../../../core/holder-pod.ts';
+import { guessPodNames, staticPodName } from '../../../core/holder/holder-pod.ts';
 import type { PodRef } from '../../../core/facts.ts';
-import { isIdentityOfOnePod } from '../../../core/identity.ts';
+import { isIdentityOfOnePod } from '../../../core/holder/identity.ts';
 import { testNamespacePrefix, type LockState } from '../../../core/lock.ts';
-import { containsNodeName, containsPodName, workloadOf } from '../../../core/pod-names.ts';
-import { mayBeSharedIdentity, survivesPodRecreation, tenancyOf } from '../../../core/process.ts';
-import { stampResolutionMs } from '../../../core/time.ts';
+import { containsNodeName, containsPodName, workloadOf } from '../../../core/holder/pod-names.ts';
+import { mayBeSharedIdentity, survivesPodRecreation, tenancyOf } from '../../../core/holder/process.ts';
+import { stampResolutionMs } from '../../../core/time/time.ts';
 import { isSystemLease } from '../../../features/diagnosis/elections.ts';
 import { addOnNamespace } from '../../../policy/add-ons.ts';
 import { setInLruMap } from '../../../runtime/lru.ts';

@@ -2,7 +2,7 @@
 import type { Pod } from '../../../kube-client/objects.ts';
 import { timestampToUnixMs } from '../../../kube-client/unix-ms.ts';
 import type { PodRef } from '../../../core/facts.ts';
-import { workloadOf } from '../../../core/pod-names.ts';
+import { workloadOf } from '../../../core/holder/pod-names.ts';
 
 export interface IndexedPod extends PodRef {
   /** The name without the suffix in which the pods of one workload differ. */

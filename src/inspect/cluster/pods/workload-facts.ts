@@ -2,7 +2,7 @@
 import type { KubeClient } from '../../../kube-client/client.ts';
 import { get } from '../../../kube-client/requests.ts';
 import { workloadResources } from '../../../kube-client/workload-resources.ts';
-import { workloadOf } from '../../../core/pod-names.ts';
+import { workloadOf } from '../../../core/holder/pod-names.ts';
 import { holdsFactFromState, workloadKey, guessWorkloadKey } from '../../../features/diagnosis/abandoned.ts';
 import type { DiagnosisFact, LockLoss } from '../../../features/diagnosis/evidence.ts';
 import type { LockLoader } from '../lock-loader.ts';

@@ -5,7 +5,7 @@
 import { readPodByName } from '../../../kube-client/pod-reports.ts';
 import { coreEvents } from '../../../kube-client/resources.ts';
 import { describeLock, releasedLeaseDurationMs } from '../../../core/lock.ts';
-import { lastRenewalStamp } from '../../../core/stamps.ts';
+import { lastRenewalStamp } from '../../../core/time/stamps.ts';
 import { findCandidatesByLock } from '../../../features/diagnosis/candidates.ts';
 import { leaderlessMaxMs } from '../../../features/diagnosis/classify.ts';
 import { addEventEvidence } from '../../../features/diagnosis/event-facts.ts';

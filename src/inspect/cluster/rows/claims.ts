@@ -6,7 +6,7 @@
  */
 import { readLockouts, type Lockout } from '../../../features/lockouts/lockout.ts';
 import { describeLock, hasRecordInAnnotation, type LockRef, type LockState } from '../../../core/lock.ts';
-import { oneSecondIntervalFrom, serverMs, type Interval } from '../../../core/time.ts';
+import { oneSecondIntervalFrom, serverMs, type Interval } from '../../../core/time/time.ts';
 import { dualLockKindOf } from '../../../features/failover/dual-lock.ts';
 import { mayNotPatchMessage } from '../../../features/failover/blockers.ts';
 import { forecastFailover, type FailoverForecast } from '../../../features/failover/outlook.ts';

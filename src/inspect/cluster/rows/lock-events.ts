@@ -4,7 +4,7 @@
  */
 import type { CoreEvent } from '../../../kube-client/objects.ts';
 import { coreEvents } from '../../../kube-client/resources.ts';
-import { flappingWindowMs } from '../../../core/flapping.ts';
+import { flappingWindowMs } from '../../../core/memory/flapping.ts';
 import type { LockAcquisition } from '../../../features/diagnosis/evidence.ts';
 import { printable } from '../../../text/print/text.ts';
 import { formatRfc3339Seconds } from '../../../text/print/words.ts';

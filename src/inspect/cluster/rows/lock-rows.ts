@@ -4,7 +4,7 @@ import type { HolderWithPodState, DurationlessLock } from '../../../core/locks/d
 import type { DurationlessProgram } from '../../../core/locks/durationless.ts';
 import { mayBeLock } from '../../../core/locks/registry.ts';
 import { builtInDefaults } from '../../../core/settings.ts';
-import type { Interval } from '../../../core/time.ts';
+import type { Interval } from '../../../core/time/time.ts';
 import type { FailoverForecast } from '../../../features/failover/outlook.ts';
 import { causesInLock, type ProtectionGap } from '../../../features/protection/gaps.ts';
 import {

@@ -3,8 +3,8 @@
  * acquire, and leader election that is turned off. Pure.
  */
 import type { ContainerStatus, Pod } from '../../../kube-client/objects.ts';
-import { workloadOf } from '../../../core/pod-names.ts';
-import { formatTimeSpan } from '../../../core/span.ts';
+import { workloadOf } from '../../../core/holder/pod-names.ts';
+import { formatTimeSpan } from '../../../core/time/span.ts';
 import { differInReplicaSet } from '../../../features/diagnosis/abandoned.ts';
 import { findElectionFlag } from '../../../features/diagnosis/remedy/election-flags.ts';
 import { printable } from '../../../text/print/text.ts';

@@ -1,12 +1,12 @@
 /** Finds and explains the problems and anomalies of one lock, for the lock's row in `lockwarden locks`. Pure. */
-import { flappingSentence, isFlapping } from '../../../core/flapping.ts';
+import { flappingSentence, isFlapping } from '../../../core/memory/flapping.ts';
 import { releasedLeaseDurationMs, type LockRecord, type LockRef } from '../../../core/lock.ts';
 import { deadHolderReportsOf, type DurationlessLock } from '../../../core/locks/durationless-holders.ts';
 import { formatSeconds } from '../../../core/message.ts';
-import { isNeighbourLock, isOwnLock, neighbourLockAdvice } from '../../../core/neighbours.ts';
+import { isNeighbourLock, isOwnLock, neighbourLockAdvice } from '../../../core/names/neighbours.ts';
 import { responsiblePolicyFor, floorAndOwnSettings, type Settings } from '../../../core/settings.ts';
-import { formatTimeSpan } from '../../../core/span.ts';
-import type { MonotonicMs } from '../../../core/time.ts';
+import { formatTimeSpan } from '../../../core/time/span.ts';
+import type { MonotonicMs } from '../../../core/time/time.ts';
 import type { LockDisplayState } from '../../../webhook/judge/lock-view.ts';
 import { mayBeElectionLock } from '../../../features/diagnosis/elections.ts';
 import { printable } from '../../../text/print/text.ts';

@@ -1,7 +1,7 @@
 /** Finds a rollout that has renamed the lock, so that the old and the new revision each have a leader. Pure. */
 import { containersOf } from '../../../kube-client/pod-reports.ts';
 import { parseLockRef } from '../../../core/lock.ts';
-import { containsNodeName, containsPodName } from '../../../core/pod-names.ts';
+import { containsNodeName, containsPodName } from '../../../core/holder/pod-names.ts';
 import { wasLockRenamed, type HolderSuccession } from '../../../features/diagnosis/renamed.ts';
 import { workloadNameOf, type WorkloadPod } from '../pods/workloads.ts';
 import type { FetchedPod } from './replica-findings.ts';

@@ -7,7 +7,7 @@ import type { SpecClauseId } from '../../../../src/core/decision.ts';
 import type { LockKind, LockRef } from '../../../../src/core/lock.ts';
 import { reasonDescriptions, type ViolationReason } from '../../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
-import { lockRecordOf } from '../../../../src/core/stamps.ts';
+import { lockRecordOf } from '../../../../src/core/time/stamps.ts';
 import type { ObservedLock } from '../../../../src/webhook/judge/lock-table.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
 import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { awaitRollout } from '../../../../src/commands/install/rollout.ts';
 import { failure } from '../../kube-client/support/fake-api-server.ts';
 import { memoryClient } from '../../kube-client/support/memory-client.ts';

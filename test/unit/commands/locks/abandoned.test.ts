@@ -6,7 +6,7 @@ import { processReviewIo } from '../../../../src/commands/cli/review-io.ts';
 import { runStatusCommand } from '../../../../src/commands/status/status.ts';
 import { renderLockDetailPage, renderLockListPage } from '../../../../src/commands/ui/page.ts';
 import { LiveLocks } from '../../../../src/commands/ui/live-locks.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { formatRfc3339Seconds } from '../../../../src/text/print/words.ts';
 import { t0, type Written } from '../../inspect/support/leases.ts';
 import { a, b, c } from '../diagnose/support/scene.ts';

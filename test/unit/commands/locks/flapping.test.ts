@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
 import { formatMicroTime } from '../../../../src/core/locks/recorded-time.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { t0 } from '../../inspect/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { install, metadataOf, ownNamespace } from '../../inspect/support/installed.ts';

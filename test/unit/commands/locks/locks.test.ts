@@ -8,7 +8,7 @@ import { readClusterSnapshot } from '../../../../src/inspect/cluster/read-cluste
 import { unreadDataOf } from '../../../../src/inspect/cluster/snapshot.ts';
 import { WatchedCluster } from '../../../../src/inspect/cluster/watched-cluster.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { fenceObjects } from '../../../../src/features/fences/objects.ts';
 import { patience } from '../../../support/patience.ts';
 import { lease, orders } from '../../inspect/support/leases.ts';

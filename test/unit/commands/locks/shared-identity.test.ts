@@ -6,7 +6,7 @@ import { renderLockDetailPage } from '../../../../src/commands/ui/page.ts';
 import { LiveLocks } from '../../../../src/commands/ui/live-locks.ts';
 import { runStatusCommand } from '../../../../src/commands/status/status.ts';
 import { formatMicroTime } from '../../../../src/core/locks/recorded-time.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { t0 } from '../../inspect/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { install, metadataOf, ownNamespace } from '../../inspect/support/installed.ts';

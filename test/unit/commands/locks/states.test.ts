@@ -6,7 +6,7 @@ import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
 import { runRenderCommand } from '../../../../src/commands/render/render.ts';
 import { runPreflightCommand } from '../../../../src/commands/preflight/preflight.ts';
 import { runReleaseCommand } from '../../../../src/commands/release/release.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { messageOf } from '../../../../src/runtime/errors.ts';
 import { suspensionPlace } from '../../../../src/webhook/judge/suspension.ts';
 import { enforcementLabel } from '../../../../src/policy/built-in.ts';

@@ -1,6 +1,6 @@
 /** Preflight reports about the writes of real clients, with and without thefts. */
 import { describe, expect, it } from 'vitest';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import type { PreflightLock } from '../../../../src/commands/preflight/lock-report.ts';
 import type { PreflightReport } from '../../../../src/commands/preflight/preflight-report.ts';
 import { lint } from '../../../../src/features/lint/lint.ts';

@@ -2,7 +2,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { buildCommandTree } from '../../../../src/commands/program.ts';
 import { runReleaseCommand, type ReleaseOptions } from '../../../../src/commands/release/release.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { objectAt } from '../../../../src/core/locks/json.ts';
 import { failure, type Asked } from '../../kube-client/support/fake-api-server.ts';
 import { lease, orders, type Written } from '../../inspect/support/leases.ts';

@@ -14,7 +14,7 @@ import {
   withUpdate,
 } from '../../inspect/support/audit-events.ts';
 import { auditReport, clusterPolicy, newHistory, replayed } from '../../inspect/support/reports.ts';
-import { dryRunHolderIdentity } from '../../../../src/core/canary.ts';
+import { dryRunHolderIdentity } from '../../../../src/core/names/canary.ts';
 
 const honest = eventsOf('go-lease');
 const stolen = withTheft('go-lease').map(eventOf);

@@ -1,7 +1,7 @@
 /** A dry run takes no lock, so it fails no gate. Only the API server can mark a write as one. */
 import { expect, it } from 'vitest';
 import { runReviewCommand } from '../../../../src/commands/review/review.ts';
-import { dryRunHolderIdentity } from '../../../../src/core/canary.ts';
+import { dryRunHolderIdentity } from '../../../../src/core/names/canary.ts';
 import { at, rejectionLine } from '../../inspect/support/log-lines.ts';
 import { fakeIo, list, sources } from './support/commands.ts';
 

@@ -14,7 +14,7 @@ import { LockHistoryStore } from '../../../../src/inspect/locks/lock-store.ts';
 import { clusterStatusOf } from '../../../../src/commands/status/report.ts';
 import { objectAt } from '../../../../src/core/locks/json.ts';
 import { formatMicroTime } from '../../../../src/core/locks/recorded-time.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { desiredWebhookConfiguration } from '../../../../src/webhook/registration/webhook-configuration.ts';
 import { suspensionRoleBinding, suspensionPlace } from '../../../../src/webhook/judge/suspension.ts';
 import { heartbeatLeaseName } from '../../../../src/webhook/heartbeat/heartbeat-record.ts';

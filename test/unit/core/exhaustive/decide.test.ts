@@ -6,7 +6,7 @@ import { decide } from '../../../../src/core/decide.ts';
 import type { DecisionFacts, RenewalObservation } from '../../../../src/core/facts.ts';
 import type { LockState, LockWrite, Requester } from '../../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
-import { lockRecordOf } from '../../../../src/core/stamps.ts';
+import { lockRecordOf } from '../../../../src/core/time/stamps.ts';
 import { entry, facts, lock, pod, record, stored, t0, user, withEntries } from '../../../support/locks.ts';
 import { expected, type Carried, type Case } from './model.ts';
 

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../../src/core/decide.ts';
-import { expiryOf, writeTimeOf } from '../../../../src/core/expiry.ts';
+import { expiryOf, writeTimeOf } from '../../../../src/core/time/expiry.ts';
 import type { DecisionFacts } from '../../../../src/core/facts.ts';
 import type { LockState } from '../../../../src/core/lock.ts';
 import { compatibleProfile, strictProfile } from '../../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
-import { serverMs } from '../../../../src/core/time.ts';
+import { serverMs } from '../../../../src/core/time/time.ts';
 import { clausesOf } from '../../../support/decisions.ts';
 import {
   at,

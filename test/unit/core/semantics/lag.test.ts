@@ -1,7 +1,7 @@
 /** A watch that lags, or another webhook that rejects an allowed write, changes no verdict about a well-behaved client. */
 import { describe, expect, it } from 'vitest';
 import type { Requester } from '../../../../src/core/lock.ts';
-import { expiryOf } from '../../../../src/core/expiry.ts';
+import { expiryOf } from '../../../../src/core/time/expiry.ts';
 import { at, pod, record, stored, t0, user, type RecordOptions } from '../../../support/locks.ts';
 import { World, type WorldOptions } from '../../../support/world.ts';
 

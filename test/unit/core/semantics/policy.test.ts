@@ -8,7 +8,7 @@ import {
   type Settings,
 } from '../../../../src/core/settings.ts';
 import { strictProfile } from '../../../../src/core/reasons.ts';
-import type { CelWrite } from '../../../../src/core/view.ts';
+import type { CelWrite } from '../../../../src/core/rules/view.ts';
 import { reasonsOf } from '../../../support/decisions.ts';
 import {
   at,

@@ -2,12 +2,12 @@ import { describe, expect, it } from 'vitest';
 import { decide } from '../../../../src/core/decide.ts';
 import type { Decision } from '../../../../src/core/decision.ts';
 import type { KnownHolderPods } from '../../../../src/core/facts.ts';
-import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../../../src/core/lock-memory.ts';
+import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../../../src/core/memory/lock-memory.ts';
 import type { LockState, Requester } from '../../../../src/core/lock.ts';
-import { holderProcessStateOf, type PodProcessStatus } from '../../../../src/core/process.ts';
-import { recallFacts } from '../../../../src/core/recall.ts';
+import { holderProcessStateOf, type PodProcessStatus } from '../../../../src/core/holder/process.ts';
+import { recallFacts } from '../../../../src/core/memory/recall.ts';
 import { builtInDefaults, type Settings } from '../../../../src/core/settings.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { suspendedSettings } from '../../../../src/webhook/judge/suspension.ts';
 import { reasonsOf } from '../../../support/decisions.ts';
 import {

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../../src/core/decide.ts';
-import { expiryOf } from '../../../../src/core/expiry.ts';
+import { expiryOf } from '../../../../src/core/time/expiry.ts';
 import type { DecisionFacts } from '../../../../src/core/facts.ts';
 import type { LockState, Requester } from '../../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
-import { serverMs } from '../../../../src/core/time.ts';
+import { serverMs } from '../../../../src/core/time/time.ts';
 import { clausesOf, reasonsOf } from '../../../support/decisions.ts';
 import {
   at,

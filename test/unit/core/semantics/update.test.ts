@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../../src/core/decide.ts';
 import type { KnownHolderPods } from '../../../../src/core/facts.ts';
-import { releasersGroup } from '../../../../src/core/identity.ts';
+import { releasersGroup } from '../../../../src/core/holder/identity.ts';
 import type { LockState } from '../../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { judge, reasonsOf } from '../../../support/decisions.ts';

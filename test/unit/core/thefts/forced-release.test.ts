@@ -1,6 +1,6 @@
 /** A forced release ends a lockout on every replica, and nobody else can imitate it. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { releasersGroup } from '../../../../src/core/identity.ts';
+import { releasersGroup } from '../../../../src/core/holder/identity.ts';
 import type { RecordOptions } from '../../../support/locks.ts';
 import { pod, t0, user } from '../../../support/locks.ts';
 import { World } from '../../../support/world.ts';

@@ -7,7 +7,7 @@ import { Judge, resolvedLookup } from '../../../../src/webhook/judge/judge.ts';
 import { LockMemories } from '../../../../src/webhook/judge/lock-memories.ts';
 import type { LockState, LockWrite } from '../../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { create, heldByA, lock, pod, record, remove, stored, t0, update } from '../../../support/locks.ts';
 
 let memories: LockMemories;

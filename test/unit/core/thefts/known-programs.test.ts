@@ -1,7 +1,7 @@
 /** Each known program is excused only for the locks that it treats in its own way. */
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../../src/core/decide.ts';
-import { exceptedPrograms, type ExceptedProgram } from '../../../../src/core/known-programs.ts';
+import { exceptedPrograms, type ExceptedProgram } from '../../../../src/core/names/known-programs.ts';
 import { builtInSettings } from '../../../../src/policy/built-in.ts';
 import { candidate, identityForms, type Candidate } from '../../../support/identity-forms.ts';
 import { facts, lock, observedFor, record, stored, t0, update } from '../../../support/locks.ts';

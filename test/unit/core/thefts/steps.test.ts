@@ -3,8 +3,8 @@
  * Either one of the steps is rejected, or they gain nothing.
  */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { releasersGroup } from '../../../../src/core/identity.ts';
-import { lockRecordOf } from '../../../../src/core/stamps.ts';
+import { releasersGroup } from '../../../../src/core/holder/identity.ts';
+import { lockRecordOf } from '../../../../src/core/time/stamps.ts';
 import { ruleOf } from '../../../support/decisions.ts';
 import { entry, pod, record, stored, t0, user, withEntries } from '../../../support/locks.ts';
 import { World, type WorldOptions } from '../../../support/world.ts';

@@ -1,5 +1,5 @@
 /** Drives the state machine step by step, on a Lease in memory. */
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { stepElection } from '../../../../src/election/machine.ts';
 import { leaseSpecFromRecord } from '../../../../src/election/record.ts';
 import {

@@ -1,5 +1,5 @@
 /** A monotonic clock and a wall clock that the test controls. */
-import type { MonotonicMs } from '../../../../src/core/time.ts';
+import type { MonotonicMs } from '../../../../src/core/time/time.ts';
 import type { Sleep } from '../../../../src/runtime/ports.ts';
 import { ManualTime } from '../../kube-client/support/manual-time.ts';
 

@@ -2,7 +2,7 @@
  * Simulates several candidates for one Lease, with slow or lost messages, hanging processes, suspended machines,
  * and clocks that drift or jump. Only the simulation knows the true time.
  */
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { stepElection } from '../../../../src/election/machine.ts';
 import { isSameLeaseRecord, type LeaseRecord, type StoredLease } from '../../../../src/election/record.ts';
 import {

@@ -14,7 +14,7 @@ import {
   addViolationEvidence,
 } from '../../../../src/features/diagnosis/checked-writes.ts';
 import { nextHistory, emptyHistory } from '../../../../src/features/history/history.ts';
-import { lockRecordOf } from '../../../../src/core/stamps.ts';
+import { lockRecordOf } from '../../../../src/core/time/stamps.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
 import { leaseObject } from './objects.ts';
 import { startMs, time } from './support.ts';

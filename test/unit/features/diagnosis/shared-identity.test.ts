@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { renewalStampsAt, type LockRecord, type LockState } from '../../../../src/core/lock.ts';
-import { serverMs } from '../../../../src/core/time.ts';
+import { serverMs } from '../../../../src/core/time/time.ts';
 import {
   SharedIdentityDetector,
   sharingAgeMaxMs,

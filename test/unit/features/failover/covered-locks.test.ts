@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { readLock } from '../../../../src/core/locks/registry.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { CoveredLocks } from '../../../../src/features/failover/covered-locks.ts';
 import type { HolderDeclaredDead } from '../../../../src/features/failover/self-check.ts';
 import { LockMemories } from '../../../../src/webhook/judge/lock-memories.ts';

@@ -1,7 +1,7 @@
 /** The recorded writes of real clients, at their recorded times, under each `deadHolder` action. */
 import { afterEach, describe, expect, it } from 'vitest';
 import { readLock } from '../../../../src/core/locks/registry.ts';
-import { lockRecordOf } from '../../../../src/core/stamps.ts';
+import { lockRecordOf } from '../../../../src/core/time/stamps.ts';
 import { recordings, writesOf } from '../../../support/recordings.ts';
 import { Bench, holder, killed, orders, running, timeAt } from './support/bench.ts';
 

@@ -1,7 +1,7 @@
 /** The pure rules of early releases: when a renewal is late, what would happen, how often, and when a proof was wrong. */
 import { describe, expect, it } from 'vitest';
-import type { PodProcessStatus } from '../../../../src/core/process.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import type { PodProcessStatus } from '../../../../src/core/holder/process.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import {
   describeFailoverForecast,
   forecastFailover,

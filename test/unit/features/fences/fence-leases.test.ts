@@ -5,7 +5,7 @@ import { KubeError } from '../../../../src/kube-client/errors.ts';
 import type { PodRef } from '../../../../src/core/facts.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import type { FenceLeases } from '../../../../src/features/fences/lease-facts.ts';
 import { LockMemories } from '../../../../src/webhook/judge/lock-memories.ts';
 import { systemClock } from '../../../../src/runtime/clock.ts';

@@ -1,7 +1,7 @@
 /** How often the keeper asks whether a ServiceAccount may impersonate, and what it says when it gets no answer. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { textAt } from '../../../../src/core/locks/json.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { ImpersonationCache } from '../../../../src/features/fences/impersonation.ts';
 import { failure } from '../../kube-client/support/fake-api-server.ts';
 import { startCluster, type Cluster } from './support/cluster.ts';

@@ -1,7 +1,7 @@
 /** How long the keeper of fences pauses between its passes. */
 import { expect, it } from 'vitest';
 import type { KubeClient } from '../../../../src/kube-client/client.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { FenceReconciler } from '../../../../src/features/fences/reconciler.ts';
 import { RecordingLogger } from '../../kube-client/support/recorder.ts';
 

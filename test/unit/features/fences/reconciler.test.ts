@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { untilAborted } from '../../../../src/runtime/ports.ts';
 import { objectAt } from '../../../../src/core/locks/json.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import type { LockFence } from '../../../../src/features/fences/api.ts';
 import { expiredRenewalOf } from '../../../../src/features/fences/expressions.ts';
 import { FenceReconciler } from '../../../../src/features/fences/reconciler.ts';

@@ -1,7 +1,7 @@
 /** The rules of the history that the generated stories do not reach. Times are seconds. */
 import { describe, expect, it } from 'vitest';
 import type { LockRecord } from '../../../../src/core/lock.ts';
-import type { ServerMs } from '../../../../src/core/time.ts';
+import type { ServerMs } from '../../../../src/core/time/time.ts';
 import type { LockWriteEvent } from '../../../../src/features/history/event.ts';
 import { nextHistory, emptyHistory, type TermHistory } from '../../../../src/features/history/history.ts';
 

@@ -9,7 +9,7 @@ import {
 import { lockTimelineOf, type TimelineSpan } from '../../../../src/inspect/logs/timeline.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
-import { nextStoredLock, type ObservedStoredLock } from '../../../../src/core/stored.ts';
+import { nextStoredLock, type ObservedStoredLock } from '../../../../src/core/memory/stored.ts';
 import { watchedWriteOf } from '../../../../src/features/history/watched-write.ts';
 import type { TermChange } from '../../../../src/features/history/change.ts';
 import { nextHistory, emptyHistory } from '../../../../src/features/history/history.ts';

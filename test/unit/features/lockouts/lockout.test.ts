@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { Decision } from '../../../../src/core/decision.ts';
-import type { Expiry } from '../../../../src/core/expiry.ts';
+import type { Expiry } from '../../../../src/core/time/expiry.ts';
 import type { ViolationReason } from '../../../../src/core/reasons.ts';
 import { lockoutRemedy, lockoutOf } from '../../../../src/features/lockouts/lockout.ts';
 import { heldByA, record, stored, t0, update } from '../../../support/locks.ts';

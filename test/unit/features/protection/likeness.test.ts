@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { PodRef } from '../../../../src/core/facts.ts';
-import { nextLockMemory } from '../../../../src/core/lock-memory.ts';
+import { nextLockMemory } from '../../../../src/core/memory/lock-memory.ts';
 import { lockKinds } from '../../../../src/core/lock.ts';
 import { builtInDefaults, type Settings } from '../../../../src/core/settings.ts';
-import { lockRecordOf } from '../../../../src/core/stamps.ts';
-import { monotonicMs, oneSecondIntervalFrom } from '../../../../src/core/time.ts';
+import { lockRecordOf } from '../../../../src/core/time/stamps.ts';
+import { monotonicMs, oneSecondIntervalFrom } from '../../../../src/core/time/time.ts';
 import { withLastHolder } from '../../../../src/features/protection/last-holder.ts';
 import { likenessOf } from '../../../../src/features/protection/likeness.ts';
 import { likeliestThiefOf, protectionWhileCalled } from '../../../../src/features/protection/protection.ts';

@@ -6,7 +6,7 @@ import { assessCluster, type ProtectionVerdict } from '../../../../src/inspect/c
 import type { LockRecord, LockRef, LockState } from '../../../../src/core/lock.ts';
 import type { ViolationReason } from '../../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
-import { monotonicMs, oneSecondIntervalFrom, serverMs } from '../../../../src/core/time.ts';
+import { monotonicMs, oneSecondIntervalFrom, serverMs } from '../../../../src/core/time/time.ts';
 import { selectNamespaces } from '../../../../src/webhook/registration/admission-objects.ts';
 import {
   protectionOf,

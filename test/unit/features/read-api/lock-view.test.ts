@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { LockMemories } from '../../../../src/webhook/judge/lock-memories.ts';
 import type { LockRef, LockState } from '../../../../src/core/lock.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { readClientWrittenTime } from '../../../../src/core/locks/recorded-time.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 import { lockDisplayStateOf, type LockDisplayState } from '../../../../src/webhook/judge/lock-view.ts';

@@ -1,7 +1,7 @@
 /** An API server loads each policy and each binding by itself, so it may pair any of their versions, or lack some. */
 import { expect, test } from 'vitest';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
-import { canaryLeaseName } from '../../../../src/core/canary.ts';
+import { canaryLeaseName } from '../../../../src/core/names/canary.ts';
 import { noOpStandInObjects, standInObjects } from '../../../../src/features/stand-in/policies.ts';
 import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-policies.ts';
 import { withHeartbeatQuestion } from '../../../../src/webhook/heartbeat/frozen-view.ts';

@@ -19,7 +19,7 @@ import { explanationInputsIn } from '../../../../src/commands/explain/subject.ts
 import { lockListingOf } from '../../../../src/commands/locks/lock-listing.ts';
 import { clusterStatusOf } from '../../../../src/commands/status/report.ts';
 import { shownProtectionOf } from '../../../../src/commands/ui/live-locks.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { emptyProtectionCounts } from '../../../../src/features/protection/protection.ts';
 import { withServerReport, type ApiServerReport } from '../../../../src/webhook/heartbeat/server-report.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';

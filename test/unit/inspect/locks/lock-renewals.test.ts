@@ -1,7 +1,7 @@
 /** The rhythm of a holder. Near misses and shared identities, each beside the nearest healthy rhythm. */
 import { describe, expect, it } from 'vitest';
 import type { Requester } from '../../../../src/core/lock.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { electionRiskFindings } from '../../../../src/inspect/locks/lock-findings.ts';
 import type { LockHistory } from '../../../../src/inspect/locks/lock-history.ts';
 import { LockHistoryStore } from '../../../../src/inspect/locks/lock-store.ts';

@@ -2,8 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import type { LockRef } from '../../../../src/core/lock.ts';
-import { lockRecordOf } from '../../../../src/core/stamps.ts';
-import { serverMs } from '../../../../src/core/time.ts';
+import { lockRecordOf } from '../../../../src/core/time/stamps.ts';
+import { serverMs } from '../../../../src/core/time/time.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
 import { leaderAnnotation } from '../../../../src/core/locks/annotation.ts';
 import {

@@ -3,8 +3,8 @@ import {
   type LockExplanation,
   type ExplanationInputs,
 } from '../../../../src/commands/explain/explanation.ts';
-import { emptyLockMemory, nextLockMemory } from '../../../../src/core/lock-memory.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { emptyLockMemory, nextLockMemory } from '../../../../src/core/memory/lock-memory.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { forecastFailover } from '../../../../src/features/failover/outlook.ts';
 import { defaultDeadHolder, type Policy } from '../../../../src/policy/policy.ts';
 import { resolveEffectivePolicy } from '../../../../src/policy/resolve.ts';

@@ -1,5 +1,5 @@
 /** Reports from audit events, or from what a watch would have shown of the same writes. */
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import type { AuditedWrite } from '../../../../src/inspect/audit-logs/audit-event.ts';
 import { lockEventFilter } from '../../../../src/inspect/audit-logs/audit-filters.ts';
 import {

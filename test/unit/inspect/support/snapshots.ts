@@ -12,7 +12,7 @@ import {
 } from '../../../../src/inspect/cluster/snapshot.ts';
 import { webhooksForPolicies } from '../../../../src/inspect/admission/webhooks.ts';
 import { objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 import { t0 } from './leases.ts';
 import { ownNamespace, proof, standIn } from './installed.ts';

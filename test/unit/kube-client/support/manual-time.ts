@@ -1,5 +1,5 @@
 /** Time that passes when a test says so. */
-import { monotonicMs, type MonotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs, type MonotonicMs } from '../../../../src/core/time/time.ts';
 import type { Sleep } from '../../../../src/runtime/ports.ts';
 
 interface Sleeper {

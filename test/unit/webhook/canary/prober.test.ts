@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { KubeClient } from '../../../../src/kube-client/client.ts';
 import { KubeError } from '../../../../src/kube-client/errors.ts';
 import { untilAborted } from '../../../../src/runtime/ports.ts';
-import { canaryWarning } from '../../../../src/core/canary.ts';
+import { canaryWarning } from '../../../../src/core/names/canary.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { ApiServerProber } from '../../../../src/webhook/canary/prober.ts';
 import { probeLoopIntervalMs } from '../../../../src/webhook/canary/probe-state.ts';

@@ -7,8 +7,8 @@ import {
   type HolderPodFact,
   type LockDeletionFact,
   type SharedLockFacts,
-} from '../../../../src/core/shared-facts.ts';
-import { serverMs } from '../../../../src/core/time.ts';
+} from '../../../../src/core/memory/shared-facts.ts';
+import { serverMs } from '../../../../src/core/time/time.ts';
 import {
   storedHolderPodsMax,
   storableFacts,

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { LockRef } from '../../../../src/core/lock.ts';
-import type { HolderPodFact, LockDeletionFact, SharedLockFacts } from '../../../../src/core/shared-facts.ts';
-import { monotonicMs as ms, serverMs } from '../../../../src/core/time.ts';
+import type { HolderPodFact, LockDeletionFact, SharedLockFacts } from '../../../../src/core/memory/shared-facts.ts';
+import { monotonicMs as ms, serverMs } from '../../../../src/core/time/time.ts';
 import { encodeFactLine } from '../../../../src/webhook/facts/fact-entry.ts';
 import {
   parseFactShard,

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { LockRef } from '../../../../src/core/lock.ts';
-import type { SharedLockFacts } from '../../../../src/core/shared-facts.ts';
+import type { SharedLockFacts } from '../../../../src/core/memory/shared-facts.ts';
 import { encodeFactLine } from '../../../../src/webhook/facts/fact-entry.ts';
 import { shardNameOf } from '../../../../src/webhook/facts/fact-shard.ts';
 import { SharedFactsSyncer } from '../../../../src/webhook/facts/shared-facts.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { noSharedLockFacts } from '../../../../src/core/shared-facts.ts';
+import { noSharedLockFacts } from '../../../../src/core/memory/shared-facts.ts';
 import { FactWriteScheduler } from '../../../../src/webhook/facts/turns.ts';
 import { lock } from '../../../support/locks.ts';
 

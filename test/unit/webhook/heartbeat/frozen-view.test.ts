@@ -1,7 +1,7 @@
 /** The stand-in's expressions are evaluated here. test/integration/second-installation.test.ts freezes a real API server. */
 import { expect, test } from 'vitest';
 import type { AdmissionPolicy } from '../../../../src/kube-client/objects.ts';
-import { canaryLeaseName } from '../../../../src/core/canary.ts';
+import { canaryLeaseName } from '../../../../src/core/names/canary.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import {
   answersHeartbeatQuestion,

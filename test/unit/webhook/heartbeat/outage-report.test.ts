@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { LockRef, LockState } from '../../../../src/core/lock.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { outageLogFields } from '../../../../src/webhook/heartbeat/outage-report.ts';
 import { LockMemories } from '../../../../src/webhook/judge/lock-memories.ts';
 import { lock, record, stored, t0 } from '../../../support/locks.ts';

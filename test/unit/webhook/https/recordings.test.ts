@@ -7,7 +7,7 @@ import { createAdmissionHandler } from '../../../../src/webhook/judge/handler.ts
 import { Judge, resolvedLookup } from '../../../../src/webhook/judge/judge.ts';
 import { LockMemories } from '../../../../src/webhook/judge/lock-memories.ts';
 import { strictProfile } from '../../../../src/core/reasons.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { toLockWrite } from '../../../../src/core/locks/write.ts';
 import { buildRejectionRecord } from '../../../../src/webhook/log/record.ts';
 import type { RejectionRecord } from '../../../../src/webhook/log/record-schema.ts';

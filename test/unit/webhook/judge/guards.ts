@@ -1,11 +1,11 @@
 /** States of an installation, and locks as a replica remembers them. */
 import type { PodRef } from '../../../../src/core/facts.ts';
-import { emptyLockMemory, type LockMemory } from '../../../../src/core/lock-memory.ts';
+import { emptyLockMemory, type LockMemory } from '../../../../src/core/memory/lock-memory.ts';
 import type { LockState } from '../../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
-import { termMarksOf } from '../../../../src/core/shared-facts.ts';
-import { lockRecordOf } from '../../../../src/core/stamps.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { termMarksOf } from '../../../../src/core/memory/shared-facts.ts';
+import { lockRecordOf } from '../../../../src/core/time/stamps.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import type { InstallationState } from '../../../../src/features/protection/protection.ts';
 import { afterFacts, afterStored } from '../../core/events.ts';
 

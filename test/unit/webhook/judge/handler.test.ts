@@ -6,7 +6,7 @@ import { LockMemories } from '../../../../src/webhook/judge/lock-memories.ts';
 import type { AdmissionRequest } from '../../../../src/webhook/judge/review.ts';
 import { objectAt } from '../../../../src/core/locks/json.ts';
 import { Metrics } from '../../../../src/webhook/metrics/metrics.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { builtInSettings } from '../../../../src/policy/built-in.ts';
 import { parsedLeaseRequest } from '../../../support/admission-review.ts';
 import { PolicyAdmissionLinter } from '../../../../src/features/lint/policy-review.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { LockMemories, locksMaxForHeap } from '../../../../src/webhook/judge/lock-memories.ts';
-import { monotonicMs as ms } from '../../../../src/core/time.ts';
+import { monotonicMs as ms } from '../../../../src/core/time/time.ts';
 import { anyBasis } from '../../core/events.ts';
 import { create, lock, pod, record, stored, t0, update } from '../../../support/locks.ts';
 

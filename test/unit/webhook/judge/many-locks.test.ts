@@ -1,7 +1,7 @@
 /** Passes over all locks must not stop a replica that has many. */
 import { expect, it } from 'vitest';
 import type { LockRef } from '../../../../src/core/lock.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { LockMemories } from '../../../../src/webhook/judge/lock-memories.ts';
 import { readLease } from '../../../../src/core/locks/lease.ts';
 

@@ -6,10 +6,10 @@ import {
   nextLockMemory,
   type LockMemoryEvent,
   type LockMemory,
-} from '../../../../src/core/lock-memory.ts';
+} from '../../../../src/core/memory/lock-memory.ts';
 import type { LockState } from '../../../../src/core/lock.ts';
-import { renewalPairOf } from '../../../../src/core/stored.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { renewalPairOf } from '../../../../src/core/memory/stored.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { LockEntry } from '../../../../src/webhook/judge/lock-table.ts';
 import { flattenLockMemory } from '../../../../src/webhook/judge/packed-memory.ts';
 import { metadataOf } from '../../../../src/core/locks/fields.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { ProcessPauseDetector } from '../../../../src/webhook/judge/pauses.ts';
 
 test.each([

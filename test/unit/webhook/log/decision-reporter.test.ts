@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { timerSleep } from '../../../../src/runtime/ports.ts';
 import type { Decision } from '../../../../src/core/decision.ts';
 import type { LockState, LockWrite } from '../../../../src/core/lock.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { DecisionReporter } from '../../../../src/webhook/log/decision-reporter.ts';
 import { rejectionRecordSchema, type RejectionRecord } from '../../../../src/webhook/log/record-schema.ts';
 import { record } from './support/records.ts';

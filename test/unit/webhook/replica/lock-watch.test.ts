@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { canaryLeaseName } from '../../../../src/core/canary.ts';
+import { canaryLeaseName } from '../../../../src/core/names/canary.ts';
 import { LockMemories } from '../../../../src/webhook/judge/lock-memories.ts';
 import { ownElectionLeaseName } from '../../../../src/webhook/replica/names.ts';
 import { heartbeatLeaseName } from '../../../../src/webhook/heartbeat/heartbeat-record.ts';

@@ -4,7 +4,7 @@ import { Readable } from 'node:stream';
 import { processReviewIo, type ReviewIo } from '../../../../../src/commands/cli/review-io.ts';
 import { uninstall } from '../../../../../src/commands/uninstall/uninstall.ts';
 import { textAt } from '../../../../../src/core/locks/json.ts';
-import { monotonicMs } from '../../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../../src/core/time/time.ts';
 import type { KubeClient, KubeRequest } from '../../../../../src/kube-client/client.ts';
 import { KubeError } from '../../../../../src/kube-client/errors.ts';
 import type { KubeObject, ObjectMeta } from '../../../../../src/kube-client/objects.ts';

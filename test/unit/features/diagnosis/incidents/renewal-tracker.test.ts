@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { monotonicMs } from '../../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../../src/core/time/time.ts';
 import { LockMemories } from '../../../../../src/webhook/judge/lock-memories.ts';
 import { objectAt } from '../../../../../src/core/locks/json.ts';
 import { readLock } from '../../../../../src/core/locks/registry.ts';

@@ -10,7 +10,7 @@ import type {
 import { kubeErrorFromStatus, KubeError } from '../../../../../src/kube-client/errors.ts';
 import type { PodRef } from '../../../../../src/core/facts.ts';
 import type { LockRef } from '../../../../../src/core/lock.ts';
-import { monotonicMs } from '../../../../../src/core/time.ts';
+import { monotonicMs } from '../../../../../src/core/time/time.ts';
 import { FailoverController } from '../../../../../src/features/failover/failover.ts';
 import type { LockFence } from '../../../../../src/features/fences/api.ts';
 import { fenceObjects } from '../../../../../src/features/fences/objects.ts';

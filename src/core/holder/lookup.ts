@@ -1,0 +1,85 @@
+/** Which pod must be looked up before a decision is final. */
+import {
+  isReleaseCommand,
+  isUnusualRenewal,
+  needsPredecessorLookup,
+  ruleContextOf,
+  type RuleContext,
+} from '../rules/context.ts';
+import { leaseMayBeLive } from '../time/expiry.ts';
+import type { DecisionFacts, PodRef, ProcessLookup } from '../facts.ts';
+import { isControlPlaneDeleter, isExempt, mayBeGarbageCollector, mayBeResourceUid } from './identity.ts';
+import type { LockState, LockWrite } from '../lock.ts';
+import { tenancyOf } from './process.ts';
+import { firstPodWithIdentity } from '../rules/second-pod.ts';
+import { mayBeNewKeeper, mayReplaceDeadHolder } from '../rules/succession.ts';
+import type { Settings } from '../settings.ts';
+import { endsWithRenewal } from '../time/stamps.ts';
+
+/** Null if it does not matter whether the holder's process still runs. */
+export function questionOf(context: RuleContext): ProcessLookup | null {
+  const { facts, write, transition, expiry, relation } = context;
+  if (isReleaseCommand(context) && needsPredecessorLookup(context)) return aboutPredecessor(context);
+  if (isExempt(write.requester, context.settings.exempt)) return null;
+  const first = processLookupFor(firstPodWithIdentity(context), write.before);
+  if (first !== null)
+    return { ...first, tenancy: { ...first.tenancy, isExclusive: true }, needsConfirmation: true };
+  const isAsked = expiry.verdict === 'live' && relation === 'ask';
+  const aboutHolder = (): ProcessLookup | null => processLookupFor(facts.bindings.holderPod, write.before);
+  switch (transition) {
+    case 'release':
+    case 'shorten':
+      return isAsked ? aboutHolder() : null;
+    case 'renew':
+      return isAsked && isUnusualRenewal(context) ? aboutHolder() : null;
+    case 'delete':
+      return leaseMayBeLive(expiry) && relation === 'ask' && isAttributed(context) ? aboutHolder() : null;
+    case 'create-held':
+    case 'acquire':
+    case 'takeover':
+      return aboutPredecessor(context);
+    case 'create-free':
+    case 'strip-record':
+      return write.after?.reading.kind === 'unreadable' ? aboutPredecessor(context) : null;
+    default:
+      return null;
+  }
+}
+
+function aboutPredecessor(context: RuleContext): ProcessLookup | null {
+  const { holderPod = null, state = null } = context.facts.tombstone ?? {};
+  return needsPredecessorLookup(context) ? processLookupFor(holderPod, state) : null;
+}
+
+/**
+ * The lookup that could justify an early takeover, by showing that the holder's process has ended (U21), or that the pod which managed the
+ * lock for others was replaced (U20). It is optional: without it, the takeover is a theft (U15).
+ */
+export function takeoverLookupFor(
+  write: LockWrite,
+  facts: DecisionFacts,
+  settings: Settings,
+): ProcessLookup | null {
+  const { holderProcess, holderPod, takenBy } = facts.bindings;
+  if (holderProcess !== 'unasked') return null;
+  const context = ruleContextOf(write, facts, settings);
+  if (mayBeNewKeeper(context)) return processLookupFor(takenBy, write.before);
+  const question = mayReplaceDeadHolder(context) ? processLookupFor(holderPod, write.before) : null;
+  return question && { ...question, asksForDeath: true };
+}
+
+/** Null if the lock is free or the pod is unknown. */
+export function processLookupFor(pod: PodRef | null, state: LockState | null): ProcessLookup | null {
+  const tenancy = state === null ? null : tenancyOf(state);
+  if (pod === null || state === null || tenancy === null) return null;
+  const question = { pod, tenancy, version: state.version };
+  const mayBeCarriedOn = mayBeResourceUid(tenancy.holder, pod) && endsWithRenewal(state);
+  return mayBeCarriedOn ? { ...question, mayBeCarriedOn } : question;
+}
+
+/** Whether it matters if the deleter is the holder: to reject the deletion, or to keep protecting the lease. */
+function isAttributed({ write, settings }: RuleContext): boolean {
+  if (write.before?.terminating === true) return false;
+  if (isControlPlaneDeleter(write.requester)) return mayBeGarbageCollector(write.requester) && !write.dryRun;
+  return settings.deletion === 'Deny' || !write.dryRun;
+}

@@ -1,0 +1,267 @@
+/**
+ * Decides whether the process that holds a lock has ended. Only the container runtime knows, and the kubelet reports it in the pod's
+ * status. Anything else is a guess. A pod may keep running after a forced deletion, after the garbage collector marks it failed, or while
+ * its node is unreachable. A restarted container may be the holder again, and another pod may renew under a shared name.
+ * SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/kubelet_pods.go (convertToAPIContainerStatuses)
+ */
+import type { LockState, ClientWrittenTime } from '../lock.ts';
+import { containsPodName, hostInIdentity, uuidsIn } from './pod-names.ts';
+import { lastRenewalStamp, lockRecordOf } from '../time/stamps.ts';
+
+/** Times are Unix milliseconds on the node's clock. */
+export interface ContainerRunStatus {
+  readonly name: string;
+  /** When the last finished run ended. Null if the container runtime reported no end. */
+  readonly endedAt: number | null;
+  /** Terminated, and neither restarted nor waiting for a restart. */
+  readonly isOver: boolean;
+  /** Null if the container is not known to be running. */
+  readonly runningSince: number | null;
+}
+
+export interface PodProcessStatus {
+  readonly name: string;
+  readonly uid: string;
+  /** By the API server's clock. */
+  readonly createdAt: number | null;
+  /** When the container statuses last changed, by managedFields. Null if there is no timestamp. */
+  readonly reportedAt?: number | null;
+  /** The other fields then describe the pod's last known state. */
+  readonly isDeleted: boolean;
+  /** No container will be restarted, because the pod is being deleted or is in a final phase. */
+  readonly isLast: boolean;
+  readonly isScheduled: boolean;
+  /** The pod has succeeded by finishing its work, and not because it was told to stop. */
+  readonly hasCompleted?: boolean;
+  /** The containers that may run the election. Those that end by design, such as init containers, are left out. */
+  readonly containers: readonly ContainerRunStatus[];
+  /** From the pod's metadata and spec. An identity that is built from them survives a container restart. */
+  readonly uuids: readonly string[];
+  /** With a `RestartAllContainers` rule, the kubelet removes ended containers, which hides when they ended. */
+  readonly restartsAll: boolean;
+  /** What the pod's processes may see besides the pod's name. Null if they see the node's unknown host name. */
+  readonly hostNames: readonly string[] | null;
+}
+
+/** A lock's holder, and when it acquired and last renewed the lock at the latest, in Unix milliseconds. Null means unknown. */
+export interface Tenancy {
+  readonly holder: string;
+  readonly acquiredAt: number | null;
+  readonly renewedAt: number | null;
+  /** How far the holder's clock was ahead of the API server's at the last renewal. */
+  readonly aheadMs?: number;
+  /** One field manager wrote the identity and another renews, as when an operator picks the leader. */
+  readonly isAppointed?: boolean;
+  /** The container that runs the election. Null if it could be any. */
+  readonly container?: string | null;
+  /**
+   * A policy rejects other pods with this identity (P5). The end of the pod then proves the holder's end, even if the identity is not
+   * unique.
+   */
+  readonly isExclusive?: true;
+}
+
+/**
+ * `PodEnded`: every process of the pod has ended, and none will be started. `ContainerEnded`: the process that generated the identity has
+ * ended, though its container may run again. `NeverStarted`: the pod was deleted before it was scheduled.
+ */
+export type ProcessEndProof = 'PodEnded' | 'ContainerEnded' | 'NeverStarted';
+
+type ProcessEndVerdict = { readonly proof: ProcessEndProof } | { readonly proof: null; readonly why: string };
+
+/**
+ * LIMIT: container times have whole seconds, and clocks can jump. So a run that started or ended within seconds of the acquire time may not
+ * be the run that took the lock.
+ */
+const marginMs = 5_000;
+const resolutionMs = 1_000;
+
+/**
+ * Null if the lock is free.
+ *
+ * A time that is too early makes an earlier run of a container look like the holder, and some clients write local time with a `Z`. So both
+ * times are moved forward by as much as the renew time is behind its stamp, and are unknown without a stamp. Python's client writes times
+ * without a zone, so only the stamp tells when it renewed.
+ */
+export function tenancyOf(state: LockState): Tenancy | null {
+  const record = lockRecordOf(state);
+  if (record?.holder == null) return null;
+  const behindMs = holderClockBehindMs(state);
+  const atLatest = (time: ClientWrittenTime | null): number | null =>
+    time?.at == null || behindMs === null ? null : time.at + Math.max(0, behindMs);
+  const { entries } = state.stamps;
+  return {
+    holder: record.holder,
+    acquiredAt: atLatest(record.acquireTime),
+    renewedAt: record.renewTime && (atLatest(record.renewTime) ?? lastRenewalStamp(state)),
+    aheadMs: Math.max(0, -(behindMs ?? 0)),
+    isAppointed:
+      entries.some((each) => each.ownsRenewTime) &&
+      !entries.some((each) => each.ownsRenewTime && each.ownsHolder),
+  };
+}
+
+/** How far the renew time is behind its stamp; negative if ahead. Null if either is missing. */
+export function holderClockBehindMs(state: LockState): number | null {
+  const [stampedAt, writtenAt] = [lastRenewalStamp(state), lockRecordOf(state)?.renewTime?.at ?? null];
+  return stampedAt === null || writtenAt === null ? null : stampedAt - writtenAt;
+}
+
+/** The pod took the lock, or is a recreated StatefulSet pod that goes on renewing under the same name. */
+export function isHolderPod(
+  report: PodProcessStatus,
+  taker: KnownPod,
+  { holder, renewedAt }: Tenancy,
+): boolean {
+  if (report.uid === taker.uid) return true;
+  const hasRenewed = report.createdAt !== null && renewedAt !== null && report.createdAt <= renewedAt;
+  return hasRenewed && report.name === taker.name && survivesPodRecreation(holder, taker.name);
+}
+
+export function survivesPodRecreation(holder: string, podName: string): boolean {
+  return containsPodName(holder, podName) && uuidsIn(holder).length === 0;
+}
+
+export function proveProcessEnded(pod: PodProcessStatus, tenancy: Tenancy): ProcessEndVerdict {
+  const isShared = tenancy.isExclusive !== true && mayBeSharedIdentity(pod, tenancy);
+  return isShared ? unproven(sharedName) : endInPod(pod, tenancy);
+}
+
+/**
+ * A pod that took the lock, never renewed it, and completed may be a pipeline step that takes a lock for later steps. Those may release it,
+ * but the holder does not count as dead.
+ */
+export function isHeldOnPurpose(
+  { hasCompleted = false }: PodProcessStatus,
+  { acquiredAt, renewedAt }: Tenancy,
+): boolean {
+  return (
+    hasCompleted && (acquiredAt === null || renewedAt === null || renewedAt <= acquiredAt + resolutionMs)
+  );
+}
+
+/** Assumes that no other pod uses the holder's identity. */
+function endInPod(pod: PodProcessStatus, tenancy: Tenancy): ProcessEndVerdict {
+  if (pod.isDeleted && !pod.isScheduled) return { proof: 'NeverStarted' };
+  const electors = electorsOf(pod, tenancy);
+  if (electors.length === 0) return unproven('the pod tells of no container');
+  const isRenewedSince = (each: ContainerRunStatus): boolean => hasEndedBefore(each, tenancy);
+  const isOver = pod.isLast && electors.every((each) => each.isOver);
+  // A container that ended before the last renewal cannot have made it. If all containers have ended for good, another one may have been
+  // the holder. If the pod still runs, the container may have restarted and renewed, so nothing is proven.
+  if (isOver ? electors.every(isRenewedSince) : electors.some(isRenewedSince))
+    return unproven('the lock was renewed after a container had ended');
+  return isOver ? { proof: 'PodEnded' } : containerEnd(pod, electors, tenancy);
+}
+
+function hasEndedBefore({ endedAt }: ContainerRunStatus, { renewedAt }: Tenancy): boolean {
+  return endedAt !== null && renewedAt !== null && endedAt + resolutionMs < renewedAt;
+}
+
+const sharedName = 'its identity does not belong to one pod, so another pod may renew under it';
+
+/** The UUIDs and host names are known only if the pod was fetched. */
+type KnownPod = Pick<PodProcessStatus, 'name' | 'uid'> &
+  Partial<Pick<PodProcessStatus, 'uuids' | 'hostNames'>>;
+
+/**
+ * Whether other pods may renew under the same identity, which lockwarden would not see. That is possible for the name of a component or a
+ * node, for a UUID from the pod's spec, which other pods may have been given too, and if the pod wrote the identity for another process, as
+ * with `HOST_UUID` of another host.
+ */
+export function mayBeSharedIdentity(
+  { name, uid, uuids = [], hostNames = null }: KnownPod,
+  { holder, isAppointed = false }: Pick<Tenancy, 'holder' | 'isAppointed'>,
+): boolean {
+  if (containsPodName(holder, name)) return false;
+  const host = hostInIdentity(holder);
+  const isElsewhere = host !== null && hostNames?.some((each) => containsPodName(host, each)) === false;
+  return isAppointed || isElsewhere || !uuidsIn(holder).some((each) => each === uid || !uuids.includes(each));
+}
+
+/** Whether it contains a UUID that the process generated, so that a container restart gives a new identity. */
+export function isIdentityOfOneProcess({ uid, uuids = [] }: KnownPod, holder: string): boolean {
+  return uuidsIn(holder).some((each) => each !== uid && !uuids.includes(each));
+}
+
+function electorsOf(
+  { containers }: PodProcessStatus,
+  { container = null }: Tenancy,
+): readonly ContainerRunStatus[] {
+  return containers.filter(({ name }) => container === null || name === container);
+}
+
+function containerEnd(
+  pod: PodProcessStatus,
+  electors: readonly ContainerRunStatus[],
+  tenancy: Tenancy,
+): ProcessEndVerdict {
+  const { holder, acquiredAt, renewedAt } = tenancy;
+  const running = electors.find(({ endedAt }) => endedAt === null);
+  if (running !== undefined) return unproven(`container ${running.name} has not ended`);
+  if (!isIdentityOfOneProcess(pod, holder))
+    return unproven('a container may come back under the same identity');
+  if (electors.some((each) => isPostdated(each, pod, tenancy)))
+    return unproven('the clock of its node was set back after a container had ended');
+  const isOfThisTerm = (at: number | null): boolean =>
+    at === null || (acquiredAt !== null && at >= acquiredAt + marginMs);
+  const other = electors.find((each) => !isOfThisTerm(each.endedAt) || !isOfThisTerm(each.runningSince));
+  if (other !== undefined)
+    return unproven(`container ${other.name} may have taken the lock after it was started again`);
+  // Some clients do not update the acquire time when they take the lock again. So a running container that started before the last renewal
+  // may be the holder.
+  const mayHaveRenewed = ({ runningSince }: ContainerRunStatus): boolean =>
+    runningSince !== null && runningSince <= (renewedAt ?? Infinity);
+  return electors.some(mayHaveRenewed)
+    ? unproven('a container that runs may have renewed the lock')
+    : { proof: 'ContainerEnded' };
+}
+
+/**
+ * Whether a container's end is later than the kubelet's report of it. The node's clock was ahead then, as it can be after a boot. An
+ * earlier run would look as if it had ended after the present one took the lock.
+ */
+function isPostdated(
+  { endedAt }: ContainerRunStatus,
+  { reportedAt = null }: PodProcessStatus,
+  { aheadMs = 0 }: Tenancy,
+): boolean {
+  return endedAt !== null && reportedAt !== null && endedAt > reportedAt + aheadMs + resolutionMs;
+}
+
+function unproven(why: string): ProcessEndVerdict {
+  return { proof: null, why };
+}
+
+/** Null if no obstacle is known. */
+export function whyCrashUnprovable(pod: KnownPod | PodProcessStatus, tenancy: Tenancy): string | null {
+  const { holder, acquiredAt, container = null } = tenancy;
+  if (mayBeSharedIdentity(pod, tenancy)) return sharedName;
+  if ('containers' in pod) {
+    // A pod has no container statuses until its kubelet has reported.
+    const isMissing = pod.containers.length > 0 && electorsOf(pod, tenancy).length === 0;
+    if (container !== null && isMissing) return `its pod has no container ${container}`;
+    if (pod.restartsAll) return 'its pod has a RestartAllContainers rule, which hides the end of a container';
+  }
+  if (isIdentityOfOneProcess(pod, holder) && acquiredAt === null)
+    return 'the lock has no usable acquire time, so a crash cannot be told from an earlier one';
+  return null;
+}
+
+/**
+ * `ended`: the pod's status proves the end. `running`: the pod exists, and nothing proves an end. `abandoned`: the pod was deleted before
+ * its processes were reported as ended, as in a forced deletion; its token is rejected, but the process may keep working for a while.
+ * `outlived`: the process that took the lock has ended, but somebody has renewed since.
+ */
+export type HolderProcessState = 'running' | 'ended' | 'abandoned' | 'outlived' | 'unknown';
+
+export function holderProcessStateOf(report: PodProcessStatus | null, tenancy: Tenancy): HolderProcessState {
+  if (report === null) return 'unknown';
+  if (proveProcessEnded(report, tenancy).proof !== null) return 'ended';
+  // This pod's process has ended, but another pod may hold the lock under the same identity.
+  if (endInPod(report, tenancy).proof !== null) return 'unknown';
+  const hasTakerEnded = endInPod(report, { ...tenancy, renewedAt: tenancy.acquiredAt }).proof !== null;
+  if (hasTakerEnded && electorsOf(report, tenancy).every((each) => hasEndedBefore(each, tenancy)))
+    return 'outlived';
+  return report.isDeleted ? 'abandoned' : 'running';
+}

@@ -1,0 +1,145 @@
+/**
+ * Tracks the admitted writes to a lock: those that this replica has allowed. Many are never stored: they lose a race, another webhook
+ * rejects them, or their old object was outdated. So one counts only once it is seen stored, on the object and resource version that it was
+ * made for.
+ */
+import type { WriteTargetVersion, WriteEffect, Attribution } from '../decision.ts';
+import type { LockState } from '../lock.ts';
+import { lessSuspicious, termMarksOf } from './shared-facts.ts';
+import { lockRecordOf } from '../time/stamps.ts';
+import { renewalPairOf, isSameRenewal, type ObservedStoredLock } from './stored.ts';
+import type { MonotonicMs } from '../time/time.ts';
+
+export type AdmittedWrite = WriteEffect & { readonly at: MonotonicMs };
+export type AdmittedClaim = Extract<AdmittedWrite, { kind: 'asserted' }>;
+export type AdmittedEnding = Extract<AdmittedWrite, { kind: 'ended' }>;
+type Writes = readonly AdmittedWrite[];
+
+export const noAdmittedWrites: Writes = [];
+
+/** LIMIT: writes come one at a time, so only a race leaves several of one kind. */
+const eachSortMax = 8;
+/** LIMIT: a watch that is silent for 150 s is replaced by a list, so a write that has not appeared after this time was never stored. */
+const keptMs = 180_000;
+
+/** Each kind of write has its own limit, so that a flood of failing creations cannot push out a deletion. */
+export function withAdmittedWrite(admitted: Writes, write: AdmittedWrite): Writes {
+  const isCreation = (each: AdmittedWrite): boolean => basisOf(each).replaces === 'nothing';
+  const alike = admitted.filter((each) => each.kind === write.kind && isCreation(each) === isCreation(write));
+  const oldest = alike.length < eachSortMax ? null : alike[0];
+  return [...admitted.filter((each) => each !== oldest), write];
+}
+
+/**
+ * The writes that may still be stored after `state`. Those without a resource version are dropped: they come from audit logs, which show
+ * the result of each write before the next.
+ */
+export function stillPending(admitted: Writes, state: LockState, at: MonotonicMs): Writes {
+  const open = admitted.filter((write) => {
+    const { uid, replaces } = basisOf(write);
+    if (replaces === null || at - write.at > keptMs) return false;
+    return replaces === 'nothing' ? uid !== '' && uid !== state.uid : replaces >= (state.version ?? Infinity);
+  });
+  return open.length === 0 ? noAdmittedWrites : open;
+}
+
+/** The takeovers and renewals for the holder in `state` that may have been stored since `previous`. */
+export function admittedClaims(
+  admitted: Writes,
+  previous: ObservedStoredLock | null,
+  state: LockState,
+): AdmittedClaim[] {
+  const claims = admitted.filter((write) => write.kind === 'asserted');
+  return claims.filter(
+    (write) => write.holder === lockRecordOf(state)?.holder && fits(write, previous, state),
+  );
+}
+
+/**
+ * When the takeover or renewal in `state` was admitted. The earliest attempt counts, because a retried write may have been stored the first
+ * time.
+ */
+export function renewalAdmittedAt(
+  admitted: Writes,
+  previous: ObservedStoredLock | null,
+  state: LockState,
+): MonotonicMs | null {
+  if (admitted.length === 0) return null;
+  return (
+    admittedClaims(admitted, previous, state).find((write) => isSameRenewal(write, renewalPairOf(state)))
+      ?.at ?? null
+  );
+}
+
+/** Whether an admitted write created the lock free, or updated it while it was free. Such a state is no sign of a missed holder. */
+export function isAdmittedVacancy(
+  admitted: Writes,
+  previous: ObservedStoredLock | null,
+  state: LockState,
+): boolean {
+  const vacancies = admitted.filter((write) => write.kind === 'vacant');
+  return vacancies.some((write) => write.traces === tracesOf(state) && fits(write, previous, state));
+}
+
+export function isFreedByForce(
+  admitted: Writes,
+  previous: ObservedStoredLock | null,
+  state: LockState,
+): boolean {
+  const releases = admitted.filter((write) => write.kind === 'vacant' && write.frees === true);
+  return isAdmittedVacancy(releases, previous, state);
+}
+
+/** A holder that took and released the lock unnoticed usually changes this string. */
+export function tracesOf(state: LockState): string {
+  return JSON.stringify([renewalPairOf(state).renewTime, termMarksOf(lockRecordOf(state))]);
+}
+
+/**
+ * Who deleted, released or shortened the lock `last`, or null if no such write was admitted. Of several, any may be the stored one, so the
+ * least suspicious writer counts.
+ */
+export function whoEndedLease(
+  admitted: Writes,
+  last: LockState,
+  how?: 'deleted' | 'emptied',
+): Attribution | null {
+  const enders = admittedEndings(admitted)
+    .filter(({ isEmptying }) => how === undefined || how === (isEmptying ? 'emptied' : 'deleted'))
+    .filter(({ state }) => isSameLockVersion(state, last))
+    .map(({ attribution }) => attribution);
+  return enders.length === 0 ? null : enders.reduce(lessSuspicious);
+}
+
+/** Null if all old objects are older than `shown`, the lock's last watched state. */
+export function newestEndedState(ends: readonly AdmittedEnding[], shown: LockState | null): LockState | null {
+  let last: LockState | null = null;
+  for (const { state } of ends)
+    if ((state.version ?? Infinity) >= ((last ?? shown)?.version ?? 0)) last = state;
+  return last;
+}
+
+export function admittedEndings(admitted: Writes): AdmittedEnding[] {
+  return admitted.filter((write) => write.kind === 'ended');
+}
+
+export function isSameLockVersion(a: LockState, b: LockState): boolean {
+  if (a.uid !== b.uid || !isSameRenewal(renewalPairOf(a), renewalPairOf(b))) return false;
+  return a.version === null || b.version === null || a.version === b.version;
+}
+
+function basisOf(write: AdmittedWrite): WriteTargetVersion {
+  return write.kind === 'ended' ? { uid: write.state.uid, replaces: write.state.version } : write;
+}
+
+/** Whether a write can have led from `previous` to `state`. */
+function fits(
+  { uid, replaces }: WriteTargetVersion,
+  previous: ObservedStoredLock | null,
+  state: LockState,
+): boolean {
+  if (uid !== '' && uid !== state.uid) return false;
+  if (replaces === 'nothing') return previous?.state.uid !== state.uid;
+  if (replaces === null || state.version === null) return true;
+  return replaces >= (previous?.state.version ?? 0) && replaces < state.version;
+}

@@ -1,0 +1,99 @@
+/**
+ * An ending is a lease that the object no longer shows, because the lock was deleted, released or shortened. Unless the holder did that
+ * itself, no other candidate may take the lock until the lease has expired. A replica learns of an ending from its own watch, from another
+ * replica, or from both.
+ */
+import type { Attribution } from '../decision.ts';
+import type { PodRef } from '../facts.ts';
+import type { LockRecord, LockState } from '../lock.ts';
+import { deletedStateOf, lessSuspicious, type LockDeletionFact } from './shared-facts.ts';
+import { lockRecordOf, startOfLease } from '../time/stamps.ts';
+import type { ObservedStoredLock } from './stored.ts';
+import type { MonotonicMs, ServerMs } from '../time/time.ts';
+
+export interface LeaseEnding {
+  /** The last stored state that showed the lease. */
+  readonly promise: ObservedStoredLock;
+  /** Null if this replica did not get the admission request. */
+  readonly by: Attribution | null;
+  /** True if the lock was released or shortened, and false if it was deleted. */
+  readonly isEmptying: boolean;
+}
+
+export interface MergedEnding {
+  readonly promise: ObservedStoredLock;
+  readonly by: Attribution;
+  readonly holderPod: PodRef | null;
+  /** When the lease has certainly expired. Null if no replica has shared the ending. */
+  readonly spentBy: ServerMs | null;
+}
+
+/**
+ * The lease then needs no more protection. `system` is the control plane, an exempt user, or anybody after the holder's process has ended.
+ */
+export function isLegitimateEnd(by: Attribution | null): by is 'holder' | 'system' {
+  return by === 'holder' || by === 'system';
+}
+
+/** Chooses between two endings of one lease, for example if it is shortened and then deleted. */
+export function endingToKeep(earlier: LeaseEnding | null, later: LeaseEnding): LeaseEnding {
+  const isByStranger = earlier?.by === 'other' || earlier?.by === 'suspected';
+  return isByStranger && (later.by === null || later.by === 'unknown') ? earlier : later;
+}
+
+/** The order in which the two arrived does not matter. */
+export function mergeEnding(
+  own: LeaseEnding | null,
+  fact: LockDeletionFact | null,
+  at: MonotonicMs,
+): MergedEnding | null {
+  if (fact !== null && own !== null && isDeletionOfLease(fact, own.promise.state)) {
+    const { attribution, holderPod, spentBy } = fact;
+    const by = own.by === null || own.by === 'suspected' ? attribution : lessSuspicious(own.by, attribution);
+    return { promise: own.promise, by, holderPod, spentBy };
+  }
+  // Holders release their locks all the time, and replicas do not share that. So a release by an unknown writer counts as the holder's own,
+  // until a replica reports otherwise.
+  const isSilent = own === null || (own.isEmptying && own.by === null);
+  if (fact !== null && (isSilent || fact.version > own.promise.version)) return toldEnding(fact, at);
+  return isSilent ? null : { promise: own.promise, by: own.by ?? 'unknown', holderPod: null, spentBy: null };
+}
+
+export function isDeletionOfLease(fact: LockDeletionFact, state: LockState): boolean {
+  const { holder, leaseDurationMs } = lockRecordOf(state) ?? {};
+  return (
+    fact.uid === state.uid &&
+    fact.holder === holder &&
+    fact.renewTime.raw === startOfLease(state).time?.raw &&
+    fact.leaseDurationMs <= (leaseDurationMs ?? 0)
+  );
+}
+
+/** Such an update does not count as a renewal. */
+export function isLeaseShortened(before: LockState, after: LockState): boolean {
+  const [then, now] = [lockRecordOf(before), lockRecordOf(after)];
+  if (then === null || now === null || before.uid !== after.uid || then.holder !== now.holder) return false;
+  return (now.leaseDurationMs ?? Infinity) < (then.leaseDurationMs ?? 0);
+}
+
+export function wasLockNeverHeld(record: LockRecord | null): boolean {
+  if (record === null) return true;
+  const { holder, renewTime, acquireTime, transitions } = record;
+  return holder === null && renewTime === null && acquireTime === null && (transitions ?? 0) === 0;
+}
+
+/** Rebuilds an ending from a shared fact alone. Of the last renewal, this replica then knows only that it was stored before `at`. */
+function toldEnding(fact: LockDeletionFact, at: MonotonicMs): MergedEnding {
+  const { version, holder, renewTime, attribution, holderPod, spentBy } = fact;
+  const promise: ObservedStoredLock = {
+    state: deletedStateOf(fact),
+    holder,
+    renewTime: renewTime.raw,
+    version,
+    since: { min: -Infinity, max: at },
+    stampedAt: null,
+    resumedAt: 0,
+    term: { after: 0, heldFrom: 0, seenFrom: 0, shownAt: at, acquireTime: null, transitions: null },
+  };
+  return { promise, by: attribution, holderPod, spentBy };
+}

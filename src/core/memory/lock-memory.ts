@@ -1,0 +1,338 @@
+/**
+ * Everything that one replica remembers about one lock: an immutable record, and a pure function that applies an event to it.
+ *
+ * A lease belongs to the lock's name, not to its object. Only time, the holder, or proof that the holder's process has ended can end it, so
+ * it outlives the object, whoever deleted that. docs/ARCHITECTURE.md gives an overview, `recall.ts` reads the record, and test/search tries
+ * every order of the events.
+ */
+import * as writes from './admitted.ts';
+import type { LeaseEndedBy, WriteEffect, Attribution } from '../decision.ts';
+import {
+  isDeletionOfLease,
+  isLeaseShortened,
+  isLegitimateEnd,
+  endingToKeep,
+  wasLockNeverHeld,
+  type LeaseEnding,
+} from './ending.ts';
+import type { PodRef } from '../facts.ts';
+import type { LockState } from '../lock.ts';
+import { withRenewTime, type RenewTimesByHolder } from './renew-times.ts';
+import { versionPlus, type ResourceVersion } from './resource-version.ts';
+import * as facts from './shared-facts.ts';
+import type { HolderPodFact, SharedLockFacts } from './shared-facts.ts';
+import { lockRecordOf } from '../time/stamps.ts';
+import {
+  holderPodOf,
+  isPodFactOutdated,
+  isSameRenewal,
+  podIfSeen,
+  nextStoredLock,
+  type LockStateSource,
+  type ObservedStoredLock,
+} from './stored.ts';
+import type { Interval, MonotonicMs } from '../time/time.ts';
+
+export interface LockMemory {
+  /** The object as this replica last saw it. Null if there is none. */
+  readonly stored: ObservedStoredLock | null;
+  /** The last lease, if the lock was deleted, released or shortened since. The next takeover or renewal clears it. */
+  readonly ending: LeaseEnding | null;
+  /** Who deleted the lock, for as long as a finalizer keeps the object. */
+  readonly deleter: Attribution | null;
+  /** The version of the last takeover or renewal. 0 if this replica has seen neither. */
+  readonly heldAt: ResourceVersion;
+  /** Before this version, a holder may have taken and released the lock without the watch showing it. */
+  readonly unseenUntil: ResourceVersion;
+  /** The writes that this replica has allowed. They prove nothing until it sees them stored. */
+  readonly admitted: readonly writes.AdmittedWrite[];
+  /** What this replica shares with the others, from writes that it allowed and then saw stored. */
+  readonly own: SharedLockFacts;
+  /** Its own facts, merged with those of the other replicas. */
+  readonly known: SharedLockFacts;
+  readonly renewTimes: RenewTimesByHolder;
+  /** When the replica last learnt something that it must remember for a while, even if the object is gone. Null if never. */
+  readonly learntAt: MonotonicMs | null;
+}
+
+export const emptyLockMemory: LockMemory = {
+  stored: null,
+  ending: null,
+  deleter: null,
+  heldAt: 0,
+  unseenUntil: 0,
+  admitted: writes.noAdmittedWrites,
+  own: facts.noSharedLockFacts,
+  known: facts.noSharedLockFacts,
+  renewTimes: [],
+  learntAt: null,
+};
+
+/** While it is null, an ending cannot be shared, because the latest expiry of its lease cannot be computed. */
+interface ServerTime {
+  readonly serverNow: Interval | null;
+}
+
+type Moment = ServerTime & { readonly at: MonotonicMs };
+
+export type LockMemoryEvent =
+  /** This replica has allowed a write, which may still fail. */
+  | { readonly kind: 'admitted'; readonly effect: WriteEffect; readonly at: MonotonicMs }
+  /** A watch, a list or the old object of an admission request shows a stored state. */
+  | ({ readonly kind: 'shown'; readonly state: LockState; readonly source: LockStateSource } & Moment)
+  /** `state` is the deleted object's last state, or null if only its absence was noticed. */
+  | ({ readonly kind: 'gone'; readonly state: LockState | null } & Moment)
+  /** A lookup of the holder's pod has finished after the admission response, and tells who ended the lease. */
+  | ({ readonly kind: 'attributed'; readonly state: LockState; readonly by: LeaseEndedBy } & ServerTime)
+  /** The holder's pod was found by the name in its identity. */
+  | { readonly kind: 'found'; readonly stored: ObservedStoredLock; readonly pod: PodRef }
+  /** From another replica, or from this one before its restart. */
+  | { readonly kind: 'shared'; readonly facts: SharedLockFacts; readonly at: MonotonicMs }
+  /** The namespace's processes have ended with it, so no lease needs protection. */
+  | { readonly kind: 'namespace deleted' }
+  /** etcd was restored from a backup, so that resource versions continue from the older `version`. */
+  | { readonly kind: 'restored'; readonly version: ResourceVersion };
+
+type EventOf<Kind> = Extract<LockMemoryEvent, { kind: Kind }>;
+
+/** LIMIT: other replicas only need the current holder's pod, and the pods that it replaced. */
+const ownAssertionsMax = 4;
+
+export function nextLockMemory(memory: LockMemory, event: LockMemoryEvent): LockMemory {
+  switch (event.kind) {
+    case 'admitted':
+      return {
+        ...memory,
+        admitted: writes.withAdmittedWrite(memory.admitted, { ...event.effect, at: event.at }),
+      };
+    case 'shown':
+      return corrected(shown(memory, event));
+    case 'gone':
+      return corrected(gone(memory, event));
+    case 'attributed':
+      return corrected(attributed(memory, event));
+    case 'found':
+      return withAuthor(memory, event.stored, { ...event.pod, isFound: true });
+    case 'shared': {
+      const known = facts.mergeSharedFacts(memory.known, event.facts);
+      return known === memory.known ? memory : corrected({ ...memory, known, learntAt: event.at });
+    }
+    case 'namespace deleted': {
+      const admitted = memory.admitted.filter(({ kind }) => kind !== 'ended');
+      return revoked({ ...memory, ending: null, deleter: null, admitted });
+    }
+    case 'restored': {
+      // Admitted writes are kept, because they may have been stored after the restore.
+      const { admitted, known, learntAt } = memory;
+      return { ...emptyLockMemory, admitted, known: facts.factsUpToVersion(known, event.version), learntAt };
+    }
+  }
+}
+
+function shown(before: LockMemory, event: EventOf<'shown'>): LockMemory {
+  const { state, source, at } = event;
+  const memory = withoutOtherObject(before, event);
+  const { stored: previous, admitted } = memory;
+  const since = { min: writes.renewalAdmittedAt(admitted, previous, state) ?? -Infinity, max: at };
+  const changed = withPromise(memory, nextStoredLock(previous, state, source, since), source);
+  const told = changed.ending === memory.ending ? changed : published(changed, event.serverNow);
+  if (admitted.length === 0) return told;
+  const isFreed =
+    previous?.holder == null &&
+    changed.stored?.holder === null &&
+    writes.isFreedByForce(admitted, previous, state);
+  const settled = isFreed ? freed(told, event.serverNow) : withAuthors(told, previous, source);
+  return { ...settled, admitted: writes.stillPending(admitted, state, at) };
+}
+
+/**
+ * Forgets the object if the lock was recreated, or etcd was restored. Unlike a watch, a list or a request can show the new object without
+ * the events that led to it.
+ */
+function withoutOtherObject(memory: LockMemory, event: EventOf<'shown'>): LockMemory {
+  const { state, source } = event;
+  const last = memory.stored?.state;
+  if (last === undefined || source === 'watch') return memory;
+  if (last.uid !== state.uid) return gone(memory, { ...event, kind: 'gone', state: null });
+  // A list never has an older version than was seen before, unless etcd was restored.
+  const hasGoneBack = source === 'list' && state.version !== null && state.version < (last.version ?? 0);
+  return hasGoneBack ? nextLockMemory(memory, { kind: 'restored', version: state.version }) : memory;
+}
+
+/** Takes in a newly stored state. A release or a shortened lease becomes the ending, and a takeover or renewal clears that. */
+function withPromise(memory: LockMemory, stored: ObservedStoredLock, source: LockStateSource): LockMemory {
+  const { stored: previous, admitted } = memory;
+  const { state, holder, version } = stored;
+  const deleter = state.terminating ? deleterOf(memory, stored) : null;
+  if (previous?.holder != null && (holder === null || isLeaseShortened(previous.state, state))) {
+    const ending = {
+      promise: previous,
+      by: writes.whoEndedLease(admitted, previous.state, 'emptied'),
+      isEmptying: true,
+    };
+    return { ...memory, stored, deleter, ending: endingToKeep(memory.ending, ending) };
+  }
+  if (holder === null) {
+    const isSeen = source === 'watch' || version === previous?.version;
+    const mayHaveBeenHeld =
+      !isSeen &&
+      !wasLockNeverHeld(lockRecordOf(state)) &&
+      !writes.isAdmittedVacancy(admitted, previous, state);
+    return { ...memory, stored, deleter, unseenUntil: mayHaveBeenHeld ? version : memory.unseenUntil };
+  }
+  if (previous !== null && isSameRenewal(previous, stored)) return { ...memory, stored, deleter };
+  const renewTimes = withRenewTime(memory.renewTimes, state);
+  return { ...memory, stored, deleter, ending: null, heldAt: version, renewTimes };
+}
+
+/**
+ * Who counts as the deleter of a terminating lock. If the lease is renewed after the deletion began, the holder has not given up the lock,
+ * whoever began it. The write that removes the finalizer cannot decide this, because it may be part of an ordinary renewal.
+ */
+function deleterOf(
+  { stored: previous, deleter, admitted }: LockMemory,
+  stored: ObservedStoredLock,
+): Attribution | null {
+  if (previous === null) return null;
+  const earlier = previous.state.terminating
+    ? deleter
+    : writes.whoEndedLease(admitted, previous.state, 'deleted');
+  if (isSameRenewal(previous, stored)) return earlier;
+  if (!previous.state.terminating && earlier === null) return null;
+  return earlier === 'other' && previous.holder === stored.holder ? 'other' : 'suspected';
+}
+
+function gone(memory: LockMemory, { state, at, serverNow }: EventOf<'gone'>): LockMemory {
+  const previous = memory.stored;
+  const promise =
+    state === null ? previous : nextStoredLock(previous, state, 'list', { min: -Infinity, max: at });
+  // The memory of a lock that had a holder is kept, to recognise that a late fact from another replica is older than that holder.
+  const learntAt = memory.heldAt > 0 ? at : memory.learntAt;
+  const ends = writes
+    .admittedEndings(memory.admitted)
+    .filter((write) => write.state.uid === promise?.state.uid);
+  const admitted = memory.admitted.filter((write) => write.kind !== 'ended' || !ends.includes(write));
+  const without = { ...memory, stored: null, deleter: null, admitted, learntAt };
+  if (promise?.holder == null) return without;
+  const isShown = previous?.state.uid === promise.state.uid && isSameRenewal(previous, promise);
+  // If the watch has missed the deletion, it may also have missed a renewal or a release. The old objects of admitted writes may then be
+  // newer than the last watched state.
+  const last = state === null ? writes.newestEndedState(ends, promise.state) : previous?.state;
+  const ender = last && writes.whoEndedLease(ends, last, state === null ? undefined : 'deleted');
+  const by = isShown ? (ender ?? memory.deleter) : null;
+  const ending = endingToKeep(memory.ending, { promise, by, isEmptying: false });
+  return published({ ...without, ending }, serverNow);
+}
+
+function attributed(memory: LockMemory, { state, by, serverNow }: EventOf<'attributed'>): LockMemory {
+  const admitted = memory.admitted.map((write) =>
+    write.kind === 'ended' &&
+    write.attribution === 'suspected' &&
+    writes.isSameLockVersion(write.state, state)
+      ? { ...write, attribution: by }
+      : write,
+  );
+  const { ending } = memory;
+  if (
+    ending?.by !== 'suspected' ||
+    !writes.isSameLockVersion({ ...ending.promise.state, version: null }, state)
+  )
+    return { ...memory, admitted };
+  return published({ ...memory, admitted, ending: { ...ending, by } }, serverNow);
+}
+
+/** Records which pod took or renewed the lock, by matching the stored state with the admitted writes. */
+function withAuthors(
+  memory: LockMemory,
+  previous: ObservedStoredLock | null,
+  source: LockStateSource,
+): LockMemory {
+  const { stored, admitted, known } = memory;
+  // A renewal that was already seen stored gets no second author: another request with the same content is a retry or a forgery.
+  if (stored?.holder == null || (previous !== null && isSameRenewal(previous, stored))) return memory;
+  const isNewHolder = previous?.holder !== stored.holder;
+  const knownPod = isNewHolder ? null : podIfSeen(holderPodOf(previous, known.asserted, Infinity));
+  const claims = writes.admittedClaims(admitted, previous, stored.state);
+  const isTaking = (write: writes.AdmittedClaim): boolean => write.renews !== true;
+  const exact = claims.filter((write) => isSameRenewal(write, stored));
+  const isNews = ({ pod, refreshes }: writes.AdmittedClaim): boolean =>
+    pod !== null &&
+    (pod.uid !== knownPod?.uid || (refreshes === true && isPodFactOutdated(stored, known.asserted)));
+  const authors = exact.filter((write) => isTaking(write) || isNews(write));
+  const renewed = authors.reduce((each, { pod }) => withAuthor(each, stored, pod), memory);
+  if (!isNewHolder || exact.some(isTaking)) return renewed;
+  // The holder has renewed since it took the lock, so the state matches no admitted takeover. The replica guesses that the last one was
+  // stored, but only while it answers a request, because the guess then goes into a temporary copy of the memory.
+  const taking = source === 'request' ? claims.findLast(isTaking) : undefined;
+  if (taking === undefined && authors.length === 0) return memory;
+  const heldFrom = versionPlus(stored.version, -1);
+  const taken = taking ? withAuthor(renewed, { ...stored, version: heldFrom }, taking.pod) : renewed;
+  return { ...taken, stored: { ...stored, term: { ...stored.term, heldFrom } } };
+}
+
+function withAuthor(
+  memory: LockMemory,
+  { state, holder, version }: ObservedStoredLock,
+  pod: PodRef | null,
+): LockMemory {
+  if (holder === null) return memory;
+  const assertion: HolderPodFact = {
+    uid: state.uid,
+    version,
+    holder,
+    pod,
+    ...facts.termMarksOf(lockRecordOf(state)),
+  };
+  const told = withOwn(memory, { asserted: [assertion], deleted: null });
+  // A state without a resource version is ordered by a local counter, which means nothing to other replicas. So its author is not shared.
+  return state.version === null ? { ...told, own: memory.own } : told;
+}
+
+/** Shares who ended the lease, once that is known. A release by the holder is not shared, because the other replicas assume that. */
+function published(memory: LockMemory, serverNow: Interval | null): LockMemory {
+  const { promise, by = null, isEmptying } = memory.ending ?? {};
+  if (promise === undefined || by === null || by === 'suspected') return memory;
+  // Of a terminating lock, even the holder's release is shared. Otherwise a replica that missed it would treat the object's disappearance
+  // as a possible theft.
+  if (isEmptying === true && by !== 'other' && !promise.state.terminating) return memory;
+  const deleted = facts.deletionFactOf(
+    promise.state,
+    by,
+    holderPodOf(promise, memory.known.asserted),
+    serverNow,
+  );
+  return withOwn(memory, { asserted: [], deleted });
+}
+
+/** A forced release ends the protection of the last lease. The other replicas are always told, whatever they have seen of it. */
+function freed(memory: LockMemory, serverNow: Interval | null): LockMemory {
+  const ending = memory.ending && ({ ...memory.ending, by: 'system' } as const);
+  const deleted = ending && facts.deletionFactOf(ending.promise.state, 'system', null, serverNow);
+  return revoked(withOwn({ ...memory, ending }, { asserted: [], deleted }));
+}
+
+/** Revokes the shared deletion if the lock has had a holder since, or the holder gave it up itself. */
+function corrected(memory: LockMemory): LockMemory {
+  const { ending, heldAt, known } = memory;
+  const { deleted } = known;
+  if (deleted === null) return memory;
+  const hasLetGo =
+    ending !== null &&
+    isLegitimateEnd(ending.by) &&
+    (ending.promise.version >= deleted.version || isDeletionOfLease(deleted, ending.promise.state));
+  return heldAt > deleted.version || hasLetGo ? revoked(memory) : memory;
+}
+
+/**
+ * Shares that a deletion is harmless. Otherwise the other replicas, and those that start later, would keep rejecting candidates because of
+ * it.
+ */
+function revoked(memory: LockMemory): LockMemory {
+  const deleted = memory.known.deleted && facts.asHarmless(memory.known.deleted);
+  return deleted === null ? memory : withOwn(memory, { asserted: [], deleted });
+}
+
+function withOwn(memory: LockMemory, told: SharedLockFacts): LockMemory {
+  const own = facts.mergeSharedFacts(memory.own, told, ownAssertionsMax);
+  return { ...memory, own, known: facts.mergeSharedFacts(memory.known, told) };
+}

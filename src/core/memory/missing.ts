@@ -1,0 +1,149 @@
+/**
+ * Finds out whether a replica should wait briefly, because something that could change its decision is on its way. A thief can delete and
+ * recreate a lock faster than a watch event or another replica's report arrives. `src/webhook/judge/update-waiter.ts` does the waiting.
+ */
+import { admittedEndings } from './admitted.ts';
+import {
+  ruleContextOf,
+  mayBreakRules,
+  lengthensLease,
+  reusesLastHolder,
+  type RuleContext,
+} from '../rules/context.ts';
+import type { Decision } from '../decision.ts';
+import { isDeletionOfLease } from './ending.ts';
+import { leaseMayBeLive } from '../time/expiry.ts';
+import type { DecisionFacts } from '../facts.ts';
+import { mayBeGarbageCollector, isControlPlaneDeleter } from '../holder/identity.ts';
+import type { LockMemory } from './lock-memory.ts';
+import { hasRecordInAnnotation, type LockWrite } from '../lock.ts';
+import { caughtUpMemory } from './recall.ts';
+import { laterVersion } from './resource-version.ts';
+import type { Settings } from '../settings.ts';
+import { holderPodsOf } from './stored.ts';
+import type { MonotonicMs } from '../time/time.ts';
+
+/**
+ * `event`: the watch has yet to show an earlier write. `deletion`: the request creates a lock that the watch still shows, so either the
+ * watch is behind, or the creation will fail. `fact`: another replica has yet to share which pod took the lock, or who deleted it.
+ */
+export type MissingInput = 'event' | 'deletion' | 'fact';
+
+export interface DecisionInputs {
+  readonly write: LockWrite;
+  readonly facts: DecisionFacts;
+  readonly settings: Settings;
+}
+
+/** LIMIT: another replica's report arrives in about 50 ms, so after three seconds probably no replica got the admission request. */
+const expectedMs = 3_000;
+/**
+ * LIMIT: all replicas are assumed to know of a new holder after this time, which is five times as long as sharing it through a ConfigMap
+ * takes. Their watch on the lock is faster still, and either source is enough.
+ */
+const spreadMs = 250;
+
+/** Null if the replica can decide at once. */
+export function missingInputOf(
+  memory: LockMemory,
+  given: DecisionInputs,
+  at: MonotonicMs,
+): MissingInput | null {
+  const { write, facts, settings } = given;
+  const context = ruleContextOf(write, facts, settings);
+  if (isHarmless(context) || isOvertaken(memory, write) || isOutOfSight(memory, given)) return null;
+  if (write.before === null && memory.stored !== null) return 'deletion';
+  if (lacksEvent(memory, context, at)) return 'event';
+  const view = caughtUpMemory(memory, write.before, at);
+  return lacksAuthor(view, context, at) || lacksDeleter(view, context, at) ? 'fact' : null;
+}
+
+/**
+ * The answer is delayed when somebody other than the holder deletes a lock that was only just taken, so that the other replicas first learn
+ * of the holder. One that knew of neither the holder nor the deletion would treat the recreated lock as new, and allow the theft.
+ */
+export function deletionDelayMs(memory: LockMemory, { effect }: Decision, at: MonotonicMs): number {
+  if (effect?.kind !== 'ended' || effect.isEmptying === true) return 0;
+  if (effect.attribution !== 'other' && effect.attribution !== 'suspected') return 0;
+  const shownAt = caughtUpMemory(memory, effect.state, at).stored?.term.shownAt ?? -Infinity;
+  return Math.max(0, Math.min(shownAt, at) + spreadMs - at);
+}
+
+/** An ordinary renewal, or a write that is allowed whatever the replica learns. */
+function isHarmless(context: RuleContext): boolean {
+  const { write, transition, before, after, relation, settings } = context;
+  if (transition === 'unchanged' || transition === 'unheld') return true;
+  if (transition === 'create-free' && write.after?.reading.kind !== 'unreadable') return true;
+  if (transition === 'renew' && before?.renewTime?.raw !== after?.renewTime?.raw && !lengthensLease(context))
+    return true;
+  if (relation === 'own' && transition !== 'takeover') return true;
+  if (
+    transition === 'delete' &&
+    isControlPlaneDeleter(write.requester) &&
+    !mayBeGarbageCollector(write.requester)
+  )
+    return true;
+  return mayBreakRules(context) || !Object.values(settings.enforcement).includes('Deny');
+}
+
+/** The API server cannot store a write whose old object is outdated, and repeats the request with the current one. */
+function isOvertaken({ stored, ending }: LockMemory, { before }: LockWrite): boolean {
+  return (before?.version ?? Infinity) < ((stored ?? ending?.promise)?.version ?? 0);
+}
+
+/**
+ * Whether the watch should have shown the old object seconds ago, so that waiting is useless. The age of a ConfigMap or Endpoints says
+ * nothing, because it may have got its leader annotation only just now.
+ */
+function isOutOfSight({ stored }: LockMemory, { write: { lock, before }, facts }: DecisionInputs): boolean {
+  if (before === null || before.uid === stored?.state.uid) return false;
+  const ageMs = (facts.serverNow?.min ?? -Infinity) - (before.createdAt ?? Infinity);
+  return before.version === null || (!hasRecordInAnnotation(lock.kind) && ageMs > expectedMs);
+}
+
+function lacksEvent(memory: LockMemory, { write, expiry, facts }: RuleContext, at: MonotonicMs): boolean {
+  const [{ stored }, { before }] = [memory, write];
+  // The watch skips a ConfigMap or Endpoints without the leader annotation, so that counts as a missing lock.
+  if (before === null || before.reading.kind === 'none')
+    return stored !== null || hasUnshownHolder(memory, at);
+  if (before.version === null || before.version === stored?.version) return false;
+  if (expiry.verdict === 'doubt' || facts.tombstone !== null) return true;
+  // Most changes of holder need not wait, because the old object shows a released or expired lease.
+  return before.uid !== stored?.state.uid && expiry.verdict !== 'expired';
+}
+
+/** Whether another replica or a request has just revealed a holder, although the watch shows no object yet. */
+function hasUnshownHolder({ known, admitted, heldAt, learntAt }: LockMemory, at: MonotonicMs): boolean {
+  const knownUpTo = laterVersion(known.deleted?.version ?? 0, heldAt);
+  const isTold = known.asserted.some(({ version, pod }) => version > knownUpTo && pod?.isFound !== true);
+  if (isTold && isRecent(learntAt, at)) return true;
+  return admittedEndings(admitted).some(
+    (end) => (end.state.version ?? 0) > knownUpTo && isRecent(end.at, at),
+  );
+}
+
+/** Whether a new holder's pod is still to be learnt. For a deleted lock, it is also needed to confirm that somebody else deleted it. */
+function lacksAuthor({ stored, ending, known }: LockMemory, context: RuleContext, at: MonotonicMs): boolean {
+  const isSuspected =
+    context.facts.tombstone?.attribution === 'suspected' && leaseMayBeLive(context.predecessor);
+  const held = leaseMayBeLive(context.expiry) ? stored : isSuspected ? ending?.promise : null;
+  return held != null && isRecent(held.term.shownAt, at) && holderPodsOf(held, known.asserted).length === 0;
+}
+
+function lacksDeleter(
+  { ending, known, learntAt }: LockMemory,
+  context: RuleContext,
+  at: MonotonicMs,
+): boolean {
+  if (ending?.by !== null || ending.isEmptying || !leaseMayBeLive(context.predecessor)) return false;
+  // A holder that recreates its own lock only continues its lease, whoever deleted it.
+  if (reusesLastHolder(context) && context.predecessorRelation === 'own') return false;
+  const { deleted } = known;
+  const { state, version } = ending.promise;
+  const isTold = deleted !== null && (deleted.version > version || isDeletionOfLease(deleted, state));
+  return !isTold && isRecent(learntAt, at);
+}
+
+function isRecent(since: number | null, at: MonotonicMs): boolean {
+  return since !== null && at - since < expectedMs;
+}

@@ -1,0 +1,172 @@
+/**
+ * Reads the facts for a decision from the memory of a lock. The watch may be behind the request, so a copy of the memory is first updated
+ * with the request's old object. The copy is discarded: the old object may be outdated, and anybody who reaches the webhook's port can
+ * forge an AdmissionReview.
+ */
+import { renewalAdmittedAt, admittedEndings, isSameLockVersion, newestEndedState } from './admitted.ts';
+import { isLeaseShortened, isLegitimateEnd, mergeEnding, type MergedEnding } from './ending.ts';
+import type { KnownHolderPods, DecisionFacts, RenewalObservation, LeaseTombstone } from '../facts.ts';
+import { requesterPodOf } from '../holder/identity.ts';
+import { nextLockMemory, type LockMemory } from './lock-memory.ts';
+import type { LockState, LockWrite } from '../lock.ts';
+import { lastIdentityOfPod } from './shared-facts.ts';
+import { lockRecordOf } from '../time/stamps.ts';
+import {
+  holderPodsOf,
+  holderPodOf,
+  isPodFactOutdated,
+  lastKnownWriterPod,
+  renewalObservationOf,
+  renewalPairOf,
+  isSameRenewal,
+  podThatTookLock,
+} from './stored.ts';
+import type { Interval, MonotonicMs } from '../time/time.ts';
+
+/** LIMIT: a creation timestamp is up to a second early, and a working watch shows an object within milliseconds. */
+const shownWithinMs = 2_000;
+
+/** `voidBefore` is when a clock last jumped; durations that began earlier have no reliable upper bound. */
+export function recallFacts(
+  memory: LockMemory,
+  write: LockWrite,
+  at: MonotonicMs,
+  serverNow: Interval | null,
+  voidBefore: MonotonicMs | null,
+): DecisionFacts {
+  const { before } = write;
+  const taker = lockRecordOf(write.after)?.holder;
+  const view = caughtUpMemory(memory, before, at);
+  const ending = guardingEnding(view, at, serverNow);
+  const tombstone = ending && tombstoneOf(view, ending, at, voidBefore);
+  const isUnsure = tombstone !== null && isWatchBehind(memory, before, serverNow);
+  return {
+    serverNow,
+    observation: before && observationFor(memory, before, at, voidBefore),
+    tombstone: isUnsure ? { ...tombstone, mayBeOver: true } : tombstone,
+    bindings: bindingsFor(view, write, ending),
+    storedRenewTimes: memory.renewTimes.find(({ holder }) => holder === taker)?.times ?? [],
+  };
+}
+
+/** The memory as it will be once the watch has reached the request's old object. */
+export function caughtUpMemory(memory: LockMemory, before: LockState | null, at: MonotonicMs): LockMemory {
+  const show = (view: LockMemory, state: LockState): LockMemory =>
+    state.version === view.stored?.version && state.uid === view.stored.state.uid
+      ? view
+      : nextLockMemory(view, { kind: 'shown', state, source: 'request', at, serverNow: null });
+  // A review may be forged. So an admitted deletion of an object that the watch has not shown yet counts only if it lets candidates take
+  // the lock, and never to reject one.
+  const ends = admittedEndings(memory.admitted)
+    .filter(
+      ({ state, attribution }) => state.uid === memory.stored?.state.uid || isLegitimateEnd(attribution),
+    )
+    .filter(({ state }) => (state.version ?? 0) < (before?.version ?? Infinity));
+  const ended = newestEndedState(ends, (memory.stored ?? memory.ending?.promise)?.state ?? null);
+  const isShown = ended === null || (memory.stored !== null && isSameLockVersion(ended, memory.stored.state));
+  const view = isShown ? memory : show(memory, ended);
+  if (before !== null) return show(view, before);
+  // A creation does not prove that the old object is gone: admission runs before the check for a name conflict.
+  const { stored, heldAt, known } = view;
+  const isTold = known.deleted?.uid === stored?.state.uid && (known.deleted?.version ?? 0) >= heldAt;
+  const mayBeGone = stored !== null && (ended !== null || isTold || stored.state.terminating);
+  return mayBeGone ? nextLockMemory(view, { kind: 'gone', state: null, at, serverNow: null }) : view;
+}
+
+/** The ending that may still keep other candidates out. Null if there is none, or a later holder has replaced it. */
+function guardingEnding(
+  memory: LockMemory,
+  at: MonotonicMs,
+  serverNow: Interval | null,
+): MergedEnding | null {
+  const { stored, heldAt, known } = memory;
+  const fact = known.deleted !== null && known.deleted.version >= heldAt ? known.deleted : null;
+  const ending = mergeEnding(memory.ending, fact, at);
+  if (ending === null) return null;
+  const { promise, spentBy } = ending;
+  if (spentBy !== null && serverNow !== null && serverNow.min >= spentBy) return null;
+  // It is ignored if the stored object is older, or has a new lease of its own.
+  if (stored !== null && (stored.state.version ?? Infinity) < promise.version) return null;
+  if (stored?.holder != null && !isLeaseShortened(promise.state, stored.state)) return null;
+  // Another replica has reported a later holder, which the watch has not shown yet.
+  const isHeldSince = known.asserted.some(
+    ({ uid, version, pod }) =>
+      version > promise.version && (uid !== promise.state.uid || pod?.isFound !== true),
+  );
+  return isHeldSince ? null : ending;
+}
+
+function tombstoneOf(
+  { stored, unseenUntil, known }: LockMemory,
+  { promise, by, holderPod }: MergedEnding,
+  at: MonotonicMs,
+  voidBefore: MonotonicMs | null,
+): LeaseTombstone | null {
+  if (isLegitimateEnd(by)) return null;
+  // A free lock with a renew or acquire time suggests a missed holder, but only if it was recreated. One that was merely released still has
+  // the times of its known holder.
+  const mayBeOver = unseenUntil > promise.version && stored?.state.uid !== promise.state.uid;
+  return {
+    state: promise.state,
+    observation: renewalObservationOf(promise, at, voidBefore),
+    attribution: by,
+    holderPod: holderPodOf(promise, known.asserted) ?? holderPod,
+    ...(mayBeOver && { mayBeOver }),
+  };
+}
+
+/**
+ * Whether the watch should have shown the old object long ago. The replica may then have missed a holder, because some clients clear all
+ * fields when they release a lock.
+ */
+function isWatchBehind(
+  { stored }: LockMemory,
+  before: LockState | null,
+  serverNow: Interval | null,
+): boolean {
+  // The watch skips a ConfigMap or Endpoints without the leader annotation.
+  if (before?.reading.kind !== 'record' || before.uid === stored?.state.uid) return false;
+  return (serverNow?.min ?? -Infinity) - (before.createdAt ?? Infinity) > shownWithinMs;
+}
+
+function bindingsFor(
+  { stored, known }: LockMemory,
+  write: LockWrite,
+  ending: MergedEnding | null,
+): KnownHolderPods {
+  const { asserted } = known;
+  const uid = requesterPodOf(write.requester)?.uid ?? null;
+  const held = write.before !== null && stored?.holder != null ? stored : null;
+  const authors = held === null ? [] : holderPodsOf(held, asserted);
+  const holderPod = lastKnownWriterPod(authors);
+  // If the holder's pod is unknown, it proves nothing that the requester's pod once used another identity. It may have taken the lock under
+  // a new one, in a write that another replica checked.
+  const isAuthorKnown =
+    held === null
+      ? ending !== null && (ending.holderPod !== null || holderPodsOf(ending.promise, asserted).length > 0)
+      : authors.length > 0;
+  return {
+    holderPod,
+    takenBy: held && podThatTookLock(held, asserted),
+    holderProcess: 'unasked',
+    requesterAsserted: isAuthorKnown ? lastIdentityOfPod(asserted, uid) : null,
+    requesterSuperseded: uid !== null && uid !== holderPod?.uid && authors.some((each) => each?.uid === uid),
+    ...(held && holderPod && isPodFactOutdated(held, asserted) && { isHolderPodOutdated: true }),
+  };
+}
+
+/** The age of the renewal in the request's old object, which the watch may not have shown yet. */
+function observationFor(
+  { stored, admitted }: LockMemory,
+  before: LockState,
+  at: MonotonicMs,
+  voidBefore: MonotonicMs | null,
+): RenewalObservation | null {
+  const isSameObject = stored?.state.uid === before.uid;
+  if (isSameObject && isSameRenewal(stored, renewalPairOf(before)))
+    return renewalObservationOf(stored, at, voidBefore);
+  const min = renewalAdmittedAt(admitted, stored, before);
+  if (min !== null) return renewalObservationOf({ since: { min, max: at }, stampedAt: null }, at, voidBefore);
+  if (!isSameObject || (before.version ?? 0) <= stored.version) return null;
+  return { ...renewalObservationOf(stored, at, voidBefore), isOfEarlierPair: true };
+}

@@ -1,0 +1,245 @@
+/**
+ * The facts about a lock that webhook replicas share: which pod took or renewed the lock under which identity, and who deleted it. Only the
+ * replica that got the admission request, and then saw the write stored, can know these by itself.
+ *
+ * Facts arrive late, twice, in any order, or never. So merging them is commutative, associative and idempotent, and they are ordered by the
+ * API server's resource versions, never by a time that a client wrote. Conclusions depend on the whole set, not on the order of arrival.
+ */
+import type { LeaseEndedBy, Attribution } from '../decision.ts';
+import type { PodRef } from '../facts.ts';
+import {
+  protectedLeaseMaxMs,
+  isSameAcquireTime,
+  renewalStampsAt,
+  type LockRecord,
+  type LockState,
+  type ClientWrittenTime,
+} from '../lock.ts';
+import { containsPodName } from '../holder/pod-names.ts';
+import { compareVersions, type ResourceVersion } from './resource-version.ts';
+import { lockRecordOf, startOfLease } from '../time/stamps.ts';
+import { serverMs, type Interval, type ServerMs } from '../time/time.ts';
+
+/** LIMIT: enough for the pods of one election (rarely over five) and their recent predecessors. */
+export const holderPodFactsMax = 16;
+
+/** Clients update both on a change of holder. If either differs between two states of a lock, they belong to different terms. */
+export interface TermMarks {
+  /** Exactly as the client wrote it. */
+  readonly acquireTime: string | null;
+  readonly transitions: number | null;
+}
+
+/**
+ * Which pod is behind an identity: it took the lock under that identity, or renewed it after another pod had. If no replica saw such a
+ * write, the pod was looked up by name, and is marked `isFound`.
+ */
+export interface HolderPodFact extends TermMarks {
+  /** The lock's uid, which tells a recreated lock from the earlier one. */
+  readonly uid: string;
+  /** The version at which the pod's write was seen stored. */
+  readonly version: ResourceVersion;
+  readonly holder: string;
+  /** Null means that the requester's token is bound to no pod, not that the pod is unknown. */
+  readonly pod: PodRef | null;
+}
+
+/** A lock was deleted, released or shortened while its lease may have been live. */
+export interface LockDeletionFact {
+  readonly uid: string;
+  /** The version of the deletion. For a released or shortened lock, the last one that showed the whole lease. */
+  readonly version: ResourceVersion;
+  readonly attribution: LeaseEndedBy;
+  readonly holderPod: PodRef | null;
+  /** The last holder. The next three fields describe its last renewal. */
+  readonly holder: string;
+  readonly leaseDurationMs: number;
+  readonly renewTime: ClientWrittenTime;
+  readonly stampedAt: ServerMs | null;
+  /** When the lease has certainly expired. */
+  readonly spentBy: ServerMs;
+}
+
+/** `asserted` has the oldest version first. */
+export interface SharedLockFacts {
+  readonly asserted: readonly HolderPodFact[];
+  /** The latest deletion, release or shortening. */
+  readonly deleted: LockDeletionFact | null;
+}
+
+export const noSharedLockFacts: SharedLockFacts = { asserted: [], deleted: null };
+
+/** From the most to the least likely to be a thief. */
+const bySuspicion: readonly Attribution[] = ['other', 'suspected', 'unknown', 'system', 'holder'];
+
+/** Any of several attempts to delete an object may be the one that succeeded, so the benefit of the doubt applies. */
+export function lessSuspicious<T extends Attribution>(a: T, b: T): T {
+  return bySuspicion.indexOf(a) > bySuspicion.indexOf(b) ? a : b;
+}
+
+/** Marks a deletion so that it keeps no candidate out. Null if it is harmless already. */
+export function asHarmless(deleted: LockDeletionFact): LockDeletionFact | null {
+  const attribution = lessSuspicious<LeaseEndedBy>(deleted.attribution, 'system');
+  return attribution === deleted.attribution ? null : { ...deleted, attribution };
+}
+
+/** Keeps the later deletion, and the latest `max` facts about pods. Returns `a` itself if `b` adds nothing. */
+export function mergeSharedFacts(
+  a: SharedLockFacts,
+  b: SharedLockFacts,
+  max = holderPodFactsMax,
+): SharedLockFacts {
+  if (b.asserted.length === 0 && b.deleted === null) return a;
+  const known = new Set(a.asserted.map(identityOf));
+  const added = b.asserted.filter((each) => !known.has(identityOf(each)));
+  const asserted = added.length === 0 ? a.asserted : [...a.asserted, ...added].sort(byVersion).slice(-max);
+  const deleted = laterDeletion(a.deleted, b.deleted);
+  const isNew = deleted !== a.deleted || asserted.some((each) => !known.has(identityOf(each)));
+  return isNew ? { asserted, deleted } : a;
+}
+
+/** Drops the newer facts, after etcd was restored from a backup that ends at `version`. */
+export function factsUpToVersion(
+  { asserted, deleted }: SharedLockFacts,
+  version: ResourceVersion,
+): SharedLockFacts {
+  const isLeft = (fact: { readonly version: ResourceVersion }): boolean => fact.version <= version;
+  return { asserted: asserted.filter(isLeft), deleted: deleted !== null && isLeft(deleted) ? deleted : null };
+}
+
+/** The versions in which to search for the pods that wrote during a holder's current term. */
+export interface TermVersionRange extends TermMarks {
+  readonly uid: string;
+  readonly holder: string;
+  /** The holder took the lock after this version. */
+  readonly after: ResourceVersion;
+  readonly upTo: ResourceVersion;
+  /**
+   * From this version on, the watch would have shown any change of holder. Before it, only a different acquire time or transition count can
+   * reveal one.
+   */
+  readonly seenFrom: ResourceVersion;
+}
+
+/**
+ * Oldest first, and empty if the pods are unknown. A fact with another holder, acquire time or transition count marks the end of an earlier
+ * term.
+ */
+export function podFactsOfTerm(
+  asserted: readonly HolderPodFact[],
+  span: TermVersionRange,
+): readonly HolderPodFact[] {
+  const within = asserted.filter(
+    ({ uid, version }) => uid === span.uid && version > span.after && version <= span.upTo,
+  );
+  const before = within.findLastIndex((each) => each.holder !== span.holder || !continues(each, span));
+  const all = within.slice(before + 1);
+  const term = all.filter(({ pod }) => pod?.isFound !== true);
+  // A pod that was only looked up by name counts only if no replica saw any pod write during this term.
+  if (term.length < 2) return term.length === 0 ? all.slice(-1) : term;
+  // Each version comes from one write. If two pods are recorded for it, one lost a race with identical content, or forged a review. Then
+  // only a pod whose name is in the identity counts.
+  const hasTwin = (each: HolderPodFact): boolean =>
+    term.some((other) => other !== each && other.version === each.version);
+  const likely = term.filter((each) => !hasTwin(each) || containsPodName(each.holder, each.pod?.name ?? ''));
+  const isSettled = term.every(
+    ({ version }) => likely.filter((each) => each.version === version).length === 1,
+  );
+  return isSettled ? likely : [];
+}
+
+export function lastIdentityOfPod(asserted: readonly HolderPodFact[], podUid: string | null): string | null {
+  if (podUid === null) return null;
+  return asserted.findLast(({ pod }) => pod?.uid === podUid)?.holder ?? null;
+}
+
+/** Null if the lock had no holder, duration or time, or if its version or `serverNow`, the time of the deletion, is unknown. */
+export function deletionFactOf(
+  state: LockState,
+  attribution: LeaseEndedBy,
+  holderPod: PodRef | null,
+  serverNow: Interval | null,
+): LockDeletionFact | null {
+  const record = lockRecordOf(state);
+  if (record?.holder == null || state.version === null || serverNow === null) return null;
+  const { holder } = record;
+  const { time: renewTime, stamp: stampedAt } = startOfLease(state);
+  if (record.leaseDurationMs === null || renewTime === null) return null;
+  const leaseDurationMs = Math.min(record.leaseDurationMs, protectedLeaseMaxMs);
+  return {
+    uid: state.uid,
+    version: state.version,
+    attribution,
+    holderPod,
+    holder,
+    leaseDurationMs,
+    renewTime,
+    stampedAt,
+    spentBy: serverMs(Math.ceil(serverNow.max + leaseDurationMs)),
+  };
+}
+
+/** Rebuilds enough of the lock's last state to check whether its lease has expired. */
+export function deletedStateOf({
+  uid,
+  version,
+  holder,
+  leaseDurationMs,
+  renewTime,
+  stampedAt,
+}: LockDeletionFact): LockState {
+  const record: LockRecord = { holder, leaseDurationMs, renewTime, acquireTime: null, transitions: null };
+  return {
+    uid,
+    version,
+    reading: { kind: 'record', record },
+    stamps: renewalStampsAt(stampedAt),
+    createdAt: null,
+    terminating: false,
+  };
+}
+
+export function termMarksOf(record: LockRecord | null): TermMarks {
+  return { acquireTime: record?.acquireTime?.raw ?? null, transitions: record?.transitions ?? null };
+}
+
+function continues(each: HolderPodFact, span: TermVersionRange): boolean {
+  if (each.version >= span.seenFrom) return true;
+  return (
+    agree(each.acquireTime, span.acquireTime, isSameAcquireTime) && agree(each.transitions, span.transitions)
+  );
+}
+
+/** A missing value matches anything, because many clients write neither an acquire time nor a transition count. */
+function agree<T>(
+  earlier: T | null,
+  later: T | null,
+  isSame: (earlier: T, later: T) => boolean = Object.is,
+): boolean {
+  return earlier === null || later === null || isSame(earlier, later);
+}
+
+function laterDeletion(a: LockDeletionFact | null, b: LockDeletionFact | null): LockDeletionFact | null {
+  if (a === null || b === null) return a ?? b;
+  if (a.version !== b.version) return a.version > b.version ? a : b;
+  const attribution = lessSuspicious(a.attribution, b.attribution);
+  const holderPod = laterPod(a.holderPod, b.holderPod);
+  const spentBy = serverMs(Math.max(a.spentBy, b.spentBy));
+  const isNew = attribution !== a.attribution || holderPod !== a.holderPod || spentBy !== a.spentBy;
+  return isNew ? { ...a, attribution, holderPod, spentBy } : a;
+}
+
+/** The order by uid is arbitrary, but the same in every replica. */
+function laterPod(a: PodRef | null, b: PodRef | null): PodRef | null {
+  if (a === null || b === null) return a ?? b;
+  return b.uid > a.uid ? b : a;
+}
+
+function identityOf({ version, uid, holder, pod }: HolderPodFact): string {
+  return `${version} ${uid} ${pod?.uid ?? ''}${pod?.isFound === true ? '?' : ''} ${holder}`;
+}
+
+function byVersion(a: HolderPodFact, b: HolderPodFact): number {
+  if (a.version !== b.version) return compareVersions(a.version, b.version);
+  return identityOf(a) < identityOf(b) ? -1 : 1;
+}

@@ -1,0 +1,177 @@
+/** Tracks a lock's last stored state, with when this replica saw the lock renewed, and when it saw the holder's term begin. */
+import type { RenewalObservation, PodRef } from '../facts.ts';
+import { isSameAcquireTime, type LockState } from '../lock.ts';
+import { laterVersion, versionPlus, type ResourceVersion } from './resource-version.ts';
+import { termMarksOf, podFactsOfTerm, type HolderPodFact, type TermMarks } from './shared-facts.ts';
+import { isRenewTimeSetBack, lastRenewalStamp, lockRecordOf, stampOfWrite } from '../time/stamps.ts';
+import { stampResolutionMs, type Interval, type MonotonicMs, type ServerMs } from '../time/time.ts';
+
+/** Together they identify one renewal. The age of a lease counts from when this pair was stored. */
+interface RenewalPair {
+  readonly holder: string | null;
+  readonly renewTime: string | null;
+}
+
+/**
+ * When the current holder's term began. If the lock was seen in a list and not in a watch event, a change of holder may have been missed.
+ */
+export interface ObservedTerm extends TermMarks {
+  /** The term began after this version. */
+  readonly after: ResourceVersion;
+  /** The first version at which this replica saw the holder. */
+  readonly heldFrom: ResourceVersion;
+  /** From this version on, this replica has missed no change of holder. */
+  readonly seenFrom: ResourceVersion;
+  /** When this replica first saw the holder, on the monotonic clock. */
+  readonly shownAt: number;
+}
+
+export interface ObservedStoredLock extends RenewalPair {
+  readonly state: LockState;
+  /** For a state without a resource version, a local counter that preserves the order. */
+  readonly version: ResourceVersion;
+  /** When the current renewal was stored, on the monotonic clock. `min` is -Infinity if it is unknown. */
+  readonly since: Interval;
+  readonly stampedAt: ServerMs | null;
+  readonly term: ObservedTerm;
+  /** The last renewal or takeover that came after the lease had expired. 0 if the watch has shown none. */
+  readonly resumedAt: ResourceVersion;
+}
+
+/** A watch shows every change; a list or an admission request's old object may skip some. */
+export type LockStateSource = 'watch' | 'list' | 'request';
+
+/** `since` bounds when `state` was stored, and is used only if that shows a new renewal. */
+export function nextStoredLock(
+  before: ObservedStoredLock | null,
+  state: LockState,
+  source: LockStateSource,
+  since: Interval,
+): ObservedStoredLock {
+  const previous = before?.state.uid === state.uid ? before : null;
+  const { holder, renewTime } = renewalPairOf(state);
+  const isSame = previous?.holder === holder && previous.renewTime === renewTime;
+  const known = previous?.version ?? 0;
+  // The local counter advances by two, so that a write which this replica has not seen can be placed between two states.
+  const version = laterVersion(known, state.version ?? versionPlus(known, isSame ? 0 : 2));
+  if (isSame) return { ...previous, state, version };
+  if (previous !== null && isRenewTimeSetBack(previous.state, state)) {
+    const earlier = { min: -Infinity, max: previous.since.max };
+    return {
+      ...previous,
+      state,
+      renewTime,
+      version,
+      since: earlier,
+      stampedAt: lastRenewalStamp(previous.state),
+    };
+  }
+  const stampedAt = source === 'watch' ? (stampOfWrite(previous?.state ?? null, state)?.at ?? null) : null;
+  const term = termFrom(previous, state, version, source, since.max);
+  const resumedAt = hasRunOut(previous, stampedAt) ? version : (previous?.resumedAt ?? 0);
+  return { state, holder, renewTime, version, since, stampedAt, term, resumedAt };
+}
+
+/** Only stamps are compared, so that all replicas agree. They have whole seconds, so a lease with one second left counts as expired too. */
+function hasRunOut(previous: ObservedStoredLock | null, at: ServerMs | null): boolean {
+  if (previous === null || at === null) return false;
+  const silentMs = at - (lastRenewalStamp(previous.state) ?? Infinity);
+  return silentMs + stampResolutionMs >= (lockRecordOf(previous.state)?.leaseDurationMs ?? Infinity);
+}
+
+function termFrom(
+  previous: ObservedStoredLock | null,
+  state: LockState,
+  version: ResourceVersion,
+  source: LockStateSource,
+  at: number,
+): ObservedTerm {
+  const record = lockRecordOf(state);
+  const earlier = previous?.holder === (record?.holder ?? null) ? previous.term : null;
+  if (earlier !== null && source !== 'list') return earlier;
+  const { acquireTime, transitions } = termMarksOf(record);
+  // A list may skip changes. With a different acquire time or transition count, the same holder may have lost the lock and taken it again.
+  const goesOn = earlier?.transitions === transitions && isSameAcquireTime(earlier.acquireTime, acquireTime);
+  const { heldFrom, shownAt } = goesOn ? earlier : { heldFrom: version, shownAt: at };
+  const after = earlier?.after ?? (source === 'watch' ? versionPlus(version, -1) : (previous?.version ?? 0));
+  return { after, heldFrom, seenFrom: version, shownAt, acquireTime, transitions };
+}
+
+export function renewalPairOf(state: LockState | null): RenewalPair {
+  const record = lockRecordOf(state);
+  return { holder: record?.holder ?? null, renewTime: record?.renewTime?.raw ?? null };
+}
+
+export function isSameRenewal(a: RenewalPair, b: RenewalPair): boolean {
+  return a.holder === b.holder && a.renewTime === b.renewTime;
+}
+
+/**
+ * The pods that took or renewed the lock for its current holder, oldest first. An item is null if the token was bound to no pod. Empty if
+ * the writers are unknown.
+ */
+export function holderPodsOf(
+  { state, holder, version, term }: ObservedStoredLock,
+  asserted: readonly HolderPodFact[],
+  upTo = version,
+): readonly (PodRef | null)[] {
+  if (holder === null) return [];
+  return podFactsOfTerm(asserted, { ...term, uid: state.uid, holder, upTo }).map(({ pod }) => pod);
+}
+
+export function holderPodOf(
+  stored: ObservedStoredLock,
+  asserted: readonly HolderPodFact[],
+  upTo = stored.version,
+): PodRef | null {
+  return lastKnownWriterPod(holderPodsOf(stored, asserted, upTo));
+}
+
+/**
+ * Whether another pod may lead under the same holder identity by now: since the holder's pod was last seen writing, the lease has expired,
+ * or the acquire time or transition count has changed.
+ */
+export function isPodFactOutdated(
+  { state, version, resumedAt }: ObservedStoredLock,
+  asserted: readonly HolderPodFact[],
+): boolean {
+  const last = asserted.findLast((each) => each.version <= version && podIfSeen(each.pod) !== null);
+  if (last === undefined) return false;
+  const { acquireTime, transitions } = termMarksOf(lockRecordOf(state));
+  const isSameTurn = last.transitions === transitions && isSameAcquireTime(last.acquireTime, acquireTime);
+  return last.version < resumedAt || !isSameTurn;
+}
+
+/**
+ * The first recorded write of the term counts as the takeover, unless the lock already showed the holder before it. Null if the pod is
+ * unknown.
+ */
+export function podThatTookLock(
+  { state, holder, version, term }: ObservedStoredLock,
+  asserted: readonly HolderPodFact[],
+): PodRef | null {
+  if (holder === null) return null;
+  const [first] = podFactsOfTerm(asserted, { ...term, uid: state.uid, holder, upTo: version });
+  return first !== undefined && first.version <= term.heldFrom ? podIfSeen(first.pod) : null;
+}
+
+/** Null if the pod was only looked up by name. */
+export function podIfSeen(pod: PodRef | null): PodRef | null {
+  return pod?.isFound === true ? null : pod;
+}
+
+export function lastKnownWriterPod(authors: readonly (PodRef | null)[]): PodRef | null {
+  return authors.findLast((each) => each !== null) ?? null;
+}
+
+/** `voidBefore` is when a clock last jumped. */
+export function renewalObservationOf(
+  { since, stampedAt }: Pick<ObservedStoredLock, 'since' | 'stampedAt'>,
+  at: MonotonicMs,
+  voidBefore: MonotonicMs | null,
+): RenewalObservation {
+  // If the monotonic clock may have stopped since the renewal, it has counted too little. The minimum age stays valid, but the maximum is
+  // unknown.
+  const max = voidBefore === null || since.min >= voidBefore ? at - since.min : Infinity;
+  return { ageMs: { min: Math.max(0, at - since.max), max }, stampedAt };
+}

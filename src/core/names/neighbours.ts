@@ -1,0 +1,17 @@
+/** Recognises locks of other programs in lockwarden's namespace. No lock there is protected, so their owners must be warned. */
+import { canaryLeaseName } from './canary.ts';
+import type { LockRef } from '../lock.ts';
+
+/** lockwarden's leader election, its canary and its heartbeat. */
+const ownLeases: readonly string[] = ['lockwarden', canaryLeaseName, 'lockwarden-guard'];
+
+export function isNeighbourLock({ kind, namespace, name }: LockRef, ownNamespace: string): boolean {
+  return namespace === ownNamespace && !(kind === 'Lease' && ownLeases.includes(name));
+}
+
+export const neighbourLockAdvice =
+  'all locks in lockwarden’s namespace are excluded: move the program to another one, or give lockwarden a namespace of its own';
+
+export function isOwnLock(lock: LockRef, ownNamespace: string): boolean {
+  return lock.namespace === ownNamespace && !isNeighbourLock(lock, ownNamespace);
+}

@@ -1,0 +1,117 @@
+/** The input that all rules share, derived from a write, its settings and the facts about the lock. */
+import { expiryOf, leaseMayBeLive, writeTimeOf, type Expiry } from '../time/expiry.ts';
+import type { KnownHolderPods, DecisionFacts } from '../facts.ts';
+import { mayBeRealHolder } from '../holder/found-pod.ts';
+import {
+  usedAnotherIdentity,
+  isExempt,
+  relationToHolder,
+  releasersGroup,
+  type HolderRelation,
+} from '../holder/identity.ts';
+import type { LockRecord, LockWrite } from '../lock.ts';
+import type { Settings } from '../settings.ts';
+import { lockRecordOf, stampOfWrite } from '../time/stamps.ts';
+import type { Interval } from '../time/time.ts';
+import { lockWriteKindOf, type LockWriteKind } from '../transition.ts';
+
+export interface RuleContext {
+  readonly write: LockWrite;
+  readonly facts: DecisionFacts;
+  readonly settings: Settings;
+  readonly transition: LockWriteKind;
+  readonly before: LockRecord | null;
+  readonly after: LockRecord | null;
+  /** The API server's time of this write, in Unix milliseconds. Null if it is unknown. */
+  readonly now: Interval | null;
+  /** The state of the lease that the lock showed before the write. */
+  readonly expiry: Expiry;
+  /** The state of the lease that the object no longer shows, because the lock was deleted, released or shortened. */
+  readonly predecessor: Expiry;
+  readonly relation: HolderRelation;
+  /** The requester's relation to the holder of `predecessor`. */
+  readonly predecessorRelation: HolderRelation;
+}
+
+/** Never throws. */
+export function ruleContextOf(write: LockWrite, facts: DecisionFacts, settings: Settings): RuleContext {
+  const before = lockRecordOf(write.before);
+  const after = lockRecordOf(write.after);
+  const stamp = write.after === null ? null : (stampOfWrite(write.before, write.after)?.at ?? null);
+  const now = writeTimeOf(stamp, facts.serverNow);
+  const { tombstone } = facts;
+  return {
+    write,
+    facts,
+    settings,
+    transition: lockWriteKindOf(write),
+    before,
+    after,
+    now,
+    expiry: expiryOf(write.before, facts.observation, now, settings.toleranceMs),
+    predecessor: expiryOf(
+      tombstone?.state ?? null,
+      tombstone?.observation ?? null,
+      now,
+      settings.toleranceMs,
+    ),
+    relation: relationOf(before?.holder ?? null, write, facts.bindings),
+    predecessorRelation: predecessorRelationOf(write, facts),
+  };
+}
+
+export function mayBreakRules(context: RuleContext): boolean {
+  const { write, transition, settings } = context;
+  const releases = transition === 'release' || isReleaseCommand(context);
+  return (
+    (releases && write.requester.groups.includes(releasersGroup)) ||
+    isExempt(write.requester, settings.exempt)
+  );
+}
+
+/** Anybody can claim that a write is from `lockwarden release`, so this permits nothing. */
+export function isReleaseCommand({ write, after }: RuleContext): boolean {
+  return (write.releaseReason ?? '') !== '' && after?.holder === null;
+}
+
+/** Whether the write takes a deleted, released or shortened lock under its last holder's identity. */
+export function reusesLastHolder({ predecessor, after }: RuleContext): boolean {
+  return leaseMayBeLive(predecessor) && after?.holder === predecessor.holder;
+}
+
+export function lengthensLease({ before, after }: RuleContext): boolean {
+  const then = before?.leaseDurationMs ?? null;
+  const now = after?.leaseDurationMs ?? null;
+  return then !== null && now !== null && now > then;
+}
+
+/** Whether a renewal is unusual enough to check who sent it. */
+export function isUnusualRenewal(context: RuleContext): boolean {
+  const { before, write, facts } = context;
+  const isAnother = usedAnotherIdentity(before?.holder ?? null, write.requester, facts.bindings);
+  return isAnother || facts.bindings.requesterSuperseded || lengthensLease(context);
+}
+
+/** Whether the decision must wait for a lookup of the last holder's pod. If its process has ended, its lease needs no more protection. */
+export function needsPredecessorLookup(context: RuleContext): boolean {
+  const { predecessor, predecessorRelation, facts } = context;
+  const { tombstone, bindings } = facts;
+  if (predecessor.verdict !== 'live' || tombstone?.holderPod == null || bindings.holderProcess !== 'unasked')
+    return false;
+  return reusesLastHolder(context)
+    ? predecessorRelation === 'ask'
+    : predecessorRelation !== 'own' && tombstone.attribution !== 'unknown';
+}
+
+function predecessorRelationOf(write: LockWrite, { tombstone, bindings }: DecisionFacts): HolderRelation {
+  const holder = tombstone === null ? null : (lockRecordOf(tombstone.state)?.holder ?? null);
+  const holderPod = tombstone?.holderPod ?? null;
+  return relationOf(holder, write, { ...bindings, holderPod, takenBy: null });
+}
+
+function relationOf(holder: string | null, write: LockWrite, bindings: KnownHolderPods): HolderRelation {
+  const { holderPod } = bindings;
+  const relation = relationToHolder(holder, write.requester, bindings);
+  if (relation === 'own' || holder === null || holderPod?.isFound !== true) return relation;
+  return mayBeRealHolder(holderPod, holder, write) ? 'unknown' : relation;
+}

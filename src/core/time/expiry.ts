@@ -1,0 +1,153 @@
+/**
+ * Decides whether the holder's lease has expired, although any clock involved may be wrong.
+ *
+ * Comparing the lock's renew time with a clock fails in three ways: the holder's clock may be fast (a dead leader looks alive) or slow (a
+ * live leader looks dead), and lockwarden's clock may be off by an hour or jump. So the renew time is not trusted. Instead, the API
+ * server's managedFields timestamps and this replica's monotonic clock each give an interval for the age of the last renewal. The intervals
+ * are intersected. If they contradict each other by more than a write's latency explains (a suspended machine), the interval that encloses
+ * them all is used. The sources of the age are:
+ *
+ * - observed: this replica saw the renewal in admission (maximum age) and stored (minimum age), or saw the timestamp of that write.
+ * - stamped: the managedFields entry that owns the renew time gives a minimum age. It gives a maximum age only if the renew time agrees
+ *   with the entry's timestamp, because the same manager may have written another field later. The renewal is also younger than the last
+ *   renewal that the watch has shown.
+ * - recorded: there is only the renew time that the holder wrote, which gives no bound.
+ *
+ * The verdicts `live` and `expired` are proven. Anything else is `doubt`, which never causes a rejection. Every candidate may take over
+ * early by the same tolerance: clients that go by the renew time take over with a margin of about zero, and their clocks are only accurate
+ * to some milliseconds (docs/decisions/0002-tolerance.md).
+ */
+import type { RenewalObservation } from '../facts.ts';
+import { protectedLeaseMaxMs, type LockState } from '../lock.ts';
+import type { ServerTimeBounds } from './server-clock.ts';
+import { lockRecordOf, startOfLease } from './stamps.ts';
+import {
+  enclosingInterval,
+  intersect,
+  oneSecondIntervalFrom,
+  stampResolutionMs,
+  type Interval,
+  type ServerMs,
+} from './time.ts';
+
+export type RenewalTimeSource = 'observed' | 'stamped' | 'recorded';
+
+/** `free`: nobody holds the lock. `untimed`: it is held, but has no duration or no time to count from. */
+export type Expiry = { readonly verdict: 'free' | 'untimed' } | HeldLeaseExpiry;
+
+/** Exists only for a lock with a duration, and with a renew time or a stamped acquire time. */
+export interface HeldLeaseExpiry {
+  readonly verdict: 'live' | 'expired' | 'doubt';
+  readonly holder: string;
+  /** Capped at the longest time for which lockwarden protects a lease. */
+  readonly leaseDurationMs: number;
+  /** The time since the last renewal was stored. `max` is Infinity if there is no upper bound. */
+  readonly ageMs: Interval;
+  readonly source: RenewalTimeSource;
+}
+
+export function isTimed(expiry: Expiry): expiry is HeldLeaseExpiry {
+  return expiry.verdict !== 'free' && expiry.verdict !== 'untimed';
+}
+
+export function leaseMayBeLive(expiry: Expiry): expiry is HeldLeaseExpiry & { verdict: 'live' | 'doubt' } {
+  return expiry.verdict === 'live' || expiry.verdict === 'doubt';
+}
+
+/**
+ * LIMIT: the API servers' clocks in one cluster agree within seconds, so a stamp further in the future was forged to keep the lock until
+ * then.
+ */
+const stampAheadMaxMs = 10_000;
+
+const unboundedAge: Interval = { min: 0, max: Infinity };
+
+/** `now` is the API server's time of the write in Unix milliseconds, or null if it is unknown. */
+export function expiryOf(
+  state: LockState | null,
+  observation: RenewalObservation | null,
+  now: Interval | null,
+  toleranceMs: number,
+): Expiry {
+  const record = lockRecordOf(state);
+  if (state === null || record?.holder == null) return { verdict: 'free' };
+  const { holder, renewTime } = record;
+  const { time, stamp } = startOfLease(state);
+  if (record.leaseDurationMs === null || time === null) return { verdict: 'untimed' };
+  const leaseDurationMs = Math.min(record.leaseDurationMs, protectedLeaseMaxMs);
+
+  // Without a renew time, an observation could not tell a new holder that writes none from an old holder whose renew time was removed.
+  const seen = renewTime === null ? null : observation;
+  const isStamped = stamp !== null && now !== null;
+  const isObserved = seen !== null && seen.isOfEarlierPair !== true;
+  const source: RenewalTimeSource = isObserved ? 'observed' : isStamped ? 'stamped' : 'recorded';
+  const bounds = seen !== null && source !== 'recorded' ? observedBounds(seen, now) : [];
+  if (isStamped) bounds.push(stampedBounds(stamp, time.at, now, toleranceMs));
+
+  const ageMs = narrow(bounds, toleranceMs);
+  const dueMs = leaseDurationMs - toleranceMs;
+  const verdict = ageMs.max <= dueMs ? 'live' : ageMs.min >= dueMs ? 'expired' : 'doubt';
+  if (verdict === 'doubt' && renewTime === null) return { verdict: 'untimed' };
+  return { verdict, holder, leaseDurationMs, ageMs, source };
+}
+
+/** From the write's stamp and the replica's estimate. Null without either. */
+export function writeTimeOf(stamp: ServerMs | null, serverNow: ServerTimeBounds | null): Interval | null {
+  if (stamp === null) return serverNow;
+  const stamped = oneSecondIntervalFrom(stamp);
+  if (serverNow === null) return stamped;
+  // The API servers' clocks differ, or the write was delayed. Neither time is reliable by itself, so the result covers both.
+  if (serverNow.isSpread === true || intersect(stamped, serverNow) === null)
+    return enclosingInterval(stamped, serverNow);
+  return { min: stamp, max: Math.min(stamped.max, serverNow.max) };
+}
+
+function observedBounds(observation: RenewalObservation, now: Interval | null): Interval[] {
+  const bounds = [observation.ageMs];
+  if (observation.stampedAt !== null && now !== null) bounds.push(ageSince(observation.stampedAt, now));
+  return observation.isOfEarlierPair === true ? bounds.map(({ max }) => ({ min: 0, max })) : bounds;
+}
+
+function stampedBounds(
+  stamp: ServerMs,
+  recorded: ServerMs | null,
+  now: Interval,
+  toleranceMs: number,
+): Interval {
+  const age = ageSince(stamp, now);
+  const agrees =
+    recorded !== null &&
+    stamp <= now.max + stampAheadMaxMs &&
+    recorded >= stamp - toleranceMs &&
+    recorded <= stamp + stampResolutionMs + toleranceMs;
+  // INVARIANT: the client's renew time may only increase the lease's maximum age. It never makes a lease younger than its stamp says.
+  if (agrees) return { min: age.min, max: Math.max(age.max, now.max - recorded) };
+  return { min: age.min, max: Infinity };
+}
+
+function ageSince(stamp: ServerMs, now: Interval): Interval {
+  return {
+    min: Math.max(0, now.min - stamp - stampResolutionMs),
+    max: Math.max(0, now.max - stamp),
+  };
+}
+
+/**
+ * Intersects estimates of a renewal's age. If two miss each other by no more than the tolerance, the space between them is used: the API
+ * server stamps a write before the replica sees it, and the clocks of API servers may differ.
+ */
+function narrow(bounds: readonly Interval[], toleranceMs: number): Interval {
+  let narrowed = unboundedAge;
+  for (const [index, bound] of bounds.entries()) {
+    const both = intersect(narrowed, bound) ?? gap(narrowed, bound, toleranceMs);
+    // The estimates that have agreed so far count as one. Otherwise one without a maximum would undo the maximum of the others.
+    if (both === null) return bounds.slice(index).reduce(enclosingInterval, narrowed);
+    narrowed = both;
+  }
+  return narrowed;
+}
+
+function gap(a: Interval, b: Interval, widthMax: number): Interval | null {
+  const between = { min: Math.min(a.max, b.max), max: Math.max(a.min, b.min) };
+  return between.max - between.min <= widthMax ? between : null;
+}

@@ -1,0 +1,88 @@
+/** The lookup of the holder's pod may finish after the review was answered. */
+import { describe, expect, it } from 'vitest';
+import { decide } from '../../../../src/core/decide.ts';
+import { lateAttributionOf } from '../../../../src/core/effect.ts';
+import { processLookupFor } from '../../../../src/core/holder/lookup.ts';
+import type { KnownHolderPods } from '../../../../src/core/facts.ts';
+import { builtInDefaults } from '../../../../src/core/settings.ts';
+import {
+  create,
+  facts,
+  holderPod,
+  observedFor,
+  pod,
+  record,
+  remove,
+  stored,
+  t0,
+  tombstone,
+  untracked,
+  update,
+  user,
+  type RecordOptions,
+} from '../../../support/locks.ts';
+
+const changed = (options: RecordOptions, requester = pod('b')) =>
+  update(untracked, stored(record(options), t0, null), requester);
+const release = changed({ holder: null });
+const known = (holderProcess: KnownHolderPods['holderProcess'], ageMs = 2000) =>
+  facts({ observation: observedFor(ageMs), bindings: { holderPod, holderProcess } });
+
+describe('a write that passes before the lookup has finished', () => {
+  it.each([
+    ['a release', release],
+    ['a shorter lease', changed({ durationS: 1 })],
+    ['a deletion', remove(untracked)],
+  ])('is suspected, and attributed later: %s', (_, write) => {
+    expect(decide(write, known('unknown'), builtInDefaults).effect).toEqual({
+      kind: 'ended',
+      state: untracked,
+      attribution: 'suspected',
+      ...(write.operation === 'UPDATE' && { isEmptying: true }),
+    });
+    expect(lateAttributionOf(write, known('running'), builtInDefaults)).toBe('other');
+    expect(lateAttributionOf(write, known('ended'), builtInDefaults)).toBe('system');
+    expect(lateAttributionOf(write, known('unknown'), builtInDefaults)).toBeNull();
+    expect(lateAttributionOf({ ...write, dryRun: true }, known('running'), builtInDefaults)).toBeNull();
+  });
+
+  it.each([
+    ['it changes nothing', changed({}), known('unknown'), null],
+    ['the lease has expired', release, known('unknown', 15_000), null],
+    ['the holder has ended', release, known('ended'), 'system'],
+    ['the holder sends it', changed({ holder: null }, pod('a')), known('unknown'), 'holder'],
+    [
+      'a releaser sends it',
+      changed({ holder: null }, user('jane', ['lockwarden:releasers'])),
+      known('unknown'),
+      'system',
+    ],
+  ])('is not suspected if %s', (_, write, given, attribution) =>
+    expect(decide(write, given, builtInDefaults).effect).toEqual(
+      attribution && { kind: 'ended', state: untracked, attribution, isEmptying: true },
+    ),
+  );
+});
+
+it.each([
+  ['suspected', 'running', 'Deny'],
+  ['suspected', 'unknown', 'Warn'],
+  ['unknown', 'running', 'Warn'],
+  ['unknown', 'unasked', 'Warn'],
+] as const)(
+  'a recreation, with the deleter %s and the holder’s process %s: %s',
+  (attribution, holderProcess, enforcement) => {
+    const given = facts({ tombstone: { ...tombstone, attribution, holderPod }, bindings: { holderProcess } });
+    const write = create(stored(record({ holder: 'b' }), t0 + 3000));
+    expect(decide(write, given, builtInDefaults)).toMatchObject({
+      violations: [{ clause: 'C3', enforcement }],
+      question: null,
+    });
+  },
+);
+
+it.each([
+  ['the pod is unknown', null, untracked],
+  ['the lock does not exist', holderPod, null],
+  ['the lock is free', holderPod, release.after],
+])('there is nothing to look up if %s', (_, ref, state) => expect(processLookupFor(ref, state)).toBeNull());
