@@ -239,6 +239,3 @@ export interface RecordWithRequester {
   /** Who acquired the lock. Null if that is unknown. */
   readonly requester: Requester | null;
 }
-
-/** Begins the name of each namespace that `lockwarden test --cluster` creates. Anybody can use it, so it proves nothing. */
-export const testNamespacePrefix = 'locktest-';

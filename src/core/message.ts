@@ -3,9 +3,9 @@
  * time left to wait, the rule and the policy. The message of a rejection drops details until it is short enough.
  */
 import { mayBreakRules, type RuleContext } from './rules/context.ts';
-import { wasLockNeverHeld } from './memory/ending.ts';
+import { wasLockNeverHeld } from './memory/tombstone.ts';
 import { isTimed, type RenewalTimeSource, type HeldLeaseExpiry } from './time/expiry.ts';
-import { describeLock, testNamespacePrefix, type LockRef } from './lock.ts';
+import { describeLock, type LockRef } from './lock.ts';
 import { reasonDescriptions } from './reasons.ts';
 import type { RuleFinding } from './rules/finding.ts';
 
@@ -29,9 +29,7 @@ export function violationMessageFor(finding: RuleFinding, context: RuleContext):
   const sentence = (wording: Wording): string =>
     `${describeLock(write.lock)}: ${wording.filter((each) => each !== '').join('; ')}`;
   const isRejected = rejects(finding, context);
-  // The long names of a test in a cluster must not push out a detail that the test expects.
-  const isShort = isRejected && !write.lock.namespace.startsWith(testNamespacePrefix);
-  const room = (isShort ? rejectionMaxLength : messageMaxLength) - rule.length;
+  const room = (isRejected ? rejectionMaxLength : messageMaxLength) - rule.length;
   let chosen: Wording = [];
   for (chosen of wordingsOf(finding, context, isRejected)) if (sentence(chosen).length <= room) break;
   // Programs parse the rule's name from the end, so a long message is cut before it.
@@ -121,9 +119,9 @@ interface PromiseWords extends Record<'term' | 'renewed' | 'evidence' | 'expires
   readonly held: (lengthMax?: number) => string;
 }
 
-function promiseOf({ clause }: RuleFinding, { expiry, predecessor }: RuleContext): PromiseWords {
+function promiseOf({ clause }: RuleFinding, { expiry, tombstoneExpiry }: RuleContext): PromiseWords {
   const isFormer = clause === 'C3' || clause === 'U3';
-  const about = isFormer ? predecessor : expiry;
+  const about = isFormer ? tombstoneExpiry : expiry;
   if (!isTimed(about)) return { held: () => '', term: '', renewed: '', evidence: '', expires: '' };
   const { holder, leaseDurationMs, ageMs, source } = about;
   return {

@@ -2,10 +2,11 @@
  * `lockwarden test --cluster` plays each test in namespaces of its own, which stand for those that the suite names. Only the test's policies
  * apply there. A namespace counts as a test's only while lockwarden's own Namespace marks it, so a tenant cannot escape a floor this way.
  */
-import { testNamespacePrefix } from '../core/lock.ts';
 import type { PolicyRef } from './policy-ref.ts';
 import type { Labels } from './selector.ts';
 
+/** Begins the name of each namespace that `lockwarden test --cluster` creates. Anybody can use it, so it proves nothing. */
+export const testNamespacePrefix = 'locktest-';
 /** Begins the key of each label on lockwarden's Namespace that marks a lock or a namespace as a test's. */
 export const testMarkPrefix = 'test.lockwarden.dev/';
 /** The label of a test's namespace that has the name which it stands for. */

@@ -79,11 +79,11 @@ async function freeName(task: ReleaseRequest, found: FetchedLock, notify: Notify
 async function isNameKept(task: ReleaseRequest, found: FetchedLock, notify: Notify): Promise<boolean> {
   try {
     const { warnings } = await writeReleasedLock({ ...task, dryRun: true }, shownLock(found, null));
-    return warnings.some(isAboutKeptName);
+    return warnings.some(isAboutTombstone);
   } catch (error) {
     if (!(error instanceof KubeError) || isRace(error)) throw error;
     const { message } = error;
-    if (isRejection(error) && isAboutKeptName(message)) return true;
+    if (isRejection(error) && isAboutTombstone(message)) return true;
     // A lock whose name is invalid, or whose namespace does not exist, cannot be reserved.
     if (isKubeError(error, 'not-found') || isKubeError(error, 'invalid')) return false;
     if (found.tombstone !== null) throw error;
@@ -121,7 +121,8 @@ async function store(
     return { outcome: 'Held', why: `${error.message}${task.force ? advice : ''}`, was };
   }
   for (const text of answer.warnings) notify({ kind: 'warning', text });
-  const mayComeBack = answer.warnings.some(isAboutKeptName) || was === null || whyForceIsNeeded(was) !== null;
+  const mayComeBack =
+    answer.warnings.some(isAboutTombstone) || was === null || whyForceIsNeeded(was) !== null;
   const released = { outcome: 'Released', why: null, was, mayComeBack } as const;
   if (task.dryRun) return released;
   // A failure is only a note, because the lock is already released.
@@ -146,6 +147,6 @@ function isRejection(error: unknown): error is KubeError {
   return isKubeError(error, 'forbidden') && error.message.includes('[lockwarden ');
 }
 
-function isAboutKeptName(message: string): boolean {
+function isAboutTombstone(message: string): boolean {
   return /\[lockwarden \w+ PrematureRecreation, /.test(message);
 }

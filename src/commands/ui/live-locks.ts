@@ -2,7 +2,8 @@
 import { Backoff } from '../../runtime/backoff.ts';
 import { createKubeClient } from '../../kube-client/client.ts';
 import { isTransientError, KubeError } from '../../kube-client/errors.ts';
-import { testNamespacePrefix, type LockRef } from '../../core/lock.ts';
+import type { LockRef } from '../../core/lock.ts';
+import { testNamespacePrefix } from '../../policy/test-namespaces.ts';
 import type { MonotonicMs } from '../../core/time/time.ts';
 import type { LossWithFacts } from '../../features/diagnosis/incident-record.ts';
 import { loggedLockName } from '../../features/diagnosis/checked-writes.ts';

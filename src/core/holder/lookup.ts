@@ -2,7 +2,7 @@
 import {
   isReleaseCommand,
   isUnusualRenewal,
-  needsPredecessorLookup,
+  needsTombstoneLookup,
   ruleContextOf,
   type RuleContext,
 } from '../rules/context.ts';
@@ -19,7 +19,7 @@ import { endsWithRenewal } from '../time/stamps.ts';
 /** Null if it does not matter whether the holder's process still runs. */
 export function questionOf(context: RuleContext): ProcessLookup | null {
   const { facts, write, transition, expiry, relation } = context;
-  if (isReleaseCommand(context) && needsPredecessorLookup(context)) return aboutPredecessor(context);
+  if (isReleaseCommand(context) && needsTombstoneLookup(context)) return aboutTombstone(context);
   if (isExempt(write.requester, context.settings.exempt)) return null;
   const first = processLookupFor(firstPodWithIdentity(context), write.before);
   if (first !== null)
@@ -37,18 +37,18 @@ export function questionOf(context: RuleContext): ProcessLookup | null {
     case 'create-held':
     case 'acquire':
     case 'takeover':
-      return aboutPredecessor(context);
+      return aboutTombstone(context);
     case 'create-free':
     case 'strip-record':
-      return write.after?.reading.kind === 'unreadable' ? aboutPredecessor(context) : null;
+      return write.after?.reading.kind === 'unreadable' ? aboutTombstone(context) : null;
     default:
       return null;
   }
 }
 
-function aboutPredecessor(context: RuleContext): ProcessLookup | null {
+function aboutTombstone(context: RuleContext): ProcessLookup | null {
   const { holderPod = null, state = null } = context.facts.tombstone ?? {};
-  return needsPredecessorLookup(context) ? processLookupFor(holderPod, state) : null;
+  return needsTombstoneLookup(context) ? processLookupFor(holderPod, state) : null;
 }
 
 /**

@@ -12,7 +12,7 @@ import type { MonotonicMs } from '../time/time.ts';
 
 export type AdmittedWrite = WriteEffect & { readonly at: MonotonicMs };
 export type AdmittedClaim = Extract<AdmittedWrite, { kind: 'asserted' }>;
-export type AdmittedEnding = Extract<AdmittedWrite, { kind: 'ended' }>;
+export type AdmittedEnd = Extract<AdmittedWrite, { kind: 'ended' }>;
 type Writes = readonly AdmittedWrite[];
 
 export const noAdmittedWrites: Writes = [];
@@ -104,7 +104,7 @@ export function whoEndedLease(
   last: LockState,
   how?: 'deleted' | 'emptied',
 ): Attribution | null {
-  const enders = admittedEndings(admitted)
+  const enders = admittedEnds(admitted)
     .filter(({ isEmptying }) => how === undefined || how === (isEmptying ? 'emptied' : 'deleted'))
     .filter(({ state }) => isSameLockVersion(state, last))
     .map(({ attribution }) => attribution);
@@ -112,14 +112,14 @@ export function whoEndedLease(
 }
 
 /** Null if all old objects are older than `shown`, the lock's last watched state. */
-export function newestEndedState(ends: readonly AdmittedEnding[], shown: LockState | null): LockState | null {
+export function newestEndedState(ends: readonly AdmittedEnd[], shown: LockState | null): LockState | null {
   let last: LockState | null = null;
   for (const { state } of ends)
     if ((state.version ?? Infinity) >= ((last ?? shown)?.version ?? 0)) last = state;
   return last;
 }
 
-export function admittedEndings(admitted: Writes): AdmittedEnding[] {
+export function admittedEnds(admitted: Writes): AdmittedEnd[] {
   return admitted.filter((write) => write.kind === 'ended');
 }
 

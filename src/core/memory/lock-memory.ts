@@ -11,10 +11,10 @@ import {
   isDeletionOfLease,
   isLeaseShortened,
   isLegitimateEnd,
-  endingToKeep,
+  tombstoneToKeep,
   wasLockNeverHeld,
-  type LeaseEnding,
-} from './ending.ts';
+  type WatchedTombstone,
+} from './tombstone.ts';
 import type { PodRef } from '../facts.ts';
 import type { LockState } from '../lock.ts';
 import { withRenewTime, type RenewTimesByHolder } from './renew-times.ts';
@@ -37,7 +37,7 @@ export interface LockMemory {
   /** The object as this replica last saw it. Null if there is none. */
   readonly stored: ObservedStoredLock | null;
   /** The last lease, if the lock was deleted, released or shortened since. The next takeover or renewal clears it. */
-  readonly ending: LeaseEnding | null;
+  readonly tombstone: WatchedTombstone | null;
   /** Who deleted the lock, for as long as a finalizer keeps the object. */
   readonly deleter: Attribution | null;
   /** The version of the last takeover or renewal. 0 if this replica has seen neither. */
@@ -57,7 +57,7 @@ export interface LockMemory {
 
 export const emptyLockMemory: LockMemory = {
   stored: null,
-  ending: null,
+  tombstone: null,
   deleter: null,
   heldAt: 0,
   unseenUntil: 0,
@@ -68,7 +68,7 @@ export const emptyLockMemory: LockMemory = {
   learntAt: null,
 };
 
-/** While it is null, an ending cannot be shared, because the latest expiry of its lease cannot be computed. */
+/** While it is null, a tombstone cannot be shared, because the latest expiry of its lease cannot be computed. */
 interface ServerTime {
   readonly serverNow: Interval | null;
 }
@@ -119,7 +119,7 @@ export function nextLockMemory(memory: LockMemory, event: LockMemoryEvent): Lock
     }
     case 'namespace deleted': {
       const admitted = memory.admitted.filter(({ kind }) => kind !== 'ended');
-      return revoked({ ...memory, ending: null, deleter: null, admitted });
+      return revoked({ ...memory, tombstone: null, deleter: null, admitted });
     }
     case 'restored': {
       // Admitted writes are kept, because they may have been stored after the restore.
@@ -135,7 +135,7 @@ function shown(before: LockMemory, event: EventOf<'shown'>): LockMemory {
   const { stored: previous, admitted } = memory;
   const since = { min: writes.renewalAdmittedAt(admitted, previous, state) ?? -Infinity, max: at };
   const changed = withPromise(memory, nextStoredLock(previous, state, source, since), source);
-  const told = changed.ending === memory.ending ? changed : published(changed, event.serverNow);
+  const told = changed.tombstone === memory.tombstone ? changed : published(changed, event.serverNow);
   if (admitted.length === 0) return told;
   const isFreed =
     previous?.holder == null &&
@@ -159,18 +159,18 @@ function withoutOtherObject(memory: LockMemory, event: EventOf<'shown'>): LockMe
   return hasGoneBack ? nextLockMemory(memory, { kind: 'restored', version: state.version }) : memory;
 }
 
-/** Takes in a newly stored state. A release or a shortened lease becomes the ending, and a takeover or renewal clears that. */
+/** Takes in a newly stored state. A release or a shortened lease becomes the tombstone, and a takeover or renewal clears that. */
 function withPromise(memory: LockMemory, stored: ObservedStoredLock, source: LockStateSource): LockMemory {
   const { stored: previous, admitted } = memory;
   const { state, holder, version } = stored;
   const deleter = state.terminating ? deleterOf(memory, stored) : null;
   if (previous?.holder != null && (holder === null || isLeaseShortened(previous.state, state))) {
-    const ending = {
+    const tombstone = {
       promise: previous,
       by: writes.whoEndedLease(admitted, previous.state, 'emptied'),
       isEmptying: true,
     };
-    return { ...memory, stored, deleter, ending: endingToKeep(memory.ending, ending) };
+    return { ...memory, stored, deleter, tombstone: tombstoneToKeep(memory.tombstone, tombstone) };
   }
   if (holder === null) {
     const isSeen = source === 'watch' || version === previous?.version;
@@ -182,7 +182,7 @@ function withPromise(memory: LockMemory, stored: ObservedStoredLock, source: Loc
   }
   if (previous !== null && isSameRenewal(previous, stored)) return { ...memory, stored, deleter };
   const renewTimes = withRenewTime(memory.renewTimes, state);
-  return { ...memory, stored, deleter, ending: null, heldAt: version, renewTimes };
+  return { ...memory, stored, deleter, tombstone: null, heldAt: version, renewTimes };
 }
 
 /**
@@ -208,9 +208,7 @@ function gone(memory: LockMemory, { state, at, serverNow }: EventOf<'gone'>): Lo
     state === null ? previous : nextStoredLock(previous, state, 'list', { min: -Infinity, max: at });
   // The memory of a lock that had a holder is kept, to recognise that a late fact from another replica is older than that holder.
   const learntAt = memory.heldAt > 0 ? at : memory.learntAt;
-  const ends = writes
-    .admittedEndings(memory.admitted)
-    .filter((write) => write.state.uid === promise?.state.uid);
+  const ends = writes.admittedEnds(memory.admitted).filter((write) => write.state.uid === promise?.state.uid);
   const admitted = memory.admitted.filter((write) => write.kind !== 'ended' || !ends.includes(write));
   const without = { ...memory, stored: null, deleter: null, admitted, learntAt };
   if (promise?.holder == null) return without;
@@ -220,8 +218,8 @@ function gone(memory: LockMemory, { state, at, serverNow }: EventOf<'gone'>): Lo
   const last = state === null ? writes.newestEndedState(ends, promise.state) : previous?.state;
   const ender = last && writes.whoEndedLease(ends, last, state === null ? undefined : 'deleted');
   const by = isShown ? (ender ?? memory.deleter) : null;
-  const ending = endingToKeep(memory.ending, { promise, by, isEmptying: false });
-  return published({ ...without, ending }, serverNow);
+  const tombstone = tombstoneToKeep(memory.tombstone, { promise, by, isEmptying: false });
+  return published({ ...without, tombstone }, serverNow);
 }
 
 function attributed(memory: LockMemory, { state, by, serverNow }: EventOf<'attributed'>): LockMemory {
@@ -232,13 +230,13 @@ function attributed(memory: LockMemory, { state, by, serverNow }: EventOf<'attri
       ? { ...write, attribution: by }
       : write,
   );
-  const { ending } = memory;
+  const { tombstone } = memory;
   if (
-    ending?.by !== 'suspected' ||
-    !writes.isSameLockVersion({ ...ending.promise.state, version: null }, state)
+    tombstone?.by !== 'suspected' ||
+    !writes.isSameLockVersion({ ...tombstone.promise.state, version: null }, state)
   )
     return { ...memory, admitted };
-  return published({ ...memory, admitted, ending: { ...ending, by } }, serverNow);
+  return published({ ...memory, admitted, tombstone: { ...tombstone, by } }, serverNow);
 }
 
 /** Records which pod took or renewed the lock, by matching the stored state with the admitted writes. */
@@ -290,7 +288,7 @@ function withAuthor(
 
 /** Shares who ended the lease, once that is known. A release by the holder is not shared, because the other replicas assume that. */
 function published(memory: LockMemory, serverNow: Interval | null): LockMemory {
-  const { promise, by = null, isEmptying } = memory.ending ?? {};
+  const { promise, by = null, isEmptying } = memory.tombstone ?? {};
   if (promise === undefined || by === null || by === 'suspected') return memory;
   // Of a terminating lock, even the holder's release is shared. Otherwise a replica that missed it would treat the object's disappearance
   // as a possible theft.
@@ -306,20 +304,20 @@ function published(memory: LockMemory, serverNow: Interval | null): LockMemory {
 
 /** A forced release ends the protection of the last lease. The other replicas are always told, whatever they have seen of it. */
 function freed(memory: LockMemory, serverNow: Interval | null): LockMemory {
-  const ending = memory.ending && ({ ...memory.ending, by: 'system' } as const);
-  const deleted = ending && facts.deletionFactOf(ending.promise.state, 'system', null, serverNow);
-  return revoked(withOwn({ ...memory, ending }, { asserted: [], deleted }));
+  const tombstone = memory.tombstone && ({ ...memory.tombstone, by: 'system' } as const);
+  const deleted = tombstone && facts.deletionFactOf(tombstone.promise.state, 'system', null, serverNow);
+  return revoked(withOwn({ ...memory, tombstone }, { asserted: [], deleted }));
 }
 
 /** Revokes the shared deletion if the lock has had a holder since, or the holder gave it up itself. */
 function corrected(memory: LockMemory): LockMemory {
-  const { ending, heldAt, known } = memory;
+  const { tombstone, heldAt, known } = memory;
   const { deleted } = known;
   if (deleted === null) return memory;
   const hasLetGo =
-    ending !== null &&
-    isLegitimateEnd(ending.by) &&
-    (ending.promise.version >= deleted.version || isDeletionOfLease(deleted, ending.promise.state));
+    tombstone !== null &&
+    isLegitimateEnd(tombstone.by) &&
+    (tombstone.promise.version >= deleted.version || isDeletionOfLease(deleted, tombstone.promise.state));
   return heldAt > deleted.version || hasLetGo ? revoked(memory) : memory;
 }
 

@@ -2,7 +2,7 @@
  * Finds out whether a replica should wait briefly, because something that could change its decision is on its way. A thief can delete and
  * recreate a lock faster than a watch event or another replica's report arrives. `src/webhook/judge/update-waiter.ts` does the waiting.
  */
-import { admittedEndings } from './admitted.ts';
+import { admittedEnds } from './admitted.ts';
 import {
   ruleContextOf,
   mayBreakRules,
@@ -11,7 +11,7 @@ import {
   type RuleContext,
 } from '../rules/context.ts';
 import type { Decision } from '../decision.ts';
-import { isDeletionOfLease } from './ending.ts';
+import { isDeletionOfLease } from './tombstone.ts';
 import { leaseMayBeLive } from '../time/expiry.ts';
 import type { DecisionFacts } from '../facts.ts';
 import { mayBeGarbageCollector, isControlPlaneDeleter } from '../holder/identity.ts';
@@ -87,8 +87,8 @@ function isHarmless(context: RuleContext): boolean {
 }
 
 /** The API server cannot store a write whose old object is outdated, and repeats the request with the current one. */
-function isOvertaken({ stored, ending }: LockMemory, { before }: LockWrite): boolean {
-  return (before?.version ?? Infinity) < ((stored ?? ending?.promise)?.version ?? 0);
+function isOvertaken({ stored, tombstone }: LockMemory, { before }: LockWrite): boolean {
+  return (before?.version ?? Infinity) < ((stored ?? tombstone?.promise)?.version ?? 0);
 }
 
 /**
@@ -117,29 +117,32 @@ function hasUnshownHolder({ known, admitted, heldAt, learntAt }: LockMemory, at:
   const knownUpTo = laterVersion(known.deleted?.version ?? 0, heldAt);
   const isTold = known.asserted.some(({ version, pod }) => version > knownUpTo && pod?.isFound !== true);
   if (isTold && isRecent(learntAt, at)) return true;
-  return admittedEndings(admitted).some(
-    (end) => (end.state.version ?? 0) > knownUpTo && isRecent(end.at, at),
-  );
+  return admittedEnds(admitted).some((end) => (end.state.version ?? 0) > knownUpTo && isRecent(end.at, at));
 }
 
 /** Whether a new holder's pod is still to be learnt. For a deleted lock, it is also needed to confirm that somebody else deleted it. */
-function lacksAuthor({ stored, ending, known }: LockMemory, context: RuleContext, at: MonotonicMs): boolean {
+function lacksAuthor(
+  { stored, tombstone, known }: LockMemory,
+  context: RuleContext,
+  at: MonotonicMs,
+): boolean {
   const isSuspected =
-    context.facts.tombstone?.attribution === 'suspected' && leaseMayBeLive(context.predecessor);
-  const held = leaseMayBeLive(context.expiry) ? stored : isSuspected ? ending?.promise : null;
+    context.facts.tombstone?.attribution === 'suspected' && leaseMayBeLive(context.tombstoneExpiry);
+  const held = leaseMayBeLive(context.expiry) ? stored : isSuspected ? tombstone?.promise : null;
   return held != null && isRecent(held.term.shownAt, at) && holderPodsOf(held, known.asserted).length === 0;
 }
 
 function lacksDeleter(
-  { ending, known, learntAt }: LockMemory,
+  { tombstone, known, learntAt }: LockMemory,
   context: RuleContext,
   at: MonotonicMs,
 ): boolean {
-  if (ending?.by !== null || ending.isEmptying || !leaseMayBeLive(context.predecessor)) return false;
+  if (tombstone?.by !== null || tombstone.isEmptying || !leaseMayBeLive(context.tombstoneExpiry))
+    return false;
   // A holder that recreates its own lock only continues its lease, whoever deleted it.
-  if (reusesLastHolder(context) && context.predecessorRelation === 'own') return false;
+  if (reusesLastHolder(context) && context.tombstoneRelation === 'own') return false;
   const { deleted } = known;
-  const { state, version } = ending.promise;
+  const { state, version } = tombstone.promise;
   const isTold = deleted !== null && (deleted.version > version || isDeletionOfLease(deleted, state));
   return !isTold && isRecent(learntAt, at);
 }

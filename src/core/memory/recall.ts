@@ -3,8 +3,8 @@
  * with the request's old object. The copy is discarded: the old object may be outdated, and anybody who reaches the webhook's port can
  * forge an AdmissionReview.
  */
-import { renewalAdmittedAt, admittedEndings, isSameLockVersion, newestEndedState } from './admitted.ts';
-import { isLeaseShortened, isLegitimateEnd, mergeEnding, type MergedEnding } from './ending.ts';
+import { renewalAdmittedAt, admittedEnds, isSameLockVersion, newestEndedState } from './admitted.ts';
+import { isLeaseShortened, isLegitimateEnd, mergeTombstone, type MergedTombstone } from './tombstone.ts';
 import type { KnownHolderPods, DecisionFacts, RenewalObservation, LeaseTombstone } from '../facts.ts';
 import { requesterPodOf } from '../holder/identity.ts';
 import { nextLockMemory, type LockMemory } from './lock-memory.ts';
@@ -37,14 +37,14 @@ export function recallFacts(
   const { before } = write;
   const taker = lockRecordOf(write.after)?.holder;
   const view = caughtUpMemory(memory, before, at);
-  const ending = guardingEnding(view, at, serverNow);
-  const tombstone = ending && tombstoneOf(view, ending, at, voidBefore);
+  const merged = guardingTombstone(view, at, serverNow);
+  const tombstone = merged && tombstoneOf(view, merged, at, voidBefore);
   const isUnsure = tombstone !== null && isWatchBehind(memory, before, serverNow);
   return {
     serverNow,
     observation: before && observationFor(memory, before, at, voidBefore),
     tombstone: isUnsure ? { ...tombstone, mayBeOver: true } : tombstone,
-    bindings: bindingsFor(view, write, ending),
+    bindings: bindingsFor(view, write, merged),
     storedRenewTimes: memory.renewTimes.find(({ holder }) => holder === taker)?.times ?? [],
   };
 }
@@ -57,12 +57,12 @@ export function caughtUpMemory(memory: LockMemory, before: LockState | null, at:
       : nextLockMemory(view, { kind: 'shown', state, source: 'request', at, serverNow: null });
   // A review may be forged. So an admitted deletion of an object that the watch has not shown yet counts only if it lets candidates take
   // the lock, and never to reject one.
-  const ends = admittedEndings(memory.admitted)
+  const ends = admittedEnds(memory.admitted)
     .filter(
       ({ state, attribution }) => state.uid === memory.stored?.state.uid || isLegitimateEnd(attribution),
     )
     .filter(({ state }) => (state.version ?? 0) < (before?.version ?? Infinity));
-  const ended = newestEndedState(ends, (memory.stored ?? memory.ending?.promise)?.state ?? null);
+  const ended = newestEndedState(ends, (memory.stored ?? memory.tombstone?.promise)?.state ?? null);
   const isShown = ended === null || (memory.stored !== null && isSameLockVersion(ended, memory.stored.state));
   const view = isShown ? memory : show(memory, ended);
   if (before !== null) return show(view, before);
@@ -73,17 +73,17 @@ export function caughtUpMemory(memory: LockMemory, before: LockState | null, at:
   return mayBeGone ? nextLockMemory(view, { kind: 'gone', state: null, at, serverNow: null }) : view;
 }
 
-/** The ending that may still keep other candidates out. Null if there is none, or a later holder has replaced it. */
-function guardingEnding(
+/** The tombstone that may still keep other candidates out. Null if there is none, or a later holder has replaced it. */
+function guardingTombstone(
   memory: LockMemory,
   at: MonotonicMs,
   serverNow: Interval | null,
-): MergedEnding | null {
+): MergedTombstone | null {
   const { stored, heldAt, known } = memory;
   const fact = known.deleted !== null && known.deleted.version >= heldAt ? known.deleted : null;
-  const ending = mergeEnding(memory.ending, fact, at);
-  if (ending === null) return null;
-  const { promise, spentBy } = ending;
+  const tombstone = mergeTombstone(memory.tombstone, fact, at);
+  if (tombstone === null) return null;
+  const { promise, spentBy } = tombstone;
   if (spentBy !== null && serverNow !== null && serverNow.min >= spentBy) return null;
   // It is ignored if the stored object is older, or has a new lease of its own.
   if (stored !== null && (stored.state.version ?? Infinity) < promise.version) return null;
@@ -93,12 +93,12 @@ function guardingEnding(
     ({ uid, version, pod }) =>
       version > promise.version && (uid !== promise.state.uid || pod?.isFound !== true),
   );
-  return isHeldSince ? null : ending;
+  return isHeldSince ? null : tombstone;
 }
 
 function tombstoneOf(
   { stored, unseenUntil, known }: LockMemory,
-  { promise, by, holderPod }: MergedEnding,
+  { promise, by, holderPod }: MergedTombstone,
   at: MonotonicMs,
   voidBefore: MonotonicMs | null,
 ): LeaseTombstone | null {
@@ -132,7 +132,7 @@ function isWatchBehind(
 function bindingsFor(
   { stored, known }: LockMemory,
   write: LockWrite,
-  ending: MergedEnding | null,
+  tombstone: MergedTombstone | null,
 ): KnownHolderPods {
   const { asserted } = known;
   const uid = requesterPodOf(write.requester)?.uid ?? null;
@@ -143,7 +143,8 @@ function bindingsFor(
   // a new one, in a write that another replica checked.
   const isAuthorKnown =
     held === null
-      ? ending !== null && (ending.holderPod !== null || holderPodsOf(ending.promise, asserted).length > 0)
+      ? tombstone !== null &&
+        (tombstone.holderPod !== null || holderPodsOf(tombstone.promise, asserted).length > 0)
       : authors.length > 0;
   return {
     holderPod,

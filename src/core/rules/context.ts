@@ -27,10 +27,10 @@ export interface RuleContext {
   /** The state of the lease that the lock showed before the write. */
   readonly expiry: Expiry;
   /** The state of the lease that the object no longer shows, because the lock was deleted, released or shortened. */
-  readonly predecessor: Expiry;
+  readonly tombstoneExpiry: Expiry;
   readonly relation: HolderRelation;
-  /** The requester's relation to the holder of `predecessor`. */
-  readonly predecessorRelation: HolderRelation;
+  /** The requester's relation to the tombstone's holder. */
+  readonly tombstoneRelation: HolderRelation;
 }
 
 /** Never throws. */
@@ -49,14 +49,14 @@ export function ruleContextOf(write: LockWrite, facts: DecisionFacts, settings: 
     after,
     now,
     expiry: expiryOf(write.before, facts.observation, now, settings.toleranceMs),
-    predecessor: expiryOf(
+    tombstoneExpiry: expiryOf(
       tombstone?.state ?? null,
       tombstone?.observation ?? null,
       now,
       settings.toleranceMs,
     ),
     relation: relationOf(before?.holder ?? null, write, facts.bindings),
-    predecessorRelation: predecessorRelationOf(write, facts),
+    tombstoneRelation: tombstoneRelationOf(write, facts),
   };
 }
 
@@ -75,8 +75,8 @@ export function isReleaseCommand({ write, after }: RuleContext): boolean {
 }
 
 /** Whether the write takes a deleted, released or shortened lock under its last holder's identity. */
-export function reusesLastHolder({ predecessor, after }: RuleContext): boolean {
-  return leaseMayBeLive(predecessor) && after?.holder === predecessor.holder;
+export function reusesLastHolder({ tombstoneExpiry, after }: RuleContext): boolean {
+  return leaseMayBeLive(tombstoneExpiry) && after?.holder === tombstoneExpiry.holder;
 }
 
 export function lengthensLease({ before, after }: RuleContext): boolean {
@@ -93,17 +93,21 @@ export function isUnusualRenewal(context: RuleContext): boolean {
 }
 
 /** Whether the decision must wait for a lookup of the last holder's pod. If its process has ended, its lease needs no more protection. */
-export function needsPredecessorLookup(context: RuleContext): boolean {
-  const { predecessor, predecessorRelation, facts } = context;
+export function needsTombstoneLookup(context: RuleContext): boolean {
+  const { tombstoneExpiry, tombstoneRelation, facts } = context;
   const { tombstone, bindings } = facts;
-  if (predecessor.verdict !== 'live' || tombstone?.holderPod == null || bindings.holderProcess !== 'unasked')
+  if (
+    tombstoneExpiry.verdict !== 'live' ||
+    tombstone?.holderPod == null ||
+    bindings.holderProcess !== 'unasked'
+  )
     return false;
   return reusesLastHolder(context)
-    ? predecessorRelation === 'ask'
-    : predecessorRelation !== 'own' && tombstone.attribution !== 'unknown';
+    ? tombstoneRelation === 'ask'
+    : tombstoneRelation !== 'own' && tombstone.attribution !== 'unknown';
 }
 
-function predecessorRelationOf(write: LockWrite, { tombstone, bindings }: DecisionFacts): HolderRelation {
+function tombstoneRelationOf(write: LockWrite, { tombstone, bindings }: DecisionFacts): HolderRelation {
   const holder = tombstone === null ? null : (lockRecordOf(tombstone.state)?.holder ?? null);
   const holderPod = tombstone?.holderPod ?? null;
   return relationOf(holder, write, { ...bindings, holderPod, takenBy: null });

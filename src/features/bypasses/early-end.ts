@@ -2,7 +2,7 @@
  * Detects stored writes that ended a holder's lease before it expired. The detection does not use the webhook's rules, so a mistake in
  * those rules cannot hide a theft from it. Pure.
  */
-import { isDeletionOfLease, mergeEnding, type MergedEnding } from '../../core/memory/ending.ts';
+import { isDeletionOfLease, mergeTombstone, type MergedTombstone } from '../../core/memory/tombstone.ts';
 import type { LockMemory } from '../../core/memory/lock-memory.ts';
 import type { LockState } from '../../core/lock.ts';
 import { isByAnotherManager, lockRecordOf } from '../../core/time/stamps.ts';
@@ -28,30 +28,34 @@ interface StoredChange {
   readonly before: ObservedStoredLock | null;
   readonly after: LockState | null;
   /** Set if an earlier write, such as a deletion or a release, has already removed the lease from the object. */
-  readonly ending: MergedEnding | null;
+  readonly tombstone: MergedTombstone | null;
 }
 
 /** The early end that this replica's watch has seen, if any. For a deletion, the shared facts may tell who did it. */
-export function watchedEndingOf(
-  { ending, known: { deleted } }: LockMemory,
+export function watchedTombstoneOf(
+  { tombstone, known: { deleted } }: LockMemory,
   { at }: WatchArrival,
-): MergedEnding | null {
+): MergedTombstone | null {
   return (
-    ending &&
-    mergeEnding(ending, deleted && isDeletionOfLease(deleted, ending.promise.state) ? deleted : null, at)
+    tombstone &&
+    mergeTombstone(
+      tombstone,
+      deleted && isDeletionOfLease(deleted, tombstone.promise.state) ? deleted : null,
+      at,
+    )
   );
 }
 
 export function detectEarlyLeaseEnd(stored: StoredChange, arrival: WatchArrival): EarlyLeaseEnd | null {
-  const { before, after, ending } = stored;
-  const change = ending === null ? changeOf(stored) : secondStepOf(stored, ending);
-  const promise = ending?.promise ?? before;
+  const { before, after, tombstone } = stored;
+  const change = tombstone === null ? changeOf(stored) : secondStepOf(stored, tombstone);
+  const promise = tombstone?.promise ?? before;
   if (change === null || promise?.holder == null) return null;
   const stamp = writeStampOf(before?.state ?? null, after);
   const { isLive, leftMs } = remainingLeaseAtWrite(promise, after, stamp, arrival);
   if (!isLive) return null;
   const isForeign =
-    change === 'takeover' || ending?.by === 'other' || isByForeignManager(promise.state, after);
+    change === 'takeover' || tombstone?.by === 'other' || isByForeignManager(promise.state, after);
   const atMs = Math.floor(Math.max(0, Math.min(stamp ?? Infinity, arrival.serverMs)));
   return { change, holder: promise.holder, leftMs, atMs, isForeign };
 }
@@ -81,7 +85,7 @@ function changeOf({ before, after }: StoredChange): LeaseEndingWriteKind | null 
  */
 function secondStepOf(
   { before, after }: StoredChange,
-  { promise, by }: MergedEnding,
+  { promise, by }: MergedTombstone,
 ): LeaseEndingWriteKind | null {
   const record = lockRecordOf(after);
   if (record === null || record.holder === promise.holder || by === 'holder') return null;

@@ -32,8 +32,8 @@ interface Holder {
 }
 
 /** The last state that showed a holder. After a release or deletion, only a replica that watched it has one. */
-export function lastHeldOf({ stored, ending }: LockMemory): ObservedStoredLock | null {
-  return stored?.holder == null ? (ending?.promise ?? null) : stored;
+export function lastHeldOf({ stored, tombstone }: LockMemory): ObservedStoredLock | null {
+  return stored?.holder == null ? (tombstone?.promise ?? null) : stored;
 }
 
 /** The present holder, or else the last one that is known. */

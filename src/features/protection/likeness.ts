@@ -35,8 +35,8 @@ function isAtRest({ stored, admitted, known }: LockMemory): boolean {
 
 function heldLikenessOf(target: TheftTarget, thief: Requester): string | null {
   const { memory, holderProcess = 'running' } = target;
-  const { stored, ending, known } = memory;
-  if (stored?.holder == null || ending !== null || known.deleted !== null) return null;
+  const { stored, tombstone, known } = memory;
+  if (stored?.holder == null || tombstone !== null || known.deleted !== null) return null;
   if (holderProcess !== 'running' || !isRenewedInTime(target)) return null;
   const { leaseDurationMs, transitions } = lockRecordOf(stored.state) ?? emptyLockRecord;
   const holder = holderLikenessOf(stored.holder, holderPodsOf(stored, known.asserted), thief);

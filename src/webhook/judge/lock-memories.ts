@@ -3,7 +3,7 @@
  * forgets deleted locks.
  */
 import type { LeaseEndedBy, WriteEffect } from '../../core/decision.ts';
-import { isLegitimateEnd } from '../../core/memory/ending.ts';
+import { isLegitimateEnd } from '../../core/memory/tombstone.ts';
 import type { PodRef } from '../../core/facts.ts';
 import type { LockMemoryEvent, LockMemory } from '../../core/memory/lock-memory.ts';
 import {
@@ -164,8 +164,8 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     this.#evicted.delete(describeLock(lock));
     const entry = this.entryOf(lock) ?? this.touch(lock);
     this.#apply(entry, { kind: 'gone', state, at, serverNow: this.serverTimeAt(at) });
-    const { ending, admitted, learntAt } = entry.memory;
-    if (ending === null && admitted.length === 0 && learntAt === null) this.#drop(entry);
+    const { tombstone, admitted, learntAt } = entry.memory;
+    if (tombstone === null && admitted.length === 0 && learntAt === null) this.#drop(entry);
   }
 
   /** The facts come from another replica, or from this one before a restart. */
@@ -263,12 +263,12 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
 }
 
 /** Whether a deleted lock's lease no longer keeps others from creating it again. It does so for at most one lease duration. */
-function isUnguarded({ ending, known }: LockMemory, at: MonotonicMs, serverNow: Interval | null): boolean {
-  if (ending === null) {
+function isUnguarded({ tombstone, known }: LockMemory, at: MonotonicMs, serverNow: Interval | null): boolean {
+  if (tombstone === null) {
     const { attribution = 'system', spentBy = 0 } = known.deleted ?? {};
     return isLegitimateEnd(attribution) || (serverNow !== null && serverNow.min >= spentBy);
   }
-  const { state, since } = ending.promise;
+  const { state, since } = tombstone.promise;
   const durationMs = state.reading.kind === 'record' ? state.reading.record.leaseDurationMs : null;
   return durationMs === null || at - since.max >= Math.min(durationMs, protectedLeaseMaxMs);
 }

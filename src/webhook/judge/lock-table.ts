@@ -3,7 +3,7 @@
  * clock and does no I/O.
  */
 import { whoEndedLease } from '../../core/memory/admitted.ts';
-import { wasLockNeverHeld } from '../../core/memory/ending.ts';
+import { wasLockNeverHeld } from '../../core/memory/tombstone.ts';
 import type { DecisionFacts, Namesake, RenewalObservation, PodRef } from '../../core/facts.ts';
 import {
   emptyLockMemory,

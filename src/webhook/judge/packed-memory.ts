@@ -37,8 +37,9 @@ export interface FlattenedLockMemory
  * Null unless the lock is simply held, with no deletion or write pending. The result is meant to be copied into the existing flat object.
  */
 export function flattenLockMemory(memory: LockMemory): FlattenedLockMemory | null {
-  const { stored, ending, deleter, heldAt, unseenUntil, admitted, own, known, renewTimes, learntAt } = memory;
-  if (stored === null || ending !== null || deleter !== null || admitted.length > 0) return null;
+  const { stored, tombstone, deleter, heldAt, unseenUntil, admitted, own, known, renewTimes, learntAt } =
+    memory;
+  if (stored === null || tombstone !== null || deleter !== null || admitted.length > 0) return null;
   const { state, version, since, stampedAt, term, resumedAt } = stored;
   const record = lockRecordOf(state);
   const [stamp, latest] = [state.stamps.entries.at(-1), renewTimes.at(-1)];
@@ -114,7 +115,7 @@ export function unflattenLockMemory(kept: FlattenedLockMemory): LockMemory {
   const since = { min: kept.sinceMin, max: kept.sinceMax };
   return {
     stored: { state, holder, renewTime, version, since, stampedAt, term, resumedAt },
-    ending: null,
+    tombstone: null,
     deleter: null,
     heldAt,
     unseenUntil,

@@ -99,14 +99,14 @@ describe('the expiry in a decision', () => {
     });
   });
 
-  it('describes the deleted predecessor if the lock is free', () => {
+  it('describes the tombstone if the lock is free', () => {
     const known = facts({ tombstone });
     for (const write of [then({ holder: 'b' }, free), create(heldByA, pod('a'))]) {
       expect(decide(write, known, builtInDefaults).expiry).toMatchObject({ verdict: 'live', holder: 'a' });
     }
   });
 
-  it('is `free` if there is no holder and no predecessor', () => {
+  it('is `free` if there is no holder and no tombstone', () => {
     expect(decide(then({ holder: 'b' }, free), facts(), builtInDefaults).expiry).toEqual({ verdict: 'free' });
     expect(decide(create(heldByA, pod('a')), facts(), builtInDefaults).expiry).toEqual({ verdict: 'free' });
   });
@@ -118,7 +118,7 @@ describe('the question whether the holder’s process still runs', () => {
   const live = bound(2000);
   const expired = bound(15_000);
   const superseded = { requesterSuperseded: true };
-  const predecessor = (ageMs: number, boundPod: typeof holderPod | null = holderPod) =>
+  const withTombstone = (ageMs: number, boundPod: typeof holderPod | null = holderPod) =>
     facts({
       tombstone: {
         state: untracked,
@@ -144,13 +144,13 @@ describe('the question whether the holder’s process still runs', () => {
   ])('is asked for %s', (_, write, known) => expect(asked(write, known)).toEqual(holderPod));
 
   it('is asked of the deleted lock’s holder, when another pod re-creates the lock in its name', () => {
-    expect(asked(createdFor('a'), predecessor(2000))).toEqual(holderPod);
-    expect(asked(then({ holder: 'a' }, free), predecessor(2000))).toEqual(holderPod);
+    expect(asked(createdFor('a'), withTombstone(2000))).toEqual(holderPod);
+    expect(asked(then({ holder: 'a' }, free), withTombstone(2000))).toEqual(holderPod);
   });
 
   it('is asked before another identity is rejected when it takes a lock that was deleted: the holder may have ended since', () => {
-    expect(asked(createdFor('b'), predecessor(2000))).toEqual(holderPod);
-    expect(decide(createdFor('b'), predecessor(2000), builtInDefaults).violations).toEqual([]);
+    expect(asked(createdFor('b'), withTombstone(2000))).toEqual(holderPod);
+    expect(decide(createdFor('b'), withTombstone(2000), builtInDefaults).violations).toEqual([]);
   });
 
   it('includes the holder, and no times if the lock has no stamp to check them by', () =>
@@ -165,18 +165,18 @@ describe('the question whether the holder’s process still runs', () => {
     ['... a shortening', then({ durationS: 1 }, untracked, pod('a')), live],
     ['... a lengthening', then({ durationS: 60 }, untracked, pod('a')), live],
     ['... a deletion', remove(untracked, pod('a')), live],
-    ['... a re-creation', createdFor('a', pod('a')), predecessor(2000)],
+    ['... a re-creation', createdFor('a', pod('a')), withTombstone(2000)],
     ['the lease has expired: a release', releasedBy(), expired],
     ['... a shortening', then({ durationS: 1 }), expired],
     ['... a lengthening', then({ durationS: 60 }), expired],
     ['... a superseded renewal', then({}), bound(15_000, superseded)],
     ['... a deletion', remove(untracked), expired],
-    ['... a re-creation', createdFor('a'), predecessor(15_000)],
-    ['... an acquisition', then({ holder: 'a' }, free), predecessor(15_000)],
+    ['... a re-creation', createdFor('a'), withTombstone(15_000)],
+    ['... an acquisition', then({ holder: 'a' }, free), withTombstone(15_000)],
     ['it is a plain renewal', then({}), live],
     ['it is a takeover', then({ holder: 'b', transitions: 1 }), expired],
     ['nothing but a label changes', update(untracked, untracked), live],
-    ['no pod is known to have held it', createdFor('a'), predecessor(2000, null)],
+    ['no pod is known to have held it', createdFor('a'), withTombstone(2000, null)],
     ['no pod is known to hold it', releasedBy(), facts({ observation: observedFor(2000) })],
     ['the requester’s pod has the holder’s name', releasedBy(pod('a', 'restarted')), live],
     ['the API server does it', releasedBy(user('system:apiserver')), live],

@@ -2,12 +2,11 @@
  * Moves a test to its stage: new namespaces that stand for those which the suite names, with copies of the policies that cover nothing
  * else. So a test meets no real lock, and two runs share no object. No I/O.
  */
-import { testNamespacePrefix } from '../../../core/lock.ts';
 import type { ClusterLockPolicySpec } from '../../../policy/api.ts';
 import { isExcludedNamespace } from '../../../policy/built-in.ts';
 import type { Policy } from '../../../policy/policy.ts';
 import { namespaceNameLabel, type Labels } from '../../../policy/selector.ts';
-import { standsForLabel, testPolicyPrefix } from '../../../policy/test-namespaces.ts';
+import { standsForLabel, testNamespacePrefix, testPolicyPrefix } from '../../../policy/test-namespaces.ts';
 import type { Suite, SuitePolicy } from '../suite.ts';
 import type { Actor, Test, Principal } from '../test-case.ts';
 import { principalsOf } from './actors.ts';

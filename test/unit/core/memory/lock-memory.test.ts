@@ -60,7 +60,7 @@ describe('a lock that was never seen', () => {
     const nothing = { asserted: [], deleted: null };
     expect(emptyLockMemory).toEqual({
       stored: null,
-      ending: null,
+      tombstone: null,
       deleter: null,
       unseenUntil: 0,
       admitted: [],

@@ -44,7 +44,7 @@ const live = facts({ observation: observedFor(3000) });
 const expired = facts({ observation: observedFor(15_000), serverNow: at(t0 + 15_000) });
 const liveWith = (bindings: Partial<DecisionFacts['bindings']>) =>
   facts({ ...live, bindings: { holderPod, ...bindings } });
-const predecessor = (
+const withTombstone = (
   known: Partial<LeaseTombstone> = {},
   bindings: Partial<DecisionFacts['bindings']> = {},
 ) => facts({ tombstone: { ...tombstone, ...known }, bindings });
@@ -95,26 +95,26 @@ const takeovers: readonly Case[] = [
     write: { ...taken(), requester: user('system:apiserver') },
     known: live,
   },
-  { code: 'C3 PrematureRecreation Deny', summary: recreated, write: created('b'), known: predecessor() },
+  { code: 'C3 PrematureRecreation Deny', summary: recreated, write: created('b'), known: withTombstone() },
   {
     code: 'C3 PrematureRecreation Warn',
     summary: `${recreated} (who deleted it is not known)`,
     write: created('b'),
-    known: predecessor({ attribution: 'unknown' }),
+    known: withTombstone({ attribution: 'unknown' }),
   },
   {
     code: 'C3 PrematureRecreation Deny',
     summary: `${recreated} (in its holder's name, by another pod than its holder's)`,
     write: created('a'),
-    known: predecessor({ holderPod }, { holderProcess: 'running' }),
+    known: withTombstone({ holderPod }, { holderProcess: 'running' }),
   },
   {
     code: 'C3 UncertainExpiry Warn',
     summary: `${doubt} (it was deleted while held)`,
     write: created('b'),
-    known: predecessor({ state: untracked, observation: null }),
+    known: withTombstone({ state: untracked, observation: null }),
   },
-  { code: 'U3 PrematureRecreation Deny', summary: recreated, write: taken({}, free), known: predecessor() },
+  { code: 'U3 PrematureRecreation Deny', summary: recreated, write: taken({}, free), known: withTombstone() },
   {
     code: 'S1 StaleRenewTime Deny',
     summary:
@@ -225,7 +225,7 @@ const foreignWrites: readonly Case[] = [
     code: 'U3 PrematureRecreation Deny',
     summary: 'it was released or cut short while held',
     write: taken({}, { ...free, uid: heldByA.uid }),
-    known: predecessor(),
+    known: withTombstone(),
   },
   { code: 'D4 LiveLockDeleted Audit', summary: deletion, write: remove(heldByA, user()), known: live },
   {

@@ -17,7 +17,7 @@ import {
 } from '../../../support/locks.ts';
 
 /** A lock of `a` that was deleted `ageMs` after its last renewal. */
-function predecessor(ageMs: number, attribution: LeaseTombstone['attribution'] = 'other'): LeaseTombstone {
+function tombstoneAged(ageMs: number, attribution: LeaseTombstone['attribution'] = 'other'): LeaseTombstone {
   return {
     state: stored(record({ holder: 'a' }), t0),
     observation: observedFor(ageMs),
@@ -42,7 +42,7 @@ describe('C1: creating a free lock is allowed', () => {
 
   it('C1: even under a live tombstone', () => {
     const empty = stored(record({ holder: null, renewed: null, durationS: null }), t0);
-    expect(judge(create(empty), facts({ tombstone: predecessor(1000) })).violations).toEqual([]);
+    expect(judge(create(empty), facts({ tombstone: tombstoneAged(1000) })).violations).toEqual([]);
   });
 });
 
@@ -70,12 +70,12 @@ describe('C2: creating a held lock is allowed unless a tombstone protects its na
 
   it('C2: the former holder takes its deleted lock back at once', () => {
     const after = stored(record({ holder: 'a' }), t0 + 1000);
-    expect(judge(create(after, pod('a')), facts({ tombstone: predecessor(1000) })).violations).toEqual([]);
+    expect(judge(create(after, pod('a')), facts({ tombstone: tombstoneAged(1000) })).violations).toEqual([]);
   });
 
   it('C2: anybody takes a deleted lock once its lease has expired', () => {
     const after = stored(record({ holder: 'b', renewed: t0 + 15_000 }), t0 + 15_000);
-    expect(judge(create(after), facts({ tombstone: predecessor(15_000) })).violations).toEqual([]);
+    expect(judge(create(after), facts({ tombstone: tombstoneAged(15_000) })).violations).toEqual([]);
   });
 });
 
@@ -83,7 +83,7 @@ describe('C3: a deleted live lock is not taken by another before its lease has e
   const after = stored(record({ holder: 'b', renewed: t0 + 3000 }), t0 + 3000);
 
   it('C3: another identity is rejected', () => {
-    const decision = judge(create(after), facts({ tombstone: predecessor(3000) }));
+    const decision = judge(create(after), facts({ tombstone: tombstoneAged(3000) }));
     expect(decision.outcome).toBe('Deny');
     expect(reasonsOf(decision)).toEqual(['C3 PrematureRecreation Deny']);
     expect(decision.effect).toBeNull();
@@ -92,7 +92,7 @@ describe('C3: a deleted live lock is not taken by another before its lease has e
   });
 
   it('C3: nothing is rejected once the process that held it has ended; the API server is asked first', () => {
-    const known = facts({ tombstone: { ...predecessor(3000), holderPod } });
+    const known = facts({ tombstone: { ...tombstoneAged(3000), holderPod } });
     expect(judge(create(after), known)).toMatchObject({ question: { pod: holderPod }, violations: [] });
     const knowing = (holderProcess: 'ended' | 'running' | 'unknown') =>
       reasonsOf(judge(create(after), { ...known, bindings: { ...known.bindings, holderProcess } }));
@@ -102,7 +102,7 @@ describe('C3: a deleted live lock is not taken by another before its lease has e
   });
 
   it('C3: only a warning if it is unknown who deleted the lock', () => {
-    const decision = judge(create(after), facts({ tombstone: predecessor(3000, 'unknown') }));
+    const decision = judge(create(after), facts({ tombstone: tombstoneAged(3000, 'unknown') }));
     expect(decision.outcome).toBe('Allow');
     expect(reasonsOf(decision)).toEqual(['C3 PrematureRecreation Warn']);
   });
@@ -119,7 +119,7 @@ describe('C3: a deleted live lock is not taken by another before its lease has e
   });
 
   it('C3: the stamps of the last state decide if nothing was observed', () => {
-    const tombstone: LeaseTombstone = { ...predecessor(0), observation: null };
+    const tombstone: LeaseTombstone = { ...tombstoneAged(0), observation: null };
     expect(reasonsOf(judge(create(after), facts({ tombstone })))).toEqual(['C3 PrematureRecreation Deny']);
   });
 });
@@ -129,7 +129,7 @@ describe('C3: re-creation with the identity of the former holder', () => {
   const runs = { holderProcess: 'running' } as const;
 
   it('C3: rejected while the pod that held it runs', () => {
-    const known = facts({ tombstone: { ...predecessor(3000), holderPod }, bindings: runs });
+    const known = facts({ tombstone: { ...tombstoneAged(3000), holderPod }, bindings: runs });
     expect(reasonsOf(judge(create(after), known))).toEqual(['C3 PrematureRecreation Deny']);
     expect(judge(create(after, pod('a')), known).violations).toEqual([]);
   });
@@ -137,7 +137,7 @@ describe('C3: re-creation with the identity of the former holder', () => {
   it('C3: rejected by a pod that used another identity, whoever deleted the lock', () => {
     for (const attribution of ['other', 'unknown'] as const) {
       const known = facts({
-        tombstone: { ...predecessor(3000, attribution), holderPod },
+        tombstone: { ...tombstoneAged(3000, attribution), holderPod },
         bindings: { holderProcess: 'unknown', requesterAsserted: 'b' },
       });
       expect(reasonsOf(judge(create(after), known))).toEqual(['C3 PrematureRecreation Deny']);

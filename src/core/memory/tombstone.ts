@@ -1,6 +1,6 @@
 /**
- * An ending is a lease that the object no longer shows, because the lock was deleted, released or shortened. Unless the holder did that
- * itself, no other candidate may take the lock until the lease has expired. A replica learns of an ending from its own watch, from another
+ * A tombstone is a lease that the object no longer shows, because the lock was deleted, released or shortened. Unless the holder did that
+ * itself, no other candidate may take the lock until the lease has expired. A replica learns of it from its own watch, from another
  * replica, or from both.
  */
 import type { Attribution } from '../decision.ts';
@@ -11,7 +11,7 @@ import { lockRecordOf, startOfLease } from '../time/stamps.ts';
 import type { ObservedStoredLock } from './stored.ts';
 import type { MonotonicMs, ServerMs } from '../time/time.ts';
 
-export interface LeaseEnding {
+export interface WatchedTombstone {
   /** The last stored state that showed the lease. */
   readonly promise: ObservedStoredLock;
   /** Null if this replica did not get the admission request. */
@@ -20,11 +20,11 @@ export interface LeaseEnding {
   readonly isEmptying: boolean;
 }
 
-export interface MergedEnding {
+export interface MergedTombstone {
   readonly promise: ObservedStoredLock;
   readonly by: Attribution;
   readonly holderPod: PodRef | null;
-  /** When the lease has certainly expired. Null if no replica has shared the ending. */
+  /** When the lease has certainly expired. Null if no replica has shared the tombstone. */
   readonly spentBy: ServerMs | null;
 }
 
@@ -35,18 +35,18 @@ export function isLegitimateEnd(by: Attribution | null): by is 'holder' | 'syste
   return by === 'holder' || by === 'system';
 }
 
-/** Chooses between two endings of one lease, for example if it is shortened and then deleted. */
-export function endingToKeep(earlier: LeaseEnding | null, later: LeaseEnding): LeaseEnding {
+/** Chooses between two tombstones of one lease, for example if it is shortened and then deleted. */
+export function tombstoneToKeep(earlier: WatchedTombstone | null, later: WatchedTombstone): WatchedTombstone {
   const isByStranger = earlier?.by === 'other' || earlier?.by === 'suspected';
   return isByStranger && (later.by === null || later.by === 'unknown') ? earlier : later;
 }
 
 /** The order in which the two arrived does not matter. */
-export function mergeEnding(
-  own: LeaseEnding | null,
+export function mergeTombstone(
+  own: WatchedTombstone | null,
   fact: LockDeletionFact | null,
   at: MonotonicMs,
-): MergedEnding | null {
+): MergedTombstone | null {
   if (fact !== null && own !== null && isDeletionOfLease(fact, own.promise.state)) {
     const { attribution, holderPod, spentBy } = fact;
     const by = own.by === null || own.by === 'suspected' ? attribution : lessSuspicious(own.by, attribution);
@@ -55,7 +55,7 @@ export function mergeEnding(
   // Holders release their locks all the time, and replicas do not share that. So a release by an unknown writer counts as the holder's own,
   // until a replica reports otherwise.
   const isSilent = own === null || (own.isEmptying && own.by === null);
-  if (fact !== null && (isSilent || fact.version > own.promise.version)) return toldEnding(fact, at);
+  if (fact !== null && (isSilent || fact.version > own.promise.version)) return toldTombstone(fact, at);
   return isSilent ? null : { promise: own.promise, by: own.by ?? 'unknown', holderPod: null, spentBy: null };
 }
 
@@ -82,8 +82,8 @@ export function wasLockNeverHeld(record: LockRecord | null): boolean {
   return holder === null && renewTime === null && acquireTime === null && (transitions ?? 0) === 0;
 }
 
-/** Rebuilds an ending from a shared fact alone. Of the last renewal, this replica then knows only that it was stored before `at`. */
-function toldEnding(fact: LockDeletionFact, at: MonotonicMs): MergedEnding {
+/** Rebuilds a tombstone from a shared fact alone. Of the last renewal, this replica then knows only that it was stored before `at`. */
+function toldTombstone(fact: LockDeletionFact, at: MonotonicMs): MergedTombstone {
   const { version, holder, renewTime, attribution, holderPod, spentBy } = fact;
   const promise: ObservedStoredLock = {
     state: deletedStateOf(fact),
