@@ -79,7 +79,8 @@ function classOf(store: PolicyStore, namespace: string, kinds: readonly LockKind
     kinds.some(
       (kind) => store.resolve({ kind, namespace, name: placeholderNameFor(pattern) })?.[field] === value,
     );
-  const inspects = isOn(policies, 'inspectRenewals', (pattern) => has(pattern, 'renewals', 'inspect'));
+  const inspects =
+    store.inspectsAll || isOn(policies, 'inspectRenewals', (pattern) => has(pattern, 'renewals', 'inspect'));
   const fails = isOn(policies, 'failurePolicy', (pattern) => has(pattern, 'failurePolicy', 'Fail'));
   return `${inspects ? 'inspect' : 'skip'} ${fails ? 'Fail' : 'Ignore'}`;
 }

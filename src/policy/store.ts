@@ -39,7 +39,7 @@ interface NamespaceCache {
 export class PolicyStore {
   readonly #ownNamespace: string;
   readonly #unlabelled: Enforcement;
-  readonly #inspectsAll: boolean;
+  readonly inspectsAll: boolean;
   readonly #namespaces = new Map<string, Labels>();
   /** By namespace, so that one tenant's change does not invalidate all others. */
   readonly #caches = new Map<string, NamespaceCache>();
@@ -55,7 +55,7 @@ export class PolicyStore {
    * @param inspectsAll the value of the flag `--inspect-renewals`
    */
   constructor(ownNamespace: string, unlabelled: Enforcement = 'Deny', inspectsAll = false) {
-    this.#inspectsAll = inspectsAll;
+    this.inspectsAll = inspectsAll;
     this.#unlabelled = unlabelled;
     this.#ownNamespace = ownNamespace;
   }
@@ -164,7 +164,7 @@ export class PolicyStore {
   /** As if the cluster's default enforcement were `Deny`. The result is not cached. */
   resolveEnforcing(lock: LockRef): EffectivePolicy | null {
     const [namespaceLabels, policies] = [this.labelsOf(lock.namespace), this.policiesFor(lock.namespace)];
-    const [ownNamespace, inspectsAll] = [this.#ownNamespace, this.#inspectsAll];
+    const [ownNamespace, inspectsAll] = [this.#ownNamespace, this.inspectsAll];
     return resolveEffectivePolicy({
       lock,
       namespaceLabels,
@@ -197,11 +197,7 @@ export class PolicyStore {
     shared?: Map<string, EffectivePolicy>,
   ): EffectivePolicy | null {
     const namespaceLabels = this.labelsOf(lock.namespace);
-    const [ownNamespace, enforcement, inspectsAll] = [
-      this.#ownNamespace,
-      this.enforcement,
-      this.#inspectsAll,
-    ];
+    const [ownNamespace, enforcement, inspectsAll] = [this.#ownNamespace, this.enforcement, this.inspectsAll];
     const standsFor = this.standsFor(lock.namespace);
     return resolveEffectivePolicy(
       { lock, namespaceLabels, policies, ownNamespace, enforcement, inspectsAll, standsFor },

@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import type { LockPolicySpec } from '../../../src/policy/api.ts';
 import { classifyNamespaces } from '../../../src/policy/classes.ts';
 import type { Policy } from '../../../src/policy/policy.ts';
+import { PolicyStore } from '../../../src/policy/store.ts';
 import { cluster, lock, ownNamespace, storeWith, team } from './policies.ts';
 
 const on = { failurePolicy: 'Fail', inspectRenewals: true } as const;
@@ -22,6 +23,13 @@ it('keeps the options for the names that the cluster matches and a team excludes
   const except = (pattern: string) => team({ ...off, match: { excludeNames: [pattern] } });
   expect(classesOf(apps, except('*-db'))).toEqual(onlyInTeam);
   expect(classesOf(apps, except('web-*'))).toEqual([]);
+});
+
+it('keeps --inspect-renewals in a namespace that fails closed', () => {
+  const store = new PolicyStore(ownNamespace, 'Deny', true);
+  store.put(team({ failurePolicy: 'Fail' }));
+  for (const kind of ['Lease', 'ConfigMap'] as const)
+    expect(classifyNamespaces(store, [kind], ownNamespace).special).toEqual(onlyInTeam);
 });
 
 describe('for generated policies', () => {
