@@ -37,7 +37,7 @@ export const lintRules = {
   UnknownResource: 'error',
   /** By the manifests, a fence would miss writes of a former leader. */
   FenceGap: 'warning',
-  /** A namespace has too many LockFences. */
+  /** A namespace exceeds a quota of LockPolicies or LockFences. */
   OverLimit: 'warning',
   /** Every candidate is exempt, for example through `system:authenticated`. */
   ExemptsEverybody: 'warning',

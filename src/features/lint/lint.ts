@@ -6,6 +6,7 @@ import {
   type SourceFile,
 } from '../../text/input/manifests.ts';
 import { textAt } from '../../core/locks/json.ts';
+import { combineQuotaUsage, exceededQuota, noQuotaUsage, quotaUsageOf } from '../../policy/limits.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import { namespaceNameLabel, type Labels } from '../../policy/selector.ts';
 import { PolicyStore } from '../../policy/store.ts';
@@ -43,7 +44,10 @@ export function lint(files: readonly SourceFile[], ownNamespace: string): LintRe
   const { findings, policies, namespaces, accounts, count } = readFiles(files, ownNamespace);
   const context = { ownNamespace, namespaces };
   const byNamespace = Map.groupBy(policies.values(), ({ ref }) => ref.namespace);
-  const conflicts = [...byNamespace.values()].flatMap((group) => [...lintConflicts(group, context)]);
+  const conflicts = [...byNamespace.values()].flatMap((group) => [
+    ...lintConflicts(group, context),
+    ...lintQuotas(group),
+  ]);
   const combined = [...byNamespace].flatMap(([namespace, group]) => {
     const around = namespace === '' ? group : [...(byNamespace.get('') ?? []), ...group];
     return group.flatMap((policy) =>
@@ -75,6 +79,20 @@ export function loadPoliciesFromFiles(files: readonly SourceFile[], ownNamespace
   const withSelector = [...policies.values()].filter(({ spec }) => spec.match?.namespaceSelector);
   const errors = sortByPlace(findings, files).filter(({ severity }) => severity === 'error');
   return { store, byLabels: withSelector.map(({ ref }) => ref), errors };
+}
+
+/** Reports the policy with which a namespace exceeds a quota. Which policies a cluster turns off depends on their age. */
+function lintQuotas(ofNamespace: readonly PolicyFromFile[]): readonly LintFinding[] {
+  let total = noQuotaUsage;
+  for (const { ref, spec, manifest } of ofNamespace) {
+    total = combineQuotaUsage(total, quotaUsageOf(spec));
+    const limit = ref.kind === 'LockPolicy' ? exceededQuota(total) : null;
+    if (limit === null) continue;
+    const message = `some LockPolicies of \`${ref.namespace}\` would have no effect: ${limit}`;
+    const suggestion = 'merge or shorten them, or move some into ClusterLockPolicies';
+    return locateRemarks(manifest, [{ rule: 'OverLimit', path: ['spec'], message, suggestion }]);
+  }
+  return [];
 }
 
 /** A line number says little in an export of all of a cluster's policies. */

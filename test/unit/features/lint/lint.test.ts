@@ -158,3 +158,24 @@ describe('the findings are limited for', () => {
     expect(findings.length).toBeLessThan(2_000);
   });
 });
+
+describe('the quotas of a namespace', () => {
+  const names = (index: number): string =>
+    `match: { names: [${Array.from({ length: 64 }, (_, each) => `p${index}-${each}`).join()}] }`;
+  const inNamespaces = (length: number, count: number): string =>
+    many(length, (index) => policy(names(index), `name: p${index}, namespace: team-${index % count}`));
+
+  it('are reported once, at the policy that exceeds one', () =>
+    expect(find(inNamespaces(10, 1))).toMatchObject([
+      {
+        rule: 'OverLimit',
+        line: 8 * 6 + 4,
+        message: expect.stringContaining('512 name patterns') as unknown,
+      },
+    ]));
+
+  it('count neither other namespaces nor ClusterLockPolicies', () => {
+    const ofCluster = many(9, (index) => clusterPolicy(names(index), `c${index}`));
+    expect(find(inNamespaces(16, 2), ofCluster)).toEqual([]);
+  });
+});
