@@ -5,12 +5,12 @@
  */
 import type { ASTNode, Environment } from '@marcbachmann/cel-js';
 
-/** The steps that are left. Several evaluations can share one budget. */
-export interface CelStepBudget {
+/** The steps that are left. */
+interface CelStepBudget {
   steps: number;
 }
 
-/** LIMIT: all expressions for one write share these steps. Two nested loops over a user's 64 groups take about half. */
+/** LIMIT: for one expression. Two nested loops over a user's 64 groups take about half. */
 export const celStepsMax = 100_000;
 /**
  * LIMIT: strings and lists must be short, because the run time of `join` and `lastIndexOf` grows with the product of two lengths, and they

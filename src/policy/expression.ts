@@ -4,7 +4,7 @@
  */
 import { Environment, type ASTNode } from '@marcbachmann/cel-js';
 import type { CelWrite } from '../core/rules/view.ts';
-import { CelCostMeter, celStepsMax, type CelStepBudget } from './expression-cost.ts';
+import { CelCostMeter, celStepsMax } from './expression-cost.ts';
 import { matchesPattern } from './pattern.ts';
 
 /** `why` is in lower case. */
@@ -47,8 +47,11 @@ const environment = new Environment({
   );
 
 const meter = new CelCostMeter(environment);
-/** All expressions for one write share a budget, so that a tenant gains no CPU time by adding policies. */
-const budgets = new WeakMap<CelWrite, CelStepBudget>();
+/**
+ * All expressions for one write share a budget, so that a tenant gains no CPU time by adding policies. Each may use half of what is left,
+ * so that a costly one does not make the later ones fail.
+ */
+const stepsLeft = new WeakMap<CelWrite, number>();
 
 export function compileExpression(expression: string): CompiledExpression {
   try {
@@ -67,8 +70,8 @@ export function compileExpression(expression: string): CompiledExpression {
 }
 
 function evaluate(parsed: (context: Record<string, unknown>) => unknown, view: CelWrite): boolean | null {
-  const budget = budgets.get(view) ?? { steps: celStepsMax };
-  budgets.set(view, budget);
+  const half = (stepsLeft.get(view) ?? 2 * celStepsMax) / 2;
+  const budget = { steps: half };
   try {
     const value = meter.within(budget, () =>
       parsed({ ...view, before: typed(view.before), after: typed(view.after) }),
@@ -76,6 +79,8 @@ function evaluate(parsed: (context: Record<string, unknown>) => unknown, view: C
     return typeof value === 'boolean' ? value : null;
   } catch {
     return null;
+  } finally {
+    stepsLeft.set(view, half + Math.max(0, budget.steps));
   }
 }
 

@@ -148,7 +148,7 @@ function layerOf(
     candidates: candidates && candidatesOf(candidates, ref, faults),
     deletion: spec.deletion,
     exempt: exempt && { usernames: exempt.users ?? [], groups: exempt.groups ?? [] },
-    message: spec.message,
+    message: spec.message && oneLine(spec.message),
     inspectRenewals: spec.inspectRenewals,
     failurePolicy: spec.failurePolicy,
     deadHolder: deadHolder && {
@@ -187,9 +187,14 @@ function conditionOf(
   if (!compiled.ok) faults.push(faultAt(path, compiled.why));
   return {
     name: `${describePolicy(ref)}: ${name}`,
-    message: message ?? expression.replaceAll(/\s+/g, ' '),
+    message: oneLine(message ?? expression),
     holds: compiled.ok ? compiled.holds : () => null,
     policy: describePolicy(ref),
     readsRequester: /\brequester\b/.test(expression),
   };
+}
+
+/** A policy's text becomes part of sentences in terminals and logs, and YAML's `>` and `|` end it with a line break. */
+function oneLine(text: string): string {
+  return text.replaceAll(/[\s\p{C}]+/gu, ' ').trim();
 }

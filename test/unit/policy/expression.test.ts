@@ -75,6 +75,6 @@ describe('an expression', () => {
       'requester.groups.all(a, requester.groups.all(b, a != b || requester.pod != ""))',
     );
     const holds = (each: CelWrite): boolean | null => compiled.ok && compiled.holds(each);
-    expect([write, write, { ...write }].map(holds)).toEqual([true, null, true]);
+    expect([write, write, write, { ...write }].map(holds)).toEqual([true, true, null, true]);
   });
 });

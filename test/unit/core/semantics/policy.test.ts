@@ -164,6 +164,16 @@ describe('P4: conditions', () => {
     expect(violations[0]?.message).toContain('(that must be so)');
   });
 
+  it.each([
+    [null, false],
+    [false, null],
+  ])('P4: of a condition that gives %s and one that gives %s, the stricter counts', (...results) => {
+    const conditions = results.map((result) => condition(() => result));
+    expect(judged(taken(), settings({ conditions }))).toEqual(['P4 ConditionNotMet Deny']);
+    const enforcement = { ...strictProfile, ConditionNotMet: 'Warn', CouldNotJudge: 'Deny' } as const;
+    expect(judged(taken(), settings({ conditions, enforcement }))).toEqual(['P4 CouldNotJudge Deny']);
+  });
+
   it('P4: a condition that cannot be evaluated only warns', () =>
     expect(judged(taken(), settings({ conditions: [condition(() => null)] }))).toEqual([
       'P4 CouldNotJudge Warn',
