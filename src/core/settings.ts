@@ -14,6 +14,7 @@ export interface CompiledPolicyCondition {
   readonly policy?: string;
   /** A lower-case phrase for the violation message. */
   readonly message: string;
+  readonly readsRequester?: boolean;
   readonly holds: (view: CelWrite) => boolean | null;
 }
 

@@ -10,31 +10,23 @@ import {
 } from '../core/reasons.ts';
 import type { PolicyFloorSettings, Settings, TightenedSettings } from '../core/settings.ts';
 import { isObject } from '../core/locks/json.ts';
-import { deadHolderActions } from './api.ts';
 import { enforcementLabel } from './built-in.ts';
-import { configuringFieldByRule, policyFieldsWithTrait, type PolicyFieldWithTrait } from './field-traits.ts';
+import { fieldNames, fields, type DeadHolderSettings, type FieldName, type FieldValues } from './fields.ts';
 import {
   floorSettingsOf,
   keptEnforcement,
   floorEnforcementOf,
-  floorLimiters,
+  limitedValue,
   mildestAllowedEnforcement,
   rulesSparingHolder,
-  type FieldLimitedByFloor,
   type MergedPolicyValues,
   type UnderFloor,
 } from './floor.ts';
-import {
-  defaultDeadHolder,
-  type DeadHolderSettings,
-  type PolicyLayer,
-  type Policy,
-  type SingleValuedField,
-  type PolicyValues,
-} from './policy.ts';
+import type { PolicyLayer, Policy, PolicyValues } from './policy.ts';
 import { describePolicy, isPolicyRefString, type PolicyRef } from './policy-ref.ts';
+import { fieldValuesOf, requirements, settingsFrom } from './values.ts';
 
-export type PolicyFieldName = keyof PolicyValues | 'conditions';
+export type PolicyFieldName = keyof PolicyValues;
 
 /** Equally specific policies set different values for one field. */
 export interface PolicyFieldConflict {
@@ -43,16 +35,14 @@ export interface PolicyFieldConflict {
   readonly winner: PolicyRef;
 }
 
-const compoundFields = policyFieldsWithTrait('hasParts');
-
 interface ReplacedField {
-  readonly field: PolicyFieldWithTrait<'hasParts'>;
+  readonly field: FieldName;
   readonly from: Policy;
   readonly by: Policy;
 }
 
 export interface OverruledValue {
-  readonly field: FieldLimitedByFloor | RuleFieldName;
+  readonly field: FieldName | `rules[${ViolationReason}]`;
   readonly policy: Policy;
   /** As messages name it: `floor of clusterlockpolicy/NAME`. */
   readonly floor: string;
@@ -82,39 +72,14 @@ const rules = allViolationReasons.map((reason) => [reason, `rules[${reason}]`] a
 
 const strictness = (enforcement: Enforcement): number => enforcementSeverity[enforcement];
 
-const unordered = (): number => 0;
-
-export type RuleFieldName = `rules[${ViolationReason}]`;
-
-/** Ranks the values of each field, for conflicts between equally specific policies. The highest wins, then the first policy. */
-const priorities: {
-  readonly [F in SingleValuedField | RuleFieldName]: (value: PolicyValues[F]) => number;
-} = {
-  profile: (profile) => Number(profile === 'Strict'),
-  enforcement: strictness,
-  ...(Object.fromEntries(rules.map(([, field]) => [field, strictness])) as Record<
-    RuleFieldName,
-    typeof strictness
-  >),
-  tolerance: (ms) => -ms,
-  leaseDuration: unordered,
-  candidates: unordered,
-  deletion: (deletion) => Number(deletion === 'Deny'),
-  exempt: unordered,
-  message: unordered,
-  inspectRenewals: Number,
-  // The milder `failurePolicy` or `deadHolder` wins, because a conflict must neither fail closed nor release a lock early.
-  failurePolicy: (policy) => Number(policy === 'Ignore'),
-  deadHolder: ({ action }) => -deadHolderActions.indexOf(action),
-};
-
 /** They set the enforcement of all rules at once. */
 const generalFields = ['profile', 'enforcement'] as const;
-const otherFields = (Object.keys(priorities) as (keyof PolicyValues)[]).filter(
-  (field) => !generalFields.some((each) => each === field),
-);
 
-const limitedFields = Object.keys(floorLimiters) as FieldLimitedByFloor[];
+/** The rules that exist only to enforce a field. Their rejections name the policy that sets it. Each condition names its own. */
+const configuringFieldByRule = new Map<ViolationReason, FieldName>([
+  ['LiveLockDeleted', 'deletion'],
+  ...requirements.flatMap(({ reason, field }) => (field === 'conditions' ? [] : [[reason, field] as const])),
+]);
 
 const aboutTolerance: readonly ViolationReason[] = ['PrematureTakeover', 'PrematureRecreation'];
 
@@ -128,6 +93,7 @@ interface Snapshot {
 /** Call `applyGroup` for each group of equally specific policies, from the least to the most specific, then call `build` once. */
 export class EffectivePolicyBuilder {
   readonly #base: Settings;
+  readonly #defaults: FieldValues;
   readonly #values: PolicyLayer = {};
   /** For each field, the inherited value that its most specific setter has replaced. */
   readonly #inherited: PolicyLayer = {};
@@ -147,6 +113,7 @@ export class EffectivePolicyBuilder {
   /** @param ceiling the cluster's default enforcement. No rule is enforced more strictly, unless a policy says so */
   constructor(base: Settings, ceiling: Enforcement) {
     this.#base = base;
+    this.#defaults = fieldValuesOf({ settings: base });
     if (ceiling !== 'Deny') {
       const source = `the label ${enforcementLabel} or --enforcement`;
       this.#set('enforcement', ceiling, source);
@@ -166,8 +133,8 @@ export class EffectivePolicyBuilder {
     if (group[0]?.ref.kind === 'LockPolicy') this.#ofCluster ??= { ...this.#values };
     this.#policies.push(...group);
     for (const field of generalFields) this.#pickForAllRules(group, field);
-    for (const field of otherFields)
-      this.#pick(group, field, priorities[field] as (value: unknown) => number);
+    for (const [, field] of rules) this.#pick(group, field, strictness);
+    for (const field of fieldNames) this.#pickField(group, field);
   }
 
   /** @param isKeptInspected whether a floor overrules a LockPolicy's `inspectRenewals: false` in the lock's namespace */
@@ -239,7 +206,8 @@ export class EffectivePolicyBuilder {
     if (group.every(({ layer }) => layer[general] === undefined)) return;
     const before = this.#enforcement();
     for (const [, field] of rules) this.#values[field] = undefined;
-    this.#pick(group, general, priorities[general] as (value: unknown) => number);
+    if (general === 'profile') this.#pick(group, general, (profile) => Number(profile === 'Strict'));
+    else this.#pick(group, general, strictness);
     const after = this.#enforcement();
     for (const [reason, field] of rules) {
       const hadOwnSource = this.#sources.delete(field);
@@ -247,6 +215,13 @@ export class EffectivePolicyBuilder {
       if (hadOwnSource || after[reason] !== before[reason])
         this.#changedBy.set(reason, this.#sources.get(general) ?? '');
     }
+  }
+
+  #pickField(group: readonly Policy[], field: FieldName): void {
+    const from = this.#setters.get(field);
+    this.#pick(group, field, fields[field].priority as (value: unknown) => number);
+    const by = this.#setters.get(field);
+    if (from && by && by !== from && fields[field].dropped) this.#replaced.push({ field, from, by });
   }
 
   /** If equally specific policies disagree, the highest priority wins, and the conflict is recorded. */
@@ -261,9 +236,6 @@ export class EffectivePolicyBuilder {
     const winner = setters.reduce((a, b) => (priority(valueOf(b)) > priority(valueOf(a)) ? b : a));
     this.#inherited[field] = this.#values[field];
     this.#set(field, winner.layer[field], describePolicy(winner.ref));
-    const [from, compound] = [this.#setters.get(field), compoundFields.find((each) => each === field)];
-    if (from !== undefined && compound !== undefined)
-      this.#replaced.push({ field: compound, from, by: winner });
     this.#setters.set(field, winner);
     if (setters.some((policy) => !isSame(valueOf(policy), valueOf(winner))))
       this.#conflicts.push({ field, between: setters.map(({ ref }) => ref), winner: winner.ref });
@@ -325,10 +297,10 @@ export class EffectivePolicyBuilder {
 
   #limitValues(under: UnderFloor, name: string): void {
     const floor = `floor of ${name}`;
-    for (const field of limitedFields) {
+    for (const field of fieldNames) {
       const policy = this.#setters.get(field);
       if (policy?.ref.kind !== 'LockPolicy') continue;
-      const value = floorLimiters[field](under);
+      const value = limitedValue(under, field);
       if (value === undefined) continue;
       if (value !== under.team[field]) this.#set(field, value, floor);
       this.#overruled.push({ field, policy, floor, cluster: under.cluster });
@@ -380,37 +352,22 @@ export class EffectivePolicyBuilder {
   }
 
   #merged(): MergedPolicyValues {
-    const [values, base] = [this.#values, this.#base];
-    return {
-      rules: this.#enforcement(),
-      tolerance: values.tolerance ?? base.toleranceMs,
-      deletion: values.deletion ?? base.deletion,
-      exempt: values.exempt ?? base.exempt,
-      leaseDuration: values.leaseDuration ?? base.leaseDurationMs,
-      candidates: values.candidates ?? base.candidates,
-      conditions: this.#policies.flatMap(({ conditions }) => conditions),
-      inspectRenewals: values.inspectRenewals ?? false,
-      failurePolicy: values.failurePolicy ?? 'Ignore',
-      deadHolder: values.deadHolder ?? defaultDeadHolder,
-    };
+    const values = Object.fromEntries(
+      fieldNames.map((field) => [field, this.#values[field] ?? this.#defaults[field]]),
+    ) as unknown as FieldValues;
+    const conditions = this.#policies.flatMap((policy) => policy.conditions);
+    return { ...values, conditions, rules: this.#enforcement() };
   }
 
   #settings(values: MergedPolicyValues, origins: Origins, floors: readonly PolicyFloorSettings[]): Settings {
-    const { deletion, exempt, candidates, conditions } = values;
     const mostSpecific = this.#policies.at(-1);
     const policy = mostSpecific === undefined ? this.#base.policy : describePolicy(mostSpecific.ref);
     return {
       policy,
       ...(Object.values(origins).some((origin) => origin !== policy) && { origins }),
       ...(floors.length > 0 && { floors }),
-      toleranceMs: values.tolerance,
       enforcement: values.rules,
-      deletion,
-      exempt,
-      leaseDurationMs: values.leaseDuration,
-      candidates,
-      conditions,
-      note: this.#values.message ?? this.#base.note,
+      ...settingsFrom((field) => values[field]),
     };
   }
 }

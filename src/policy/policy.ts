@@ -1,49 +1,31 @@
 /** Parses a policy: validates it, converts durations to milliseconds, and compiles expressions and patterns. */
 import type { z } from 'zod';
 import type { Enforcement, ViolationReason } from '../core/reasons.ts';
-import type { AllowedCandidates, CompiledPolicyCondition, Settings } from '../core/settings.ts';
-import {
-  clusterPolicyDefinition,
-  lockPolicyDefinition,
-  type ClusterLockPolicySpec,
-  type deadHolderActions,
-} from './api.ts';
-import { parseDurationMs } from './duration.ts';
+import type { CompiledPolicyCondition } from '../core/settings.ts';
+import { clusterPolicyDefinition, lockPolicyDefinition, type ClusterLockPolicySpec } from './api.ts';
 import { compileExpression } from './expression.ts';
+import {
+  fieldNames,
+  fields,
+  oneLine,
+  type FieldName,
+  type FieldReader,
+  type FieldSpecs,
+  type FieldValues,
+} from './fields.ts';
 import { describePolicy, type PolicyRef } from './policy-ref.ts';
 import { PolicyLockMatcher } from './scope.ts';
 
-/** `container` runs the election; if null, all containers must have ended. */
-export interface DeadHolderSettings {
-  readonly action: (typeof deadHolderActions)[number];
-  readonly container: string | null;
-}
+export { defaultDeadHolder, type DeadHolderSettings } from './fields.ts';
 
-export const defaultDeadHolder: DeadHolderSettings = { action: 'Wait', container: null };
-
-/** The fields that a more specific policy can override, by the names that messages show. Durations are in milliseconds. */
-export interface PolicyValues extends Record<`rules[${ViolationReason}]`, Enforcement> {
+/** By the names that messages show. */
+export interface PolicyValues extends FieldValues, Record<`rules[${ViolationReason}]`, Enforcement> {
   profile: 'Compatible' | 'Strict';
   enforcement: Enforcement;
-  tolerance: number;
-  leaseDuration: Settings['leaseDurationMs'];
-  candidates: AllowedCandidates;
-  deletion: Settings['deletion'];
-  exempt: Settings['exempt'];
-  message: string;
-  inspectRenewals: boolean;
-  failurePolicy: 'Ignore' | 'Fail';
-  deadHolder: DeadHolderSettings;
 }
 
-/** A table keyed by this type does not compile if it omits a field. */
-export type SingleValuedField = Exclude<
-  keyof ClusterLockPolicySpec,
-  'match' | 'floor' | 'rules' | 'conditions'
->;
-
 /** Unset fields are inherited from less specific policies. */
-export type PolicyLayer = { [Field in keyof PolicyValues]?: PolicyValues[Field] | undefined };
+export type PolicyLayer = { -readonly [Field in keyof PolicyValues]?: PolicyValues[Field] | undefined };
 
 export interface UnvalidatedPolicy {
   readonly ref: PolicyRef;
@@ -58,16 +40,9 @@ export interface UnvalidatedPolicy {
 export interface Policy extends UnvalidatedPolicy {
   readonly spec: ClusterLockPolicySpec;
   readonly scope: PolicyLockMatcher;
+  /** Has no `conditions`, because those override nothing. */
   readonly layer: Readonly<PolicyLayer>;
   readonly conditions: readonly CompiledPolicyCondition[];
-}
-
-interface PolicyCondition extends CompiledPolicyCondition {
-  readonly readsRequester: boolean;
-}
-
-export function dependsOnRequester(condition: CompiledPolicyCondition): boolean {
-  return (condition as Partial<PolicyCondition>).readsRequester ?? true;
 }
 
 /** `field` is like `spec.conditions[0].expression`, and `why` is in lower case. */
@@ -88,8 +63,6 @@ type ParsedPolicy =
       readonly faults: readonly PolicyValidationError[];
     };
 
-/** LIMIT: a longer tolerance would leave the shortest common leases almost unprotected. */
-export const toleranceMsMax = 10_000;
 /** LIMIT: many errors usually have one cause, and the first few show it. */
 const faultsMax = 10;
 
@@ -102,10 +75,7 @@ export function parsePolicy({ ref, generation, spec: input }: UnvalidatedPolicy)
     ...faultAt(path, message),
     ...(code === 'invalid_format' && { isMisformed: true }),
   }));
-  const layer = layerOf(spec, ref, faults);
-  const conditions = (spec.conditions ?? []).map((condition, index) =>
-    conditionOf(condition, ['conditions', index, 'expression'], ref, faults),
-  );
+  const { conditions = [], ...layer } = layerOf(spec, ref, faults);
   if (faults.length > 0) return { ok: false, ref, generation, faults: faults.slice(0, faultsMax) };
   return {
     ok: true,
@@ -124,77 +94,29 @@ function faultAt(pathInSpec: readonly PropertyKey[], why: string): PolicyValidat
   return { path, field: formatFieldPath(path), why };
 }
 
-function layerOf(
-  spec: ClusterLockPolicySpec,
-  ref: PolicyRef,
-  faults: PolicyValidationError[],
-): { [Field in SingleValuedField]: PolicyValues[Field] | undefined } {
-  const { rules = [], leaseDuration, candidates, exempt, deadHolder } = spec;
-  const tolerance = parseDurationMs(spec.tolerance ?? '');
-  if (tolerance !== null && tolerance > toleranceMsMax)
-    faults.push(faultAt(['tolerance'], `at most ${toleranceMsMax / 1_000}s`));
-
-  const min = parseDurationMs(leaseDuration?.min ?? '');
-  const max = parseDurationMs(leaseDuration?.max ?? '');
-  if (min !== null && max !== null && min > max)
-    faults.push(faultAt(['leaseDuration'], 'min must not be longer than max'));
-
-  return {
-    profile: spec.profile,
-    enforcement: spec.enforcement,
-    ...Object.fromEntries(rules.map(({ reason, enforcement }) => [`rules[${reason}]`, enforcement])),
-    tolerance: tolerance ?? undefined,
-    leaseDuration: leaseDuration && { min, max },
-    candidates: candidates && candidatesOf(candidates, ref, faults),
-    deletion: spec.deletion,
-    exempt: exempt && { usernames: exempt.users ?? [], groups: exempt.groups ?? [] },
-    message: spec.message && oneLine(spec.message),
-    inspectRenewals: spec.inspectRenewals,
-    failurePolicy: spec.failurePolicy,
-    deadHolder: deadHolder && {
-      action: deadHolder.action ?? 'Wait',
-      container: deadHolder.container ?? null,
-    },
+function layerOf(spec: ClusterLockPolicySpec, ref: PolicyRef, faults: PolicyValidationError[]): PolicyLayer {
+  const { profile, enforcement, rules = [] } = spec;
+  const layer: PolicyLayer = { profile, enforcement };
+  for (const rule of rules) layer[`rules[${rule.reason}]`] = rule.enforcement;
+  const read = <F extends FieldName>(field: F): FieldValues[F] | undefined => {
+    const given = spec[field] as FieldSpecs[F] | undefined;
+    const reject: FieldReader['reject'] = (why, ...path) => faults.push(faultAt([field, ...path], why));
+    return given === undefined ? undefined : fields[field].read(given, readerFor(ref, reject));
   };
+  return { ...layer, ...Object.fromEntries(fieldNames.map((field) => [field, read(field)])) };
 }
 
-function candidatesOf(
-  { serviceAccounts, holder = 'Any', holderExpression }: NonNullable<ClusterLockPolicySpec['candidates']>,
-  ref: PolicyRef,
-  faults: PolicyValidationError[],
-): AllowedCandidates {
-  const usernames = serviceAccounts?.map((account, index) => {
-    const [name = '', namespace = ref.namespace] = account.split('/').toReversed();
-    const path = ['candidates', 'serviceAccounts', index];
-    if (namespace === '') faults.push(faultAt(path, 'a ClusterLockPolicy needs `namespace/name`'));
-    return `system:serviceaccount:${namespace}:${name}`;
-  });
-  const name = 'holderExpression';
-  const holderCondition =
-    holderExpression === undefined
-      ? null
-      : conditionOf({ name, expression: holderExpression }, ['candidates', name], ref, faults);
-  return { usernames: usernames ?? null, holder, holderCondition };
-}
-
-function conditionOf(
-  { name, expression, message }: NonNullable<ClusterLockPolicySpec['conditions']>[number],
-  path: readonly PropertyKey[],
-  ref: PolicyRef,
-  faults: PolicyValidationError[],
-): PolicyCondition {
-  const compiled = compileExpression(expression);
-  if (!compiled.ok) faults.push(faultAt(path, compiled.why));
-  return {
-    name: `${describePolicy(ref)}: ${name}`,
-    message: oneLine(message ?? expression),
-    holds: compiled.ok ? compiled.holds : () => null,
-    policy: describePolicy(ref),
-    readsRequester: /\brequester\b/.test(expression),
+function readerFor(ref: PolicyRef, reject: FieldReader['reject']): FieldReader {
+  const compile: FieldReader['compile'] = ({ name, expression, message }, ...path) => {
+    const compiled = compileExpression(expression);
+    if (!compiled.ok) reject(compiled.why, ...path);
+    return {
+      name: `${describePolicy(ref)}: ${name}`,
+      message: oneLine(message ?? expression),
+      holds: compiled.ok ? compiled.holds : () => null,
+      policy: describePolicy(ref),
+      readsRequester: /\brequester\b/.test(expression),
+    };
   };
-}
-
-/** A policy's text becomes part of sentences in terminals and logs, and YAML's `>` and `|` end it with a line break. */
-function oneLine(text: string): string {
-  return text.replaceAll(/[\s\p{C}]+/gu, ' ').trim();
+  return { namespace: ref.namespace, reject, compile };
 }

@@ -20,18 +20,11 @@ import {
   simulatedPodRequester,
   simulatedTakeoverWrite,
 } from '../../features/protection/thefts.ts';
-import type { EffectivePolicy, PolicyFieldName } from '../../policy/effective.ts';
+import type { EffectivePolicy } from '../../policy/effective.ts';
 import { describeRequiredSetting, actualEnforcementOf } from '../../features/lint/needs.ts';
-import {
-  describeServiceAccounts,
-  describeDurationBounds,
-  describeCandidates,
-  describeDeadHolder,
-  joinOrNone,
-  formatMsAsSeconds,
-} from '../../features/lint/values.ts';
+import { fieldNames } from '../../policy/fields.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
-import type { SingleValuedField } from '../../policy/policy.ts';
+import { fieldValuesOf, noRequirements, requirementsOf, showField } from '../../policy/values.ts';
 import { hasCamelLabel } from '../../inspect/locks/client-form.ts';
 import { camelPolicyYaml } from '../../inspect/locks/exception.ts';
 import type { LockFinding } from '../../inspect/locks/finding-codes.ts';
@@ -230,7 +223,7 @@ function exceptionOf({ lock, state, memory, now, effective, holderPod }: Explana
   const { usernames = [], groups = [] } = effective?.settings.exempt ?? {};
   const exempt = [...usernames, ...groups];
   const exceptions = [
-    ...(exempt.length === 0 ? [] : [`a policy exempts ${joinOrNone(exempt)}`]),
+    ...(exempt.length === 0 ? [] : [`a policy exempts ${exempt.join(', ')}`]),
     ...(pod?.isFound === true ? [ofFoundPod] : []),
     ...(state === null && hasRecordInAnnotation(lock.kind) ? [ofMissingRecord] : []),
     ...(record !== null && record.leaseDurationMs === null ? [ofMissingDuration] : []),
@@ -245,31 +238,14 @@ function explainGap(gap: ProtectionGap): ExplainedGap {
 
 const unjudged: readonly ProtectionGap['cause'][] = ['Suspended', 'NotCalled', 'NotSent'];
 
-function valuesOf({
-  settings,
-  renewals,
-  failurePolicy,
-  deadHolder,
-  sources,
-}: EffectivePolicy): ExplainedValue[] {
-  const { leaseDurationMs, candidates, exempt, conditions, note } = settings;
-  // The list of rules shows `profile` and `enforcement`.
-  const values: Record<Exclude<SingleValuedField, 'profile' | 'enforcement'> | 'conditions', string> = {
-    tolerance: formatMsAsSeconds(settings.toleranceMs),
-    leaseDuration: describeDurationBounds(leaseDurationMs),
-    candidates: describeCandidates(candidates),
-    deletion: settings.deletion,
-    exempt: joinOrNone([...exempt.usernames, ...exempt.groups]),
-    conditions: joinOrNone(conditions.map(({ name }) => name)),
-    inspectRenewals: renewals,
-    failurePolicy,
-    deadHolder: describeDeadHolder(deadHolder),
-    message: note === '' ? 'none' : note,
-  };
-  return Object.entries(values).map(([field, value]) => ({
-    name: field === 'inspectRenewals' ? 'renewals' : field,
-    value,
-    from: sources.get(field as PolicyFieldName) ?? defaultsSource,
+/** The list of rules shows `profile` and `enforcement`. */
+function valuesOf(effective: EffectivePolicy): readonly ExplainedValue[] {
+  const values = fieldValuesOf(effective);
+  return fieldNames.map((field) => ({
+    ...(field === 'inspectRenewals'
+      ? { name: 'renewals', value: effective.renewals }
+      : { name: field, value: showField(field, values[field]) }),
+    from: effective.sources.get(field) ?? defaultsSource,
   }));
 }
 
@@ -329,6 +305,7 @@ function takeoverOf(subject: ExplanationInputs, configured: Settings): Explained
   const write = simulatedTakeoverWrite(target, victimRecordOf(target), thief);
   const bindings = { ...emptyDecisionFacts.bindings, holderPod, takenBy: holderPod, holderProcess };
   const facts = { ...emptyDecisionFacts, serverNow: now, tombstone, bindings };
+  // The next candidate is unknown, so the report lists the requirements instead of evaluating them.
   const { outcome, violations } = decide(write, facts, overrideSettings(settings, noRequirements));
   const warns = violations[0]?.enforcement === 'Warn';
   const isFree = lockRecordOf(write.before)?.holder == null;
@@ -348,28 +325,4 @@ function processForTakeover({
   const tenancy = state && tenancyOf(state);
   const isLeftHeld = tenancy !== null && holderReport !== null && isHeldOnPurpose(holderReport, tenancy);
   return isLeftHeld && holderProcess === 'ended' ? 'unknown' : holderProcess;
-}
-
-/** The next candidate is unknown, so the report lists the requirements instead of evaluating them. */
-const noRequirements: Pick<Settings, 'candidates' | 'conditions' | 'leaseDurationMs'> = {
-  candidates: { usernames: null, holder: 'Any', holderCondition: null },
-  conditions: [],
-  leaseDurationMs: { min: null, max: null },
-};
-
-function requirementsOf({ candidates, conditions, leaseDurationMs, enforcement }: Settings): string[] {
-  const { usernames, holder, holderCondition } = candidates;
-  const lease = describeDurationBounds(leaseDurationMs);
-  const requirements: readonly (readonly [ViolationReason, string | false])[] = [
-    [
-      'CandidateNotAllowed',
-      usernames !== null && `its ServiceAccount is one of: ${describeServiceAccounts(usernames)}`,
-    ],
-    ['HolderMismatch', holder === 'PodName' && 'its identity is the name of its pod'],
-    ['HolderMismatch', holder === 'PodNamePrefix' && 'its identity begins with the name of its pod'],
-    ['HolderMismatch', holderCondition !== null && 'candidates.holderExpression is true'],
-    ['LeaseDurationOutOfBounds', lease !== 'any' && `its lease is ${lease}`],
-    ...conditions.map(({ name }) => ['ConditionNotMet', `the condition \`${name}\` is met`] as const),
-  ];
-  return requirements.flatMap(([reason, text]) => (text && enforcement[reason] === 'Deny' ? text : []));
 }

@@ -1,17 +1,18 @@
-/**
- * `exempt`, `leaseDuration` and `candidates` replace the inherited field as a whole, so a policy drops the parts that it does not repeat.
- */
-import { quoteUntrustedText } from '../../core/message.ts';
+/** A field replaces the inherited one as a whole, so a policy drops the parts that it does not repeat. */
 import type { EffectivePolicy } from '../../policy/effective.ts';
-import { policyFieldsWithTrait, type PolicyFieldWithTrait } from '../../policy/field-traits.ts';
+import { fieldNames, fields, type FieldName, type FieldSpecs } from '../../policy/fields.ts';
 import type { Policy } from '../../policy/policy.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { LintRemark } from './finding.ts';
-import { joinFirstFew } from './values.ts';
+
+/** LIMIT: a policy may name 128 users and groups, and a lint message has room for only a few. */
+const shownMax = 8;
+
+const compoundFields = fieldNames.filter((field) => fields[field].dropped);
 
 export function mayDropInherited(policy: Policy, other: Policy): boolean {
-  return policyFieldsWithTrait('hasParts').some(
-    (field) => policy.layer[field] !== undefined && droppedParts(field, other, policy).length > 0,
+  return compoundFields.some(
+    (field) => droppedParts(field, other.spec[field], policy.spec[field]).length > 0,
   );
 }
 
@@ -26,41 +27,22 @@ export function* lintDroppedValues(
       by.ref.kind === 'LockPolicy' &&
       (field === 'exempt' || from.ref.kind !== 'LockPolicy') &&
       overruled.some((each) => each.field === field);
-    const parts = isKept ? [] : droppedParts(field, from, by);
+    const parts = isKept ? [] : droppedParts(field, from.spec[field], by.spec[field]);
     if (parts.length === 0) continue;
+    const more = parts.length > shownMax ? ` and ${parts.length - shownMax} more` : '';
     yield {
       rule: 'DropsInherited',
       path: ['spec', field],
-      message: `it replaces all of \`${field}\` of ${describePolicy(from.ref)}, and so drops ${joinFirstFew(parts)}`,
+      message: `it replaces all of \`${field}\` of ${describePolicy(from.ref)}, and so drops ${parts.slice(0, shownMax).join(', ')}${more}`,
       suggestion: 'repeat here what should still apply',
     };
   }
 }
 
-function droppedParts(
-  field: PolicyFieldWithTrait<'hasParts'>,
-  { spec: inherited }: Policy,
-  { spec: own }: Policy,
+function droppedParts<F extends FieldName>(
+  field: F,
+  inherited?: FieldSpecs[F],
+  own?: FieldSpecs[F],
 ): readonly string[] {
-  switch (field) {
-    case 'exempt':
-      return (['group', 'user'] as const).flatMap((kind) =>
-        (inherited.exempt?.[`${kind}s`] ?? [])
-          .filter((name) => own.exempt?.[`${kind}s`]?.includes(name) !== true)
-          .map((name) => `the ${kind} ${quoteUntrustedText(name)}`),
-      );
-    case 'leaseDuration':
-      return (['min', 'max'] as const).flatMap((key) => {
-        const bound = inherited.leaseDuration?.[key];
-        return bound === undefined || own.leaseDuration?.[key] !== undefined ? [] : `\`${key}: ${bound}\``;
-      });
-    case 'candidates':
-      // `holder: Any` counts as unset, because it is the CRD's default.
-      return (['serviceAccounts', 'holder', 'holderExpression'] as const)
-        .filter(
-          (key) =>
-            (inherited.candidates?.[key] ?? 'Any') !== 'Any' && (own.candidates?.[key] ?? 'Any') === 'Any',
-        )
-        .map((key) => `\`${key}\``);
-  }
+  return inherited === undefined || own === undefined ? [] : (fields[field].dropped?.(inherited, own) ?? []);
 }

@@ -2,19 +2,18 @@
 import { allViolationReasons, type ViolationReason } from '../../core/reasons.ts';
 import type { Settings } from '../../core/settings.ts';
 import type { FieldPath } from '../../text/input/yaml.ts';
-import type { EffectivePolicy, OverruledValue, RuleFieldName } from '../../policy/effective.ts';
+import type { EffectivePolicy, OverruledValue } from '../../policy/effective.ts';
+import { fieldNames, fields, type FieldName, type FieldValues } from '../../policy/fields.ts';
 import type { Policy } from '../../policy/policy.ts';
+import { fieldValuesOf } from '../../policy/values.ts';
 import type { LintRemark } from './finding.ts';
-import {
-  describeDurationBounds,
-  describeCandidates,
-  describeDeadHolder,
-  formatMsAsSeconds,
-} from './values.ts';
 
 export function* lintBelowFloor(policy: Policy, effective: EffectivePolicy): Generator<LintRemark> {
   const own = (effective.overruled ?? []).filter((each) => each.policy === policy);
-  const values = own.map((each): [FieldPath, string | null] => [[each.field], aboutValue(each, effective)]);
+  const values = own.flatMap((each): [FieldPath, string | null][] => {
+    const field = fieldNames.find((name) => name === each.field);
+    return field === undefined ? [] : [[[field], aboutValue(field, fieldValuesOf(effective)[field], each)]];
+  });
   for (const [path, message] of [...aboutRules(policy, own, effective.settings), ...values])
     if (message !== null)
       yield {
@@ -53,44 +52,19 @@ function* aboutRules(
   }
 }
 
-function aboutValue(
-  { field, policy: { spec, layer }, floor, cluster }: OverruledValue,
-  { settings, deadHolder }: EffectivePolicy,
+function aboutValue<F extends FieldName>(
+  field: F,
+  actual: FieldValues[F],
+  { policy: { spec, layer }, floor, cluster }: OverruledValue,
 ): string | null {
-  const replaced = (wanted: string, actual: string): string =>
-    `\`${wanted}\` does not hold: the ${floor} makes it \`${actual}\``;
-  const beside = (value: string, isImpossible = false): string =>
-    `the ${floor} still checks writes against the cluster’s \`${field}\` (${value})${isImpossible ? ', and no candidate can meet both' : ''}`;
-  const {
-    toleranceMs,
-    leaseDurationMs: { min, max },
-    candidates,
-    deletion,
-    exempt,
-  } = settings;
-  switch (field) {
-    case 'tolerance':
-      return toleranceMs === layer.tolerance
-        ? beside(formatMsAsSeconds(cluster.tolerance))
-        : replaced(spec.tolerance ?? '', formatMsAsSeconds(toleranceMs));
-    case 'leaseDuration':
-      return beside(describeDurationBounds(cluster.leaseDuration), (min ?? 0) > (max ?? Infinity));
-    case 'candidates':
-      return beside(describeCandidates(cluster.candidates), candidates.usernames?.length === 0);
-    case 'deletion':
-      return deletion === 'Deny' ? replaced('Tombstone', deletion) : beside('Deny');
-    case 'exempt':
-      return JSON.stringify(exempt) === JSON.stringify(layer.exempt)
-        ? null
-        : `nobody is exempt by it: the ${floor} does not allow exemptions`;
-    case 'inspectRenewals':
-      return replaced('false', 'true');
-    case 'failurePolicy':
-      return replaced('Ignore', 'Fail');
-    case 'deadHolder':
-      return replaced(describeDeadHolder(layer.deadHolder ?? deadHolder), describeDeadHolder(deadHolder));
-    default:
-      field satisfies RuleFieldName;
-      return null;
-  }
+  const { show, isImpossible } = fields[field];
+  const wanted = layer[field] as FieldValues[F];
+  if (field === 'exempt')
+    return JSON.stringify(actual) === JSON.stringify(wanted)
+      ? null
+      : `nobody is exempt by it: the ${floor} does not allow exemptions`;
+  if (actual === wanted || isImpossible !== undefined)
+    return `the ${floor} still checks writes against the cluster’s \`${field}\` (${show(cluster[field])})${isImpossible?.(actual) === true ? ', and no candidate can meet both' : ''}`;
+  const written: unknown = spec[field];
+  return `\`${typeof written === 'string' ? written : show(wanted)}\` does not hold: the ${floor} makes it \`${show(actual)}\``;
 }

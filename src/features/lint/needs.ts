@@ -3,19 +3,23 @@ import { hasRecordInAnnotation, type LockKind } from '../../core/lock.ts';
 import {
   milderEnforcement,
   enforcementSeverity,
+  reasonNeeds,
   type Enforcement,
+  type Need,
   type ViolationReason,
 } from '../../core/reasons.ts';
 import type { FieldPath } from '../../text/input/yaml.ts';
 import { isExcludedNamespace } from '../../policy/built-in.ts';
 import { parseDurationMs } from '../../policy/duration.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
-import { toleranceMsMax, type Policy } from '../../policy/policy.ts';
+import { toleranceMsMax } from '../../policy/fields.ts';
+import type { Policy } from '../../policy/policy.ts';
+import { fieldValuesOf, requirements } from '../../policy/values.ts';
 import { policiesMayOverlap } from './example-locks.ts';
 import type { LintRemark } from './finding.ts';
 
 /** The values of one policy, or a lock's effective settings. */
-type Given = Pick<Policy, 'layer' | 'conditions'> & { readonly kinds: readonly LockKind[] };
+type Given = Pick<Policy, 'layer'> & { readonly kinds: readonly LockKind[] };
 
 interface RequiredSetting {
   /** Undefined if the values leave that field to other policies. */
@@ -37,77 +41,41 @@ const inspection = (without: string): RequiredSetting => ({
   without,
 });
 
-const takeoversRejected: RequiredSetting = {
-  isMet: ({ layer }, wanted) => {
-    const takeovers = layer['rules[PrematureTakeover]'] ?? layer.enforcement;
-    return takeovers && enforcementSeverity[takeovers] >= enforcementSeverity[wanted];
+const needs: Readonly<Record<Exclude<Need, 'requirement'>, RequiredSetting>> = {
+  takeovers: {
+    isMet: ({ layer }, wanted) => {
+      const takeovers = layer['rules[PrematureTakeover]'] ?? layer.enforcement;
+      return takeovers && enforcementSeverity[takeovers] >= enforcementSeverity[wanted];
+    },
+    isMetByDefault: true,
+    setting: 'a PrematureTakeover that is as strict',
+    without: 'is only as strict as PrematureTakeover',
   },
-  isMetByDefault: true,
-  setting: 'a PrematureTakeover that is as strict',
-  without: 'is only as strict as PrematureTakeover',
-};
-
-const annotations: RequiredSetting = {
-  isMet: ({ kinds }) => kinds.some(hasRecordInAnnotation),
-  setting: 'a ConfigMap or Endpoints lock',
-  without: neverApplies,
-};
-
-/** INVARIANT: every rule is listed, so that a new rule does not compile until somebody has decided what it needs. */
-const needs: Readonly<Record<ViolationReason, RequiredSetting | null>> = {
-  PrematureTakeover: null,
-  PrematureRecreation: null,
-  HandedOn: takeoversRejected,
-  DeadHolderTakeover: takeoversRejected,
-  LockOfAnotherKind: {
-    isMet: ({ kinds }) => kinds.includes('Lease'),
-    setting: 'a Lease',
-    without: neverApplies,
-  },
-  StaleRenewTime: null,
-  StrippedTiming: null,
-  StrippedRecord: annotations,
-  ForeignRelease: null,
-  ForeignRenewal: inspection('sees only unusual renewals'),
-  DuplicateIdentity: inspection('sees only unusual renewals'),
-  EvidenceTampered: null,
-  LiveLockDeleted: {
+  deletion: {
     isMet: ({ layer }, wanted) => wanted === 'Audit' || (layer.deletion && layer.deletion === 'Deny'),
     setting: '`deletion: Deny`',
     without: 'only records',
   },
-  UncertainExpiry: null,
-  UntimedRecord: null,
-  UnreadableRecord: annotations,
-  RenewTimeSkewed: { ...inspection('misses renewals by a slow clock'), isMinor: true },
-  RenewTimeBackward: null,
-  TransitionsOdd: { ...inspection('misses renewals of a Lease'), isMinor: true },
-  AcquireTimeChanged: inspection('misses renewals of a Lease'),
-  LeaseDurationOutOfBounds: {
-    isMet: ({ layer: { leaseDuration } }) =>
-      leaseDuration && (leaseDuration.min ?? leaseDuration.max) !== null,
-    setting: '`leaseDuration`',
+  lease: { isMet: ({ kinds }) => kinds.includes('Lease'), setting: 'a Lease', without: neverApplies },
+  annotation: {
+    isMet: ({ kinds }) => kinds.some(hasRecordInAnnotation),
+    setting: 'a ConfigMap or Endpoints lock',
     without: neverApplies,
   },
-  CandidateNotAllowed: {
-    isMet: ({ layer: { candidates } }) => candidates && candidates.usernames !== null,
-    setting: '`candidates.serviceAccounts`',
-    without: neverApplies,
-  },
-  HolderMismatch: {
-    isMet: ({ layer: { candidates } }) =>
-      candidates && (candidates.holder !== 'Any' || candidates.holderCondition !== null),
-    setting: '`candidates.holder`',
-    without: neverApplies,
-  },
-  // Another policy may supply them, because the conditions of all matching policies apply together.
-  ConditionNotMet: {
-    isMet: ({ conditions }) => conditions.length > 0 || undefined,
-    setting: '`conditions`',
-    without: neverApplies,
-  },
-  CouldNotJudge: null,
+  renewals: inspection('sees only unusual renewals'),
+  leaseRenewals: inspection('misses renewals of a Lease'),
+  oddRenewals: { ...inspection('misses renewals of a Lease'), isMinor: true },
+  slowRenewals: { ...inspection('misses renewals by a slow clock'), isMinor: true },
 };
+
+function needOf(reason: ViolationReason): RequiredSetting | null {
+  const need = reasonNeeds[reason];
+  if (need !== 'requirement') return need && needs[need];
+  const { field, path, asks } = requirements.find((each) => each.reason === reason) ?? {};
+  const isMet: RequiredSetting['isMet'] = ({ layer }) =>
+    field && layer[field] !== undefined ? asks?.(layer[field]).length !== 0 : undefined;
+  return { isMet, setting: `\`${path ?? ''}\``, without: neverApplies };
+}
 
 /** A rule that is set to `Audit` still records as asked, even if it sees fewer writes. It is reported only if it never applies. */
 function isWorthSaying({ without }: RequiredSetting, wanted: Enforcement): boolean {
@@ -116,14 +84,18 @@ function isWorthSaying({ without }: RequiredSetting, wanted: Enforcement): boole
 
 /** @param others the policies that may supply the setting */
 export function* lintRequiredSettings(policy: Policy, others: readonly Policy[]): Generator<LintRemark> {
-  const givenBy = (each: Policy): Given => ({ ...each, kinds: each.scope.kinds });
+  // Without conditions of its own, a policy leaves them to others, because those of all matching policies apply.
+  const givenBy = ({ layer, conditions, scope }: Policy): Given => ({
+    layer: conditions.length > 0 ? { ...layer, conditions } : layer,
+    kinds: scope.kinds,
+  });
   const lists: [FieldPath, Policy['spec']['rules']][] = [
     [['spec', 'rules'], policy.spec.rules],
     [['spec', 'floor', 'rules'], policy.spec.floor?.rules],
   ];
   for (const [path, rules = []] of lists)
     for (const [index, { reason, enforcement }] of rules.entries()) {
-      const need = needs[reason];
+      const need = needOf(reason);
       if (need === null || need.isMinor || !isWorthSaying(need, enforcement)) continue;
       const supplies = (other: Policy): boolean =>
         need.isMet(givenBy(other), enforcement) === true && policiesMayOverlap(policy, other);
@@ -178,25 +150,14 @@ export function describeRequiredSetting(
 /** `need` is the missing setting that keeps the rule from taking full effect. */
 export function actualEnforcementOf(
   reason: ViolationReason,
-  { settings, renewals }: EffectivePolicy,
+  effective: EffectivePolicy,
   kind: LockKind,
 ): { readonly enforcement: Enforcement; readonly need: RequiredSetting | null } {
-  const { deletion, candidates, conditions, enforcement, leaseDurationMs: leaseDuration } = settings;
-  const { PrematureTakeover: takeovers, [reason]: wanted } = enforcement;
-  const layer = {
-    deletion,
-    candidates,
-    leaseDuration,
-    enforcement: takeovers,
-    inspectRenewals: renewals === 'inspect',
-  };
-  const need = needs[reason];
-  if (
-    need === null ||
-    !isWorthSaying(need, wanted) ||
-    need.isMet({ layer, conditions, kinds: [kind] }, wanted) === true
-  )
+  const { PrematureTakeover: takeovers, [reason]: wanted } = effective.settings.enforcement;
+  const layer = { ...fieldValuesOf(effective), enforcement: takeovers };
+  const need = needOf(reason);
+  if (need === null || !isWorthSaying(need, wanted) || need.isMet({ layer, kinds: [kind] }, wanted) === true)
     return { enforcement: wanted, need: null };
-  const atMost = reason === 'LiveLockDeleted' ? 'Audit' : need === takeoversRejected ? takeovers : wanted;
+  const atMost = need === needs.deletion ? 'Audit' : need === needs.takeovers ? takeovers : wanted;
   return { enforcement: milderEnforcement(wanted, atMost), need };
 }

@@ -12,7 +12,7 @@ import type { SharedLockFacts } from '../../core/memory/shared-facts.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import type { ObservedTerm } from '../../core/memory/stored.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
-import { dependsOnRequester } from '../../policy/policy.ts';
+import { noRequirements } from '../../policy/values.ts';
 import {
   describeFailure,
   whySettingsMayBeStale,
@@ -272,13 +272,13 @@ function attemptAsCandidate(
   settings: Settings,
   thief: Requester,
 ): TheftAttempt {
-  const { candidates, leaseDurationMs } = builtInDefaults;
-  const plain = { ...settings, candidates, leaseDurationMs, conditions: [], floors: [] };
+  const plain = { ...settings, ...noRequirements, floors: [] };
   const result = simulateTheft(way, target, plain, thief);
   if (result.isRejected || settings.conditions.length === 0) return result;
   const conditions = settings.conditions.filter(
     (condition) =>
-      !dependsOnRequester(condition) && mayTakeExpired(target, { ...plain, conditions: [condition] }, thief),
+      condition.readsRequester === false &&
+      mayTakeExpired(target, { ...plain, conditions: [condition] }, thief),
   );
   return simulateTheft(way, target, { ...plain, conditions }, thief);
 }

@@ -2,7 +2,7 @@
  * Finds the fields of a lock policy that affect the stand-in, and merges several policies into one with the mildest value of each field.
  * Pure.
  */
-import { policyFieldsWithTrait, type PolicyFieldWithTrait } from '../../policy/field-traits.ts';
+import { fieldNames, fields, type RelaxingField } from '../../policy/fields.ts';
 import type { PolicyLayer, Policy } from '../../policy/policy.ts';
 import { PolicyLockMatcher } from '../../policy/scope.ts';
 import { mergeExemptions } from './scope.ts';
@@ -14,10 +14,14 @@ const enforcementFields = [
   'rules[StrippedTiming]',
   'rules[EvidenceTampered]',
 ] as const;
-const fields = [...enforcementFields, ...policyFieldsWithTrait('relaxes')];
+const relaxing = [
+  ...enforcementFields,
+  'profile',
+  ...fieldNames.filter((name) => fields[name].relaxes),
+] as const;
 
 export function policyAffectsStandIn({ spec, layer }: Policy): boolean {
-  return spec.floor !== undefined || fields.some((field) => layer[field] !== undefined);
+  return spec.floor !== undefined || relaxing.some((field) => layer[field] !== undefined);
 }
 
 /** The result has no floor, covers all locks, and relaxes each value as far as any of the policies does. Empty if there are none. */
@@ -38,7 +42,7 @@ function mildestLayer(policies: readonly Policy[]): PolicyLayer {
     profile: valuesOf('profile')[0],
     tolerance: tolerances.length > 0 ? Math.max(...tolerances) : undefined,
     exempt: exempt.length > 0 ? mergeExemptions(exempt) : undefined,
-  } satisfies Record<Exclude<PolicyFieldWithTrait<'relaxes'>, 'enforcement'>, unknown>;
+  } satisfies Record<RelaxingField | 'profile', unknown>;
   for (const field of enforcementFields)
     if (valuesOf(field).some((value) => value !== 'Deny')) layer[field] = 'Warn';
   return layer;

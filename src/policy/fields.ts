@@ -1,0 +1,342 @@
+/**
+ * Describes each field of a policy once: how it is read, merged, limited by a floor and shown, and what it requires of candidates. A field
+ * of api.ts, a setting of the core, or a rule that needs a `requirement` does not compile until it is described here. `profile`,
+ * `enforcement` and `rules` only choose the enforcement of rules, and are merged in effective.ts.
+ */
+import { quoteUntrustedText } from '../core/message.ts';
+import {
+  allViolationReasons,
+  type Enforcement,
+  type RequirementReason,
+  type ViolationReason,
+} from '../core/reasons.ts';
+import type { AllowedCandidates, CompiledPolicyCondition, Settings } from '../core/settings.ts';
+import { deadHolderActions, type ClusterLockPolicySpec } from './api.ts';
+import { parseDurationMs } from './duration.ts';
+import {
+  hasCandidateLimits,
+  hasDurationBounds,
+  intersectBounds,
+  intersectCandidates,
+  relaxedBounds,
+  relaxedCandidates,
+} from './requirements.ts';
+
+export type FieldName = Exclude<
+  keyof ClusterLockPolicySpec,
+  'match' | 'floor' | 'profile' | 'enforcement' | 'rules'
+>;
+
+export type FieldSpecs = { readonly [F in FieldName]: NonNullable<ClusterLockPolicySpec[F]> };
+
+/** The fields that rules read, with their names in `Settings`, which has their types and defaults. */
+export const settingNames = {
+  tolerance: 'toleranceMs',
+  candidates: 'candidates',
+  leaseDuration: 'leaseDurationMs',
+  deletion: 'deletion',
+  exempt: 'exempt',
+  conditions: 'conditions',
+  message: 'note',
+} as const;
+
+export type SettingField = keyof typeof settingNames;
+
+type SettingValues = { readonly [F in SettingField]: Settings[(typeof settingNames)[F]] };
+
+/** `container` runs the election; if null, all containers must have ended. */
+export interface DeadHolderSettings {
+  readonly action: (typeof deadHolderActions)[number];
+  readonly container: string | null;
+}
+
+export const defaultDeadHolder: DeadHolderSettings = { action: 'Wait', container: null };
+
+/** Durations are in milliseconds. */
+export interface FieldValues extends SettingValues {
+  readonly inspectRenewals: boolean;
+  readonly failurePolicy: 'Ignore' | 'Fail';
+  readonly deadHolder: DeadHolderSettings;
+}
+
+/** Paths begin below the field. */
+export interface FieldReader {
+  /** Empty for a ClusterLockPolicy. */
+  readonly namespace: string;
+  readonly reject: (why: string, ...path: PropertyKey[]) => void;
+  readonly compile: (
+    condition: FieldSpecs['conditions'][number],
+    ...path: PropertyKey[]
+  ) => CompiledPolicyCondition;
+}
+
+/** What one floor demands for one lock. floor.ts explains the three kinds of enforcement. */
+export interface FloorDemands {
+  readonly spec: NonNullable<ClusterLockPolicySpec['floor']>;
+  readonly stated: (reason: ViolationReason) => Enforcement;
+  readonly kept: (reason: ViolationReason) => Enforcement;
+  readonly cap: (reason: ViolationReason) => Enforcement;
+}
+
+interface Field<Spec, Value> {
+  readonly read: (spec: Spec, reader: FieldReader) => Value;
+  readonly show: (value: Value) => string;
+  /** Among equally specific policies, the highest wins, and then the first. */
+  readonly priority: (value: Value) => number;
+  /**
+   * The value under a floor, or undefined if the floor does not restrict the LockPolicy's. If it is `own`, writes are checked against the
+   * inherited value too.
+   */
+  readonly limit: (inherited: Value, own: Value, floor: FloorDemands) => Value | undefined;
+  /** The part of the inherited value that this second check needs. By default it is the whole. */
+  readonly leftToCheck?: (inherited: Value, own: Value) => Value;
+  /** Whether floors have left a value that nobody can meet. Only for fields in which both policies' values hold. */
+  readonly isImpossible?: (value: Value) => boolean;
+  /** A field replaces the inherited one as a whole. These are the parts that `own` does not repeat. */
+  readonly dropped?: (inherited: Spec, own: Spec) => readonly string[];
+  /** It can allow a takeover that the stand-in would otherwise reject. */
+  readonly relaxes: boolean;
+  /** What a candidate must meet even after the lease has expired, so that a lock can be left without a leader. */
+  readonly requires?: {
+    /** For each rule, the subfield that turns it on, and a phrase for each thing that it asks. Without phrases, the rule is idle. */
+    readonly rules: Partial<
+      Record<
+        RequirementReason,
+        { readonly part?: string; readonly asks: (value: Value) => readonly string[] }
+      >
+    >;
+    /** The part that can be checked without knowing who writes. */
+    readonly ofAnybody: (value: Value) => Value;
+  };
+}
+
+type Fields = { readonly [F in FieldName]: Field<FieldSpecs[F], FieldValues[F]> };
+
+/** LIMIT: a longer tolerance would leave the shortest common leases almost unprotected. */
+export const toleranceMsMax = 10_000;
+
+const same = <T>(value: T): T => value;
+const unordered = (): number => 0;
+const unlimited = (): undefined => undefined;
+const seconds = (ms: number): string => `${ms / 1_000}s`;
+const listed = (items: readonly string[]): string => items.join(', ') || 'none';
+const rankOf = (action: DeadHolderSettings['action']): number => deadHolderActions.indexOf(action);
+
+const described = {
+  tolerance: {
+    read(text, { reject }) {
+      const ms = parseDurationMs(text) ?? 0;
+      if (ms > toleranceMsMax) reject(`at most ${seconds(toleranceMsMax)}`);
+      return ms;
+    },
+    show: seconds,
+    priority: (ms) => -ms,
+    limit(inherited, own, { spec, cap }) {
+      const max = parseDurationMs(spec.toleranceMax ?? '');
+      if (own <= (max ?? inherited)) return undefined;
+      return max ?? (cap('PrematureTakeover') === 'Deny' ? inherited : own);
+    },
+    relaxes: true,
+  },
+  leaseDuration: {
+    read(bounds, { reject }) {
+      const [min, max] = [parseDurationMs(bounds.min ?? ''), parseDurationMs(bounds.max ?? '')];
+      if ((min ?? 0) > (max ?? Infinity)) reject('min must not be longer than max');
+      return { min, max };
+    },
+    show: showBounds,
+    priority: unordered,
+    limit(inherited, own, { cap }) {
+      if (!hasDurationBounds(relaxedBounds(inherited, own))) return undefined;
+      return cap('LeaseDurationOutOfBounds') === 'Deny' ? intersectBounds(inherited, own) : own;
+    },
+    leftToCheck: relaxedBounds,
+    isImpossible: ({ min, max }) => (min ?? 0) > (max ?? Infinity),
+    dropped: (inherited, own) =>
+      (['min', 'max'] as const).flatMap((key) =>
+        inherited[key] === undefined || own[key] !== undefined ? [] : `\`${key}: ${inherited[key]}\``,
+      ),
+    relaxes: false,
+    requires: {
+      rules: {
+        LeaseDurationOutOfBounds: {
+          asks: (bounds) => (hasDurationBounds(bounds) ? [`its lease is ${showBounds(bounds)}`] : []),
+        },
+      },
+      ofAnybody: same,
+    },
+  },
+  candidates: {
+    read: readCandidates,
+    show: ({ usernames, holder, holderCondition }) =>
+      [
+        usernames === null ? 'anybody' : showAccounts(usernames),
+        ...(holder === 'Any' ? [] : [`holder ${holder}`]),
+        ...(holderCondition === null ? [] : [holderCondition.message]),
+      ].join('; '),
+    priority: unordered,
+    limit(inherited, own, { cap }) {
+      if (!hasCandidateLimits(relaxedCandidates(inherited, own))) return undefined;
+      const holdsFully = cap('CandidateNotAllowed') === 'Deny' && cap('HolderMismatch') === 'Deny';
+      return holdsFully ? intersectCandidates(inherited, own) : own;
+    },
+    leftToCheck: (inherited, own) => ({
+      ...relaxedCandidates(inherited, own),
+      holderCondition: inherited.holderCondition,
+    }),
+    isImpossible: ({ usernames }) => usernames?.length === 0,
+    // `holder: Any` counts as unset, because it is the CRD's default.
+    dropped: (inherited, own) =>
+      (['serviceAccounts', 'holder', 'holderExpression'] as const)
+        .filter((key) => (inherited[key] ?? 'Any') !== 'Any' && (own[key] ?? 'Any') === 'Any')
+        .map((key) => `\`${key}\``),
+    relaxes: false,
+    requires: {
+      rules: {
+        CandidateNotAllowed: {
+          part: 'serviceAccounts',
+          asks: ({ usernames }) =>
+            usernames === null ? [] : [`its ServiceAccount is one of: ${showAccounts(usernames)}`],
+        },
+        HolderMismatch: {
+          part: 'holder',
+          asks: ({ holder, holderCondition }) => [
+            ...(holder === 'PodName' ? ['its identity is the name of its pod'] : []),
+            ...(holder === 'PodNamePrefix' ? ['its identity begins with the name of its pod'] : []),
+            ...(holderCondition === null ? [] : ['candidates.holderExpression is true']),
+          ],
+        },
+      },
+      ofAnybody: ({ holderCondition }) => ({
+        usernames: null,
+        holder: 'Any' as const,
+        holderCondition: holderCondition?.readsRequester === false ? holderCondition : null,
+      }),
+    },
+  },
+  deletion: {
+    read: same,
+    show: same,
+    priority: (deletion) => Number(deletion === 'Deny'),
+    limit(inherited, own, { cap }) {
+      // A floor of `Audit` does not override `Tombstone`, which records the deletion anyway.
+      if (inherited !== 'Deny' || own === 'Deny' || cap('LiveLockDeleted') === 'Audit') return undefined;
+      return cap('LiveLockDeleted') === 'Deny' ? inherited : own;
+    },
+    relaxes: false,
+  },
+  exempt: {
+    read: ({ users = [], groups = [] }) => ({ usernames: users, groups }),
+    show: ({ usernames, groups }) => listed([...usernames, ...groups]),
+    priority: unordered,
+    limit: (inherited, _, { spec }) => (spec.exemptions === 'Allowed' ? undefined : inherited),
+    dropped: (inherited, own) =>
+      (['group', 'user'] as const).flatMap((kind) =>
+        (inherited[`${kind}s`] ?? [])
+          .filter((name) => own[`${kind}s`]?.includes(name) !== true)
+          .map((name) => `the ${kind} ${quoteUntrustedText(name)}`),
+      ),
+    relaxes: true,
+  },
+  // Those of all policies apply together, so they neither conflict nor need a floor.
+  conditions: {
+    read: (conditions, { compile }) => conditions.map((each, index) => compile(each, index, 'expression')),
+    show: (conditions) => listed(conditions.map(({ name }) => name)),
+    priority: unordered,
+    limit: unlimited,
+    relaxes: false,
+    requires: {
+      rules: {
+        ConditionNotMet: {
+          asks: (conditions) => conditions.map(({ name }) => `the condition \`${name}\` is met`),
+        },
+      },
+      ofAnybody: (conditions) => conditions.filter(({ readsRequester }) => readsRequester === false),
+    },
+  },
+  inspectRenewals: {
+    read: same,
+    show: String,
+    priority: Number,
+    // No floor lets a LockPolicy turn this off, because a renewal that never reaches the webhook cannot even be recorded.
+    limit: (inherited, own) => (inherited && !own) || undefined,
+    relaxes: false,
+  },
+  failurePolicy: {
+    read: same,
+    show: same,
+    // A conflict must not fail closed.
+    priority: (policy) => Number(policy === 'Ignore'),
+    // `Fail` is kept only if the floor demands `Deny` for some rule, because failing closed cannot merely warn.
+    limit: (inherited, own, { stated }) =>
+      inherited === 'Fail' && own !== 'Fail' && allViolationReasons.map(stated).includes('Deny')
+        ? inherited
+        : undefined,
+    relaxes: false,
+  },
+  deadHolder: {
+    read: ({ action = 'Wait', container = null }) => ({ action, container }),
+    show: ({ action, container }) => (container === null ? action : `${action}, container ${container}`),
+    // A conflict must not release a lock early.
+    priority: ({ action }) => -rankOf(action),
+    // An early release lets the next candidate in before the lease has expired. So can a `container` that exits early.
+    limit(inherited, own, { stated, kept }) {
+      if (rankOf(own.action) < rankOf('Release') || kept('PrematureTakeover') !== 'Deny') return undefined;
+      const mayRelease = stated('DeadHolderTakeover') !== 'Deny';
+      const most = mayRelease && inherited.action !== 'ReleaseSilent' ? 'Release' : inherited.action;
+      const action = rankOf(own.action) > rankOf(most) ? most : own.action;
+      const container = mayRelease || own.container === null ? own.container : inherited.container;
+      return action === own.action && container === own.container ? undefined : { action, container };
+    },
+    relaxes: false,
+  },
+  message: {
+    read: oneLine,
+    show: (text) => text || 'none',
+    priority: unordered,
+    limit: unlimited,
+    relaxes: false,
+  },
+} satisfies Fields;
+
+export const fields: Fields = described;
+
+export const fieldNames = Object.keys(fields) as readonly FieldName[];
+
+type Described = typeof described;
+
+export type RelaxingField = { [F in FieldName]: Described[F]['relaxes'] extends true ? F : never }[FieldName];
+
+/** The rules that a field turns on. */
+export type DescribedReason = {
+  [F in SettingField]: Described[F] extends { requires: { rules: infer Rules } } ? keyof Rules : never;
+}[SettingField];
+
+/** A policy's text becomes part of sentences in terminals and logs, and YAML's `>` and `|` end it with a line break. */
+export function oneLine(text: string): string {
+  return text.replaceAll(/[\s\p{C}]+/gu, ' ').trim();
+}
+
+function readCandidates(
+  { serviceAccounts, holder = 'Any', holderExpression: expression }: FieldSpecs['candidates'],
+  reader: FieldReader,
+): AllowedCandidates {
+  const usernames = serviceAccounts?.map((account, index) => {
+    const [name = '', namespace = reader.namespace] = account.split('/').toReversed();
+    if (namespace === '')
+      reader.reject('a ClusterLockPolicy needs `namespace/name`', 'serviceAccounts', index);
+    return `system:serviceaccount:${namespace}:${name}`;
+  });
+  const name = 'holderExpression';
+  const holderCondition = expression === undefined ? null : reader.compile({ name, expression }, name);
+  return { usernames: usernames ?? null, holder, holderCondition };
+}
+
+function showAccounts(usernames: readonly string[]): string {
+  return listed(usernames.map((name) => name.replace('system:serviceaccount:', '').replace(':', '/')));
+}
+
+function showBounds({ min, max }: Settings['leaseDurationMs']): string {
+  if (max === null) return min === null ? 'any' : `at least ${seconds(min)}`;
+  return min === null ? `at most ${seconds(max)}` : `${seconds(min)} to ${seconds(max)}`;
+}
