@@ -170,10 +170,13 @@ function flawAsIssuer({ details }: Certificate, intermediatesBelow: number, isAn
     : details.flaws.asIssuer;
 }
 
+/** Replicas store it, to tell the leaf from an authority. */
+export const leafDescription = 'the certificate';
+
 export function describeCertificate(certificate: Certificate, leaf: Certificate): string {
   // LIMIT: 64 characters are the maximum for a common name. A CA without one is shown by its subject, which may be very long.
   return certificate === leaf
-    ? 'the certificate'
+    ? leafDescription
     : `the authority \`${commonNameOf(certificate).slice(0, 64)}\``;
 }
 

@@ -8,6 +8,7 @@ import { isTimed, type RenewalTimeSource, type HeldLeaseExpiry } from './time/ex
 import { describeLock, type LockRef } from './lock.ts';
 import { reasonDescriptions } from './reasons.ts';
 import type { RuleFinding } from './rules/finding.ts';
+import { formatTimeSpan } from './time/span.ts';
 
 /** LIMIT: the API server does not truncate Status messages, but logs and Events do. */
 const messageMaxLength = 1024;
@@ -49,11 +50,11 @@ function rejects({ reason, atMost = 'Deny' }: RuleFinding, context: RuleContext)
 function* wordingsOf(finding: RuleFinding, context: RuleContext, isRejected: boolean): Iterable<Wording> {
   const { clause, summary = reasonDescriptions[finding.reason], detail } = finding;
   const what = detail === '' ? summary : `${summary} (${detail})`;
-  const { held, term, renewed, evidence, expires } = promiseOf(finding, context);
+  const { held, renewed, evidence, expires } = promiseOf(finding, context);
   const wayOut = isRejected ? lockoutAdvice(finding, context) || manifestAdvice(finding, context) : '';
   const hint = wayOut === '' ? releaseAdvice(finding, context) : '';
   for (const advice of hint === '' ? [wayOut] : [hint, '']) {
-    yield [what, held() + term, renewed + evidence, expires, advice];
+    yield [what, held(), renewed + evidence, expires, advice];
     yield [what, held(), renewed, expires, advice];
     yield [what, held(), expires, advice];
     yield [what, held(quotedMaxLength), expires, advice];
@@ -115,22 +116,21 @@ export function quoteUntrustedText(text: string): string {
 }
 
 /** The phrases that describe the lease. All are empty if the lock is free or untimed. */
-interface PromiseWords extends Record<'term' | 'renewed' | 'evidence' | 'expires', string> {
+interface PromiseWords extends Record<'renewed' | 'evidence' | 'expires', string> {
   readonly held: (lengthMax?: number) => string;
 }
 
 function promiseOf({ clause }: RuleFinding, { expiry, tombstoneExpiry }: RuleContext): PromiseWords {
   const isFormer = clause === 'C3' || clause === 'U3';
   const about = isFormer ? tombstoneExpiry : expiry;
-  if (!isTimed(about)) return { held: () => '', term: '', renewed: '', evidence: '', expires: '' };
-  const { holder, leaseDurationMs, ageMs, source } = about;
+  if (!isTimed(about)) return { held: () => '', renewed: '', evidence: '', expires: '' };
+  const { holder, ageMs, source } = about;
   return {
     held: (lengthMax) =>
       `${isFormer ? 'last ' : ''}held by ${quoteUntrustedText(lengthMax === undefined ? holder : abbreviated(holder, lengthMax))}`,
-    term: ` for ${formatSeconds(leaseDurationMs)} at a time`,
     renewed: `last renewed ${describeAge(ageMs)} ago`,
     evidence: ` (${evidenceWords[source]})`,
-    expires: about.verdict === 'live' ? `expires in at most ${waitOf(about)}` : '',
+    expires: about.verdict === 'live' ? timeLeftOf(about) : '',
   };
 }
 
@@ -152,13 +152,25 @@ const evidenceWords: Readonly<Record<RenewalTimeSource, string>> = {
 };
 
 function describeAge(ageMs: { readonly min: number; readonly max: number }): string {
-  if (ageMs.max === Infinity) return `at least ${formatSeconds(ageMs.min)}`;
-  const [min, max] = [formatSeconds(ageMs.min), formatSeconds(ageMs.max)];
+  if (ageMs.max === Infinity) return `at least ${formatDuration(ageMs.min)}`;
+  const [min, max] = [formatDuration(ageMs.min), formatDuration(ageMs.max)];
   return min === max ? min : `${min} to ${max}`;
 }
 
-function waitOf(expiry: HeldLeaseExpiry): string {
-  return `${Math.max(1, Math.ceil((expiry.leaseDurationMs - expiry.ageMs.min) / 1000))} s`;
+/** INVARIANT: this phrase is a format, like the rule's name, because a candidate's log has no other source for the time left. */
+function timeLeftOf({ leaseDurationMs, ageMs }: HeldLeaseExpiry): string {
+  return `expires in at most ${Math.max(1, Math.ceil((leaseDurationMs - ageMs.min) / 1000))} s`;
+}
+
+/** Null if the message gives no time. The stand-in and earlier releases say `free`. */
+export function secondsLeftIn(message: string): number | null {
+  const seconds = /\b(?:free|expires) in (?:at most )?(\d{1,9}) s\b/.exec(message)?.[1];
+  return seconds === undefined ? null : Number(seconds);
+}
+
+/** `12.5 s`, or `3d 4h` from an hour on. A wrong clock or a forgotten lock can be years off. */
+export function formatDuration(ms: number): string {
+  return ms < 3_600_000 ? formatSeconds(ms) : formatTimeSpan(ms);
 }
 
 /** Rounds to a tenth: `12.5 s`. */

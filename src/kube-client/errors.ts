@@ -172,14 +172,16 @@ function sentenceOf(kind: KubeErrorKind, status: number, serverMessage: string):
   return detail === '' ? `${sentence} (status ${status})` : `${sentence}: ${detail}`;
 }
 
+/** Marks a missing permission in the log, which has only the text of an error. */
+export const grantAdvice = 'grant it the verb';
+
 /** `secret` names the requested Secret, if any, so that the advice does not open all Secrets of the namespace. */
 export function describeMissingPermission(missing: MissingPermission, secret?: string): string {
   const { user, verb, resource, apiGroup, namespace } = missing;
   const where = namespace === null ? 'in the whole cluster' : `in the namespace \`${namespace}\``;
   const group = apiGroup === '' ? 'the core API group' : `the API group \`${apiGroup}\``;
   const rejection = `\`${user}\` may not ${verb} ${resource} ${where}`;
-  if (secret === undefined)
-    return `${rejection}; grant it the verb \`${verb}\` on \`${resource}\` of ${group}`;
+  if (secret === undefined) return `${rejection}; ${grantAdvice} \`${verb}\` on \`${resource}\` of ${group}`;
   // lockwarden lists a single Secret only to start a watch.
   const verbs = verb === 'list' ? '`list` and `watch`' : `\`${verb}\``;
   return `${rejection}; grant it ${verbs} on \`secrets\` with \`resourceNames: [${secret}]\``;

@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { secondsLeftIn } from '../../src/core/message.ts';
 import { writeRejectedLogMessage } from '../../src/webhook/log/record.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { freePorts } from '../../src/commands/start/sandbox/free-port.ts';
@@ -191,8 +192,9 @@ describe('serving', () => {
     const rejection = await bob.take('taken');
     expect(rejection).toMatchObject({ status: 403 });
     expect(rejection?.message).toMatch(
-      /lease\/\S+\/taken: another identity takes the lock .* held by `alice`.*; last renewed .* ago.*; expires in at most \d+ s; \[lockwarden U15 PrematureTakeover, built-in defaults\]$/,
+      /lease\/\S+\/taken: .*`alice`.*; \[lockwarden U15 PrematureTakeover, built-in defaults\]$/,
     );
+    expect(secondsLeftIn(rejection?.message ?? '')).toBeGreaterThan(0);
     await lockwarden.untilLine(writeRejectedLogMessage, ({ name }) => name === 'taken');
     const labels = { kind: 'Lease', outcome: 'Deny', reason: 'PrematureTakeover' };
     expect(await lockwarden.metric('lockwarden_admission_decisions_total', labels)).toBe(1);

@@ -1,5 +1,6 @@
 /** Formats the report of `lockwarden certs status` as tables. */
 import { rotationPhases } from '../../certificates/plan.ts';
+import { leafDescription } from '../../certificates/verify.ts';
 import { formatTimeSpan } from '../../core/time/span.ts';
 import { emptyCell } from '../../text/print/cells.ts';
 import { Table, type Column } from '../../text/print/table.ts';
@@ -126,13 +127,13 @@ function replicaTable({ replicas, at }: CertsStatus, table: Tables): string {
     ['REPORTED', ({ saidAt }) => ago(saidAt, at)],
     [
       'NOTE',
-      ({ leads, lives, leaves = false, hesitates, endsWith = '' }) =>
+      ({ leads, lives, leaves = false, hesitates, endsWith = leafDescription }) =>
         notes(
           leads && 'leads',
           leaves && (lives ? 'shuts down' : 'has shut down'),
           !lives && !leaves && 'no recent report; presumed dead',
           hesitates,
-          endsWith.startsWith('the authority') && `ends with ${endsWith}`,
+          endsWith !== leafDescription && `ends with ${endsWith}`,
         ),
     ],
   ]);

@@ -56,6 +56,8 @@ export interface ExplainedRule {
 interface ExplainedTakeover {
   readonly outcome: 'Allow' | 'Warn' | 'Deny' | 'Free';
   readonly messages: readonly string[];
+  /** The reason code of each message that a rule causes. */
+  readonly reasons: readonly ViolationReason[];
   /** What policies require of a candidate, such as its ServiceAccount. It must meet all. */
   readonly onlyIf: readonly string[];
 }
@@ -295,6 +297,7 @@ function takeoverOf(subject: ExplanationInputs, configured: Settings): Explained
     return {
       outcome: 'Deny',
       messages: ['its policy fails closed, and lockwarden does not answer'],
+      reasons: [],
       onlyIf: [],
     };
   const passesUnjudged = protection?.gaps.some(
@@ -307,11 +310,13 @@ function takeoverOf(subject: ExplanationInputs, configured: Settings): Explained
   const facts = { ...emptyDecisionFacts, serverNow: now, tombstone, bindings };
   // The next candidate is unknown, so the report lists the requirements instead of evaluating them.
   const { outcome, violations } = decide(write, facts, overrideSettings(settings, noRequirements));
+  const told = violations.filter(({ enforcement }) => enforcement !== 'Audit');
   const warns = violations[0]?.enforcement === 'Warn';
   const isFree = lockRecordOf(write.before)?.holder == null;
   return {
     outcome: outcome === 'Deny' ? outcome : warns ? 'Warn' : isFree ? 'Free' : outcome,
-    messages: violations.filter(({ enforcement }) => enforcement !== 'Audit').map(({ message }) => message),
+    messages: told.map(({ message }) => message),
+    reasons: told.map(({ reason }) => reason),
     onlyIf: [...new Set(floorAndOwnSettings(settings).flatMap(requirementsOf))],
   };
 }

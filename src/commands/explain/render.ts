@@ -322,7 +322,7 @@ function takeoverSentence(
   const requirements = onlyIf.map((requirement) => `\n  ${requirement}`).join('');
   const unless = requirements === '' ? '' : `\nThe policy lets nobody take it unless${requirements}`;
   // The command knows only the lock's stamps.
-  const isInDoubt = messages.some((message) => message.includes('UncertainExpiry'));
+  const isInDoubt = takeover.reasons.includes('UncertainExpiry');
   const doubt = isInDoubt ? '\nA replica that has seen the last renewal may know better, and reject it.' : '';
   if (outcome === 'Warn')
     return `${what} now would pass, with a warning:${reasons}${doubt}${unless}${byHand}`;

@@ -4,7 +4,6 @@
  */
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { formatSeconds } from '../../core/message.ts';
-import { printable } from '../../text/print/text.ts';
 import {
   isKubectlOrLockwarden,
   isSameClient,
@@ -20,13 +19,17 @@ import { mayBeElectionLock } from './elections.ts';
 import {
   newLoss,
   emptyEvidence,
-  evidenceLengthMax,
   type DiagnosisEvidence,
   type DiagnosisFact,
   type DiagnosisFactOfKind,
   type LockLoss,
 } from './evidence.ts';
-import { classifyRequestError, isPermanentError, type LockRequestErrorKind } from './failure.ts';
+import {
+  classifyRequestError,
+  isPermanentError,
+  shortenedError,
+  type LockRequestErrorKind,
+} from './failure.ts';
 import { defaultGraceMs } from './pod-facts.ts';
 import {
   describeClient,
@@ -195,7 +198,7 @@ export class AuditEvidenceCollector {
       isSameClient(term?.client ?? null, client) &&
       (sentHolder === '' || sentHolder === term?.record?.holder || pod !== null);
     const how = { isHolder, isRead, isAfterRead: false, isAudited: true, error };
-    const message = printable(`${status} ${request.message}${spent}`.trim(), evidenceLengthMax);
+    const message = shortenedError(`${status} ${request.message}${spent}`.trim());
     const failure: Failure = { kind: 'failed', atMs, lock: key, pod, process: null, ...how, message };
     failures[Math.min(failures.length, failuresMax)] = failure;
   }

@@ -51,10 +51,7 @@ interface Ran {
   readonly code: number | null;
 }
 
-/**
- * Masks what differs between runs: times, durations, UIDs, the version, and the width of columns. A rejection names the lease and the
- * evidence only if they fit its length limit, which depends on the digits of its times. A warning always names them.
- */
+/** Masks what differs between runs: times, durations, UIDs, the version, and the width of columns. */
 function comparable(output: string): string {
   return output
     .replaceAll(/ +/g, ' ')
@@ -62,8 +59,5 @@ function comparable(output: string): string {
     .replaceAll(/\b[\da-f]{8}(-[\da-f]{4,12})+/g, 'UID')
     .replaceAll(/\(\d+\.\d+\.\d[\w.-]*,/g, '(VERSION,')
     .replaceAll(/\b[\d.]+ ?(ms|s|m)\b(( to)? [\d.]+ ?s\b)?/g, 'SPAN')
-    .replaceAll(/^Error from server .*/gm, (rejection) =>
-      rejection.replace(/ for SPAN at a time(; last renewed SPAN ago) \(as lockwarden observed\)/, '$1'),
-    )
     .trim();
 }

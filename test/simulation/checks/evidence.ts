@@ -4,7 +4,8 @@ import { excuseAmong } from '../excuses.ts';
 import type { StoredPromise } from '../ledger.ts';
 import { isCurrent, isStamped, rejectionOf, type Check, type LockWrite } from './check.ts';
 
-const statement = /held by `([^`]+)`[^;]*; last renewed (at least )?([\d.]+) s(?: to ([\d.]+) s)? ago/;
+/** The age in a message, and the last name that is quoted before it, which is the holder. */
+const statement = /`([^`]+)`[^`]*?(at least )?([\d.]+) s(?: to ([\d.]+) s)? ago/;
 /** Messages round to a tenth of a second, and a review takes up to as long to arrive. */
 const roundingMs = 160;
 /** A stamp has whole seconds, and so may the estimate of the API server's time. */

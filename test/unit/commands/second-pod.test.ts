@@ -73,9 +73,12 @@ it('`preflight` and `replay` count no denial', () => {
   expect(verdicts).toMatchObject({ denied: 0, offences: [{ rule: 'P5' }] });
 });
 
-it('the log of a rejected standby shows no incident, and names its lock', () => {
-  const rejection =
-    'Failed to update lease: admission webhook "inspect.leases.lockwarden.dev" denied the request: lease/team/orders: two pods go by one identity, and pod `team/a` has the lock';
+it.each([
+  ['as earlier releases word it', 'two pods go by one identity, and pod `team/a` has the lock'],
+  ['in other words', 'it is taken'],
+  ['longer than `diagnose` keeps', `held by \`${'a'.repeat(300)}\`; ${'ask the team '.repeat(20)}`],
+])('the log of a rejected standby shows no incident, and names its lock: %s', (_, words) => {
+  const rejection = `Failed to update lease: admission webhook "inspect.leases.lockwarden.dev" denied the request: lease/team/orders: ${words}; [lockwarden P5 DuplicateIdentity, lockpolicy/team/one-pod]`;
   expect(diagnosed([Array.from({ length: 40 }, (_, turn) => klog(2 * turn, rejection))])).toMatchObject({
     incidents: [],
     otherFailures: [{ lock: 'lease/team/orders' }],

@@ -3,7 +3,7 @@ import { decide } from '../../../src/core/decide.ts';
 import type { DecisionFacts } from '../../../src/core/facts.ts';
 import { withReleasersGroup } from '../../../src/core/holder/identity.ts';
 import { emptyLockRecord, type LockState, type LockWrite } from '../../../src/core/lock.ts';
-import { quoteUntrustedText } from '../../../src/core/message.ts';
+import { quoteUntrustedText, secondsLeftIn } from '../../../src/core/message.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
 import {
   create,
@@ -27,59 +27,61 @@ const messageOf = (write: LockWrite, known: DecisionFacts) =>
   decide(write, known, builtInDefaults).violations[0]?.message ?? '';
 
 describe('the message of a violation', () => {
-  it('gives the age as precisely as it is known', () => {
-    expect(messageOf(takenAfter(3000), facts({ observation: observedFor(3240) }))).toContain(
-      'last renewed 3.2 s ago (as lockwarden observed)',
-    );
-    expect(messageOf(takenAfter(3000), facts())).toContain(
-      "last renewed 2 s to 4 s ago (by the API server's stamp)",
-    );
-  });
-
-  it('gives the minimum age if there is no upper bound', () => {
-    const observation = { ageMs: { min: 2500, max: Infinity }, stampedAt: null };
-    const taken = update(
+  // No other test depends on these words, except snapshots.
+  it('says what is known about the lease, as precisely as it is known', () => {
+    const unstamped = update(
       untracked,
       stored(record({ holder: 'b', renewed: t0 + 3000, transitions: 1 }), t0 + 3000, null),
     );
-    expect(messageOf(taken, facts({ observation }))).toContain('last renewed at least 2.5 s ago');
-    expect(messageOf(taken, facts())).toContain("(by the holder's own record only)");
-  });
-
-  it('gives the time to wait only if it is certain, rounded up to seconds', () => {
-    expect(messageOf(takenAfter(3000), facts({ observation: observedFor(3000) }))).toContain(
-      'expires in at most 12 s',
-    );
-    const doubtful = facts({ observation: { ageMs: { min: 0, max: 60_000 }, stampedAt: null } });
-    const before = { ...heldByA, stamps: { entries: [], count: 0 } };
-    expect(messageOf(update(before, takenAfter(3000).after ?? before), doubtful)).not.toContain('expires in');
-    const short = stored(record({ holder: 'a', durationS: 2 }), t0, null);
-    const taken = stored(record({ holder: 'b', renewed: t0 + 900, transitions: 1 }), t0 + 900, null);
-    expect(messageOf(update(short, taken), facts({ observation: observedFor(990) }))).toContain(
-      'expires in at most 2 s',
-    );
-  });
-
-  it('describes the deleted lock if its tombstone causes the rejection', () => {
-    const message = messageOf(create(stored(record({ holder: 'b' }), t0 + 3000, 'b')), facts({ tombstone }));
-    expect(message).toBe(
-      'lease/team/election: it was deleted while held; last held by `a`; expires in at most 12 s; ' +
-        'if it is dead: lockwarden release lease/election -n team --force --reason TEXT; ' +
-        '[lockwarden C3 PrematureRecreation, built-in defaults]',
-    );
-  });
-
-  it('describes the deleted lock if it was re-created without a holder', () => {
     const free = {
       ...stored(record({ holder: null, renewed: null }), t0 + 2000, 'operator'),
       uid: 'made anew',
     };
-    const taken = stored(record({ holder: 'b', renewed: t0 + 3000, transitions: 1 }), t0 + 3000, 'b', free);
-    expect(messageOf(update(free, taken), facts({ tombstone }))).toBe(
-      'lease/team/election: it was deleted while held; last held by `a`; expires in at most 12 s; ' +
-        'if it is dead: lockwarden release lease/election -n team --force --reason TEXT; ' +
-        '[lockwarden U3 PrematureRecreation, built-in defaults]',
+    const acquired = stored(
+      record({ holder: 'b', renewed: t0 + 3000, transitions: 1 }),
+      t0 + 3000,
+      'b',
+      free,
     );
+    const atLeast = (min: number) =>
+      facts({ observation: { ageMs: { min, max: Infinity }, stampedAt: null } });
+    const early = 'lease/team/election: another identity takes the lock too early; held by `a`; last renewed';
+    const deleted =
+      'lease/team/election: it was deleted while held; last held by `a`; expires in at most 12 s; ' +
+      'if it is dead: lockwarden release lease/election -n team --force --reason TEXT';
+    expect({
+      observed: messageOf(takenAfter(3000), facts({ observation: observedFor(3240) })),
+      stamped: messageOf(takenAfter(3000), facts()),
+      exempt: messageOf({ ...takenAfter(3000), requester: user('system:apiserver') }, facts()),
+      recorded: messageOf(unstamped, facts()),
+      unbounded: messageOf(unstamped, atLeast(2500)),
+      forgotten: messageOf(
+        { ...unstamped, after: stored(record({ holder: 'b' }), t0, null) },
+        atLeast(273_600_000),
+      ),
+      created: messageOf(create(stored(record({ holder: 'b' }), t0 + 3000, 'b')), facts({ tombstone })),
+      acquired: messageOf(update(free, acquired), facts({ tombstone })),
+    }).toEqual({
+      observed: `${early} 3.2 s ago (as lockwarden observed); expires in at most 12 s; [lockwarden U15 PrematureTakeover, built-in defaults]`,
+      stamped: `${early} 2 s to 4 s ago (by the API server's stamp); expires in at most 13 s; [lockwarden U15 PrematureTakeover, built-in defaults]`,
+      exempt: `${early} 2 s to 4 s ago (by the API server's stamp); expires in at most 13 s; [lockwarden U14 PrematureTakeover, built-in defaults]`,
+      recorded: expect.stringContaining("(by the holder's own record only)") as string,
+      unbounded: expect.stringContaining('last renewed at least 2.5 s ago') as string,
+      forgotten: expect.stringContaining('last renewed at least 3d 4h ago') as string,
+      created: `${deleted}; [lockwarden C3 PrematureRecreation, built-in defaults]`,
+      acquired: `${deleted}; [lockwarden U3 PrematureRecreation, built-in defaults]`,
+    });
+  });
+
+  it('gives the time to wait only if it is certain, rounded up to seconds', () => {
+    const secondsLeft = (write: LockWrite, known: DecisionFacts) => secondsLeftIn(messageOf(write, known));
+    expect(secondsLeft(takenAfter(3000), facts({ observation: observedFor(3000) }))).toBe(12);
+    const doubtful = facts({ observation: { ageMs: { min: 0, max: 60_000 }, stampedAt: null } });
+    const before = { ...heldByA, stamps: { entries: [], count: 0 } };
+    expect(secondsLeft(update(before, takenAfter(3000).after ?? before), doubtful)).toBeNull();
+    const short = stored(record({ holder: 'a', durationS: 2 }), t0, null);
+    const taken = stored(record({ holder: 'b', renewed: t0 + 900, transitions: 1 }), t0 + 900, null);
+    expect(secondsLeft(update(short, taken), facts({ observation: observedFor(990) }))).toBe(2);
   });
 
   it('omits the lease if the record has no timing', () => {
@@ -194,7 +196,7 @@ describe.each([
     const message = messageOf(named(update(held, after, user())), known);
     expect(message.length).toBeLessThanOrEqual(240);
     expect(message.startsWith(`lease/${namespace}/${name}: `)).toBe(true);
-    expect(message).toMatch(new RegExp(`held by \`${podName.slice(0, 3)}[^\`]*${nameEnd}`));
+    expect(message).toMatch(new RegExp(`\`${podName.slice(0, 3)}[^\`]*${nameEnd}`));
     expect(message.endsWith(`; [lockwarden ${rule}, built-in defaults]`)).toBe(true);
   });
 

@@ -1,6 +1,7 @@
 /** Sends lockwarden's own log to a file during the demo, so that log lines do not bury the demo's explanations in the terminal. */
 import { closeSync, openSync } from 'node:fs';
 import { textAt } from '../../../core/locks/json.ts';
+import { grantAdvice } from '../../../kube-client/errors.ts';
 import { printable } from '../../../text/print/text.ts';
 import { logLevels, type LogLevel } from '../../../webhook/log/log-level.ts';
 import { createBufferedLogger, type Log, type BufferedLogger } from '../../../webhook/log/logger.ts';
@@ -41,7 +42,7 @@ export class DemoLog {
     if (msg === writeRejectedLogMessage && !this.#showsRejections) return;
     const detail = ['detail', 'error', 'reason'].map((key) => textAt(fields, key)).find(Boolean);
     const sentence = `${msg}${detail === undefined ? '' : `: ${detail}`}`;
-    if (sentence.includes('grant it the verb')) this.#printLackOfPermission();
+    if (sentence.includes(grantAdvice)) this.#printLackOfPermission();
     else this.#print(printable(`   (lockwarden logs: ${sentence})`));
   }
 

@@ -4,6 +4,7 @@
  * anything.
  */
 import { z } from 'zod';
+import { secondsLeftIn } from '../../../core/message.ts';
 import { canaryLeaseName } from '../../../core/names/canary.ts';
 import { lockKindPatterns } from '../../../core/names/kind-names.ts';
 import {
@@ -105,8 +106,8 @@ function rejectionsIn(line: string, nowMs: number): readonly Rejection[] {
   if (lock === undefined || atMs === undefined || !isLiftedByRelease(reason)) return [];
   // Nobody leads with the canary: replicas only try to steal it in dry runs.
   if (lock.endsWith(`/${canaryLeaseName}`)) return [];
-  const [, seconds] = /\b(?:free|expires) in (?:at most )?(\d{1,9}) s\b/.exec(text) ?? [];
-  const freeAtMs = seconds === undefined ? null : atMs + 1_000 * Number(seconds);
+  const seconds = secondsLeftIn(text);
+  const freeAtMs = seconds === null ? null : atMs + 1_000 * seconds;
   return [{ lock, reason, atMs, freeAtMs, isQuoted: quotedPattern.test(line) }];
 }
 

@@ -1,9 +1,7 @@
 /** Parses a remark: what one log entry says about an election, its lock and its error. Pure. */
 import { lockKindPatterns } from '../../../core/names/kind-names.ts';
 import { kindOfResource, lockKindApiInfo, lockKinds, annotationLockKinds } from '../../../core/lock.ts';
-import { printable } from '../../../text/print/text.ts';
-import { evidenceLengthMax } from '../evidence.ts';
-import { classifyRequestError, type LockRequestErrorKind } from '../failure.ts';
+import { classifyRequestError, shortenedError, type LockRequestErrorKind } from '../failure.ts';
 import { unknownLockName, type PartialLockName } from '../lock-names.ts';
 import { findTimestampInText } from './line-time.ts';
 import {
@@ -129,7 +127,7 @@ export function errorMessageIn(text: string, said: string): string {
   // A logger that wraps klog, as in Argo Rollouts, adds `error="<nil>"` to a message that already has the real error.
   const [message = ''] = said.split(/\t|"? err(?:or)?="<nil>"/);
   const afterWords = message.includes(': ') ? message.slice(message.indexOf(': ') + 2) : message;
-  return printable((quoted ?? afterWords).replaceAll(/\\(["\\])/g, '$1').trim(), evidenceLengthMax);
+  return shortenedError((quoted ?? afterWords).replaceAll(/\\(["\\])/g, '$1').trim());
 }
 
 const namespace = '(?<namespace>[a-z0-9-]{1,63})';

@@ -50,19 +50,16 @@ const kinds: Readonly<Record<Plural, LockKind>> = {
   endpoints: 'Endpoints',
 };
 
-/** The most frequent rejections are shorter than the description of their reason. */
-const shortened: Partial<Record<ViolationReason, RegExp>> = {
-  PrematureTakeover: /: another identity takes the lock too early\b/u,
-  PrematureRecreation: /: it was (?:deleted|released or cut short) while held\b/u,
-};
+/** The most frequent rejections have words of their own, which test/unit/core checks. */
+const withOwnWords: readonly ViolationReason[] = ['PrematureTakeover', 'PrematureRecreation'];
 
 /** A rejection describes its reason, unless only the rule's name fits into its 240 characters. */
 function expectDescribed(message: string, reason: ViolationReason): void {
+  if (withOwnWords.includes(reason)) return;
   const { length } = message.replace(/^.*? denied the request: /u, '');
   const wasLeftOut =
     !message.includes(reasonDescriptions[reason]) && length + reasonDescriptions[reason].length + 2 > 240;
-  if (shortened[reason] !== undefined) expect(message).toMatch(shortened[reason]);
-  else if (wasLeftOut) expect(length).toBeLessThanOrEqual(240);
+  if (wasLeftOut) expect(length).toBeLessThanOrEqual(240);
   else expect(message).toContain(`: ${reasonDescriptions[reason]}`);
 }
 

@@ -153,7 +153,7 @@ describe('explain', () => {
       'the condition `lockpolicy/team/p: by-day` is met',
     ];
     const free = explained([strict], { state: freed });
-    expect(free.takeover).toEqual({ outcome: 'Free', messages: [], onlyIf });
+    expect(free.takeover).toEqual({ outcome: 'Free', messages: [], reasons: [], onlyIf });
     expect(renderExplanation(free, 'table')).toContain(
       'There is nothing to take over.\nThe policy lets nobody take it unless\n  its ServiceAccount is one of: team/orders\n',
     );
@@ -162,6 +162,7 @@ describe('explain', () => {
     expect(explained([strict], { afterMs: 20_000 }).takeover).toEqual({
       outcome: 'Allow',
       messages: [],
+      reasons: [],
       onlyIf,
     });
     const lenient = local('team', 'p', {

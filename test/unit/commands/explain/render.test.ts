@@ -85,9 +85,7 @@ describe('renderExplanation', () => {
     const [, , first, second] = text.split('\n');
     expect(first).toBe('It is held by `a`.');
     expect(second).toBe('A takeover now would be rejected:');
-    expect(text).toMatch(
-      /\n {2}lease\/team\/election: another identity takes the lock .*; ask the storage team; \[lockwarden U15/,
-    );
+    expect(text).toMatch(/\n {2}lease\/team\/election: .*; ask the storage team; \[lockwarden U15/);
     expect(text).toMatch(/\nSETTING {2,}VALUE {2,}FROM\n/);
     expect(text).toMatch(/\nmessage {2,}ask the storage team {2,}lockpolicy\/team\/p\n/);
     expect(text.split('\n').every((line) => line === line.trimEnd())).toBe(true);

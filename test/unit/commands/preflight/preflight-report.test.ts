@@ -95,7 +95,7 @@ describe('the recordings of real clients', () => {
       const theft = report.locks[0]?.offences[0];
       expect(theft?.by).toHaveLength(1);
       expect(theft?.by[0]).toMatch(report.source.kind === 'watch' ? /^field manager / : /^eve$/);
-      expect(theft?.message).toContain('takes the lock too early');
+      expect(theft?.message).toContain('[lockwarden U15 PrematureTakeover, ');
     }
   });
 });

@@ -31,8 +31,7 @@ tests:
 
 const results = [await runSuiteOffline({ ...suite, path: '/suites/orders.locktest.yaml' }, clock)];
 
-const sentence =
-  'lease/locktest/lock: a live lock is deleted by another than its holder; held by `a` for 15 s at a time; last renewed 0.3 s ago (as lockwarden observed); expires in at most 15 s; [lockwarden D4 LiveLockDeleted, clusterlockpolicy/p]';
+const sentence = results[0]!.tests[2]!.steps[0]!.outcome.message!;
 
 describe('a report', () => {
   it('is a tree for people, with expected and actual results', () =>

@@ -54,14 +54,13 @@ const strictDeletion: Settings = { ...builtInDefaults, deletion: 'Deny' };
 interface Case {
   /** Clause, reason and enforcement. */
   readonly code: string;
-  /** The part of the message between the lock’s name and the description of its lease. */
-  readonly summary: string;
+  /** The part of the message between the lock’s name and the description of its lease. message.test.ts has that of a takeover. */
+  readonly summary?: string;
   readonly write: LockWrite;
   readonly known?: DecisionFacts;
   readonly settings?: Settings;
 }
 
-const early = 'another identity takes the lock too early';
 const recreated = 'it was deleted while held';
 const doubt = 'the evidence does not say whether the lease had expired';
 const timing = 'renew time or duration of a live lock is removed while its holder stays';
@@ -81,7 +80,7 @@ const stamped = (...entries: Parameters<typeof withEntries>[1]) =>
 const own = entry('a', t0, { renewTime: true, holder: true });
 
 const takeovers: readonly Case[] = [
-  { code: 'U15 PrematureTakeover Deny', summary: early, write: taken(), known: live },
+  { code: 'U15 PrematureTakeover Deny', write: taken(), known: live },
   { code: 'U13 UncertainExpiry Warn', summary: doubt, write: taken({}, untracked, null) },
   {
     code: 'U12 UntimedRecord Warn',
@@ -91,7 +90,6 @@ const takeovers: readonly Case[] = [
   },
   {
     code: 'U14 PrematureTakeover Warn',
-    summary: early,
     write: { ...taken(), requester: user('system:apiserver') },
     known: live,
   },
@@ -307,6 +305,11 @@ const warnings: readonly Case[] = [
     summary: 'the recorded renew time moves backwards on a renewal (by 1.5 s)',
     write: renewed({ renewed: t0 - 1500 }),
   },
+  {
+    code: 'W2 RenewTimeBackward Warn',
+    summary: 'the recorded renew time moves backwards on a renewal (by 2555d 11h)',
+    write: renewed({ renewed: t0 - 220_792_023_400 }),
+  },
   { code: 'W3 TransitionsOdd Warn', summary: `${count} (0 becomes 2)`, write: renewed({ transitions: 2 }) },
   {
     code: 'W3 TransitionsOdd Warn',
@@ -334,7 +337,7 @@ describe.each([
         `${each.clause} ${each.reason} ${each.enforcement}`,
         each.message.replace('lease/team/election: ', '').split('; ')[0],
       ]);
-      expect(violations).toContainEqual([code, summary]);
+      expect(violations).toContainEqual([code, summary ?? expect.any(String)]);
     },
   );
 

@@ -468,11 +468,10 @@ describe('U12 to U15: takeover', () => {
     expect(decision.outcome).toBe('Deny');
     expect(reasonsOf(decision)).toEqual(['U15 PrematureTakeover Deny']);
     expect(decision.effect).toBeNull();
-    expect(decision.violations[0]?.message).toBe(
-      'lease/team/election: another identity takes the lock too early; ' +
-        'held by `a` for 15 s at a time; last renewed 3 s ago (as lockwarden observed); expires in at most 12 s; ' +
-        '[lockwarden U15 PrematureTakeover, built-in defaults]',
-    );
+    expect(decision).toMatchObject({
+      policy: 'built-in defaults',
+      expiry: { holder: 'a', leaseDurationMs: 15_000, ageMs: { min: 3000, max: 3000 }, source: 'observed' },
+    });
   });
 
   it('U15: the second of two racing candidates is rejected, milliseconds after the first', () => {

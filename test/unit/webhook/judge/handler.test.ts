@@ -4,6 +4,7 @@ import { createAdmissionHandler } from '../../../../src/webhook/judge/handler.ts
 import { Judge } from '../../../../src/webhook/judge/judge.ts';
 import { LockMemories } from '../../../../src/webhook/judge/lock-memories.ts';
 import type { AdmissionRequest } from '../../../../src/webhook/judge/review.ts';
+import type { Decision } from '../../../../src/core/decision.ts';
 import { objectAt } from '../../../../src/core/locks/json.ts';
 import { Metrics } from '../../../../src/webhook/metrics/metrics.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
@@ -60,6 +61,7 @@ const takeover: AdmissionRequest = {
 function handler(ownNamespace = 'lockwarden-system') {
   const reported: { reason: string | undefined; transition: string; requester: string; reviewUid: string }[] =
     [];
+  const decided: Decision[] = [];
   const counted: string[] = [];
   const answered: string[] = [];
   const metrics = new Metrics({ monotonicMs: () => monotonicMs(0) });
@@ -89,30 +91,31 @@ function handler(ownNamespace = 'lockwarden-system') {
   });
   const handle = createAdmissionHandler(
     judge,
-    ({ requester }, { violations, transition }, reviewUid) =>
-      void reported.push({
-        reason: violations[0]?.reason,
-        transition,
-        requester: requester.username,
-        reviewUid,
-      }),
+    ({ requester }, decision, reviewUid) => {
+      const { violations, transition } = decision;
+      decided.push(decision);
+      reported.push({ reason: violations[0]?.reason, transition, requester: requester.username, reviewUid });
+    },
     (request) => linter.warningsFor(request),
   );
-  return { handle, reported, counted, answered };
+  return { handle, reported, decided, counted, answered };
 }
 
 describe('an admission request', () => {
   it('that takes a live lock gets 403, and is reported', async () => {
-    const { handle, reported, counted } = handler();
+    const { handle, reported, decided, counted } = handler();
     const { response } = await handle(takeover);
     expect(response).toMatchObject({
       uid: 'review-1',
       allowed: false,
       status: { code: 403, reason: 'Forbidden' },
     });
-    expect(response.status?.message).toContain(
-      "held by `a` for 15 s at a time; last renewed 2 s to 4 s ago (by the API server's stamp); expires in at most 13 s",
-    );
+    expect(decided).toMatchObject([
+      {
+        expiry: { holder: 'a', leaseDurationMs: 15_000, ageMs: { min: 2000, max: 4000 }, source: 'stamped' },
+        violations: [{ message: response.status?.message }],
+      },
+    ]);
     expect(response.auditAnnotations).toMatchObject({ reason: 'PrematureTakeover', clause: 'U15' });
     const requester = 'system:serviceaccount:team:candidate';
     expect(reported).toEqual([

@@ -2,6 +2,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { grantAdvice } from '../../../../../src/kube-client/errors.ts';
 import { writeRejectedLogMessage } from '../../../../../src/webhook/log/record.ts';
 import { DemoLog } from '../../../../../src/commands/start/demo/demo-log.ts';
 
@@ -32,7 +33,7 @@ it('the demo prints one line for all missing permissions', async () => {
   const printed: string[] = [];
   const demoLog = new DemoLog(join(folder, 'log'), (line) => printed.push(line));
   for (const resource of ['leases', 'pods'])
-    demoLog.log.warn({ error: `forbidden; grant it the verb \`list\` on ${resource}` }, 'watch failed');
+    demoLog.log.warn({ error: `forbidden; ${grantAdvice} \`list\` on ${resource}` }, 'watch failed');
   await demoLog.close();
 
   expect(printed).toEqual([expect.stringContaining('lockwarden lacks permissions')]);
