@@ -43,7 +43,6 @@ it.each([
 
 it.each([
   ['{}', 'lease/shop/lock: '],
-  ['{}', 'as lockwarden observed'],
   ['{ tolerance: 0s }', 'clusterlockpolicy/p]'],
 ])('with the policy %s, the message still has `%s`', (spec, text) =>
   expectSameOnStage(

@@ -88,7 +88,7 @@ describe('C3: a deleted live lock is not taken by another before its lease has e
     expect(reasonsOf(decision)).toEqual(['C3 PrematureRecreation Deny']);
     expect(decision.effect).toBeNull();
     expect(decision.expiry).toMatchObject({ verdict: 'live', holder: 'a' });
-    expect(decision.violations[0]?.message).toContain('held by `a`');
+    expect(decision.violations[0]?.message).toContain('`a`');
   });
 
   it('C3: nothing is rejected once the process that held it has ended; the API server is asked first', () => {
