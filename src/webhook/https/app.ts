@@ -20,8 +20,8 @@ import type { AdmissionHandler, RejectionReceipt } from '../judge/handler.ts';
 import type { JudgeDependencies } from '../judge/judge.ts';
 import type { RequestLimits } from './limits.ts';
 import { errorResponse, type AdmissionReviewResponse } from '../judge/response.ts';
-import { findRequestUid, parseReview, type AdmissionRequest } from '../judge/review.ts';
-import { answerUnchecked } from './unchecked.ts';
+import { findRequestHead, findRequestUid, parseReview, type AdmissionRequest } from '../judge/review.ts';
+import { answerTooLarge, answerUnchecked } from './unchecked.ts';
 
 export interface AdmissionAppOptions {
   readonly judge: AdmissionHandler;
@@ -130,14 +130,14 @@ function readReview(
     options.metrics.malformed.inc({ cause: 'gone' });
   } else if (failure !== null) {
     const uid = failure === 'overload' ? '' : findRequestUid(bytes);
-    reject(options, response, failure, { uid, ...bodyFailures[failure] });
+    reject(options, response, failure, { uid, ...bodyFailures[failure] }, bytes);
   } else if (!isJson(response.req)) {
     const message = 'reviews are sent as application/json';
     reject(options, response, 'contentType', { uid: findRequestUid(bytes), status: 415, message });
   } else {
     const parsed = parseReview(bytes);
     if (parsed.ok) return parsed.request;
-    reject(options, response, 'review', parsed);
+    reject(options, response, 'review', parsed, bytes);
   }
   return null;
 }
@@ -219,13 +219,16 @@ function reject(
   response: ServerResponse,
   cause: MalformedRequestCause,
   why: Malformed,
+  bytes?: Buffer,
 ): void {
   const { uid, status, message } = why;
   const isBodyUnread = cause in bodyFailures;
   options.metrics.malformed.inc({ cause });
   if (cause === 'overload') response.setHeader('Retry-After', '1');
   if (isBodyUnread) response.shouldKeepAlive = false;
-  response.write(writeHead(response, uid === '' ? status : 200, errorResponse(uid, status, message)));
+  const head = status === 413 && uid !== '' && bytes !== undefined ? findRequestHead(bytes) : null;
+  const answer = (head && answerTooLarge(head, options.settingsFor)) ?? errorResponse(uid, status, message);
+  response.write(writeHead(response, uid === '' ? status : 200, answer));
   if (isBodyUnread) endAfterBody(response, options.limits.lingerMs);
   else response.end();
 }

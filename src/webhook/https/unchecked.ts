@@ -2,11 +2,11 @@
  * Answers a write whose check has failed or timed out. The lock's policy decides; by default the write passes with a warning. Deletions by
  * Kubernetes' own controllers always pass.
  */
-import { controlPlaneDeleters } from '../../core/holder/identity.ts';
+import { controlPlaneDeleters, isExempt } from '../../core/holder/identity.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { responsiblePolicyFor, type Settings } from '../../core/settings.ts';
 import { lockKindOf } from '../../core/locks/registry.ts';
-import { requestedNameOf } from '../../core/locks/write.ts';
+import { requestedNameOf, requesterOf } from '../../core/locks/write.ts';
 import {
   allowedResponse,
   uncheckedResponse,
@@ -39,6 +39,23 @@ export function answerUnchecked(
     case undefined:
       return uncheckedResponse(request.uid, why);
   }
+}
+
+/**
+ * For a write that is too large to check. Any writer can pad a lock, so the write passes only if no rule could have rejected it. Null if it
+ * must be rejected.
+ */
+export function answerTooLarge(
+  request: AdmissionRequest,
+  settingsFor: (lock: LockRef) => Settings | null,
+): AdmissionReviewResponse | null {
+  const answer = answerUnchecked(request, 'it is too large', (lock) => {
+    const settings = settingsFor(lock);
+    if (settings === null || isExempt(requesterOf(request.userInfo), settings.exempt)) return null;
+    if (!Object.values(settings.enforcement).includes('Deny')) return settings;
+    return { ...settings, enforcement: { ...settings.enforcement, CouldNotJudge: 'Deny' } };
+  });
+  return answer.response.allowed ? answer : null;
 }
 
 /** `settingsFor` may have made the check fail, and may throw again. */

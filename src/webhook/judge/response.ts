@@ -52,7 +52,7 @@ export function rejectedResponse(
   return review({ uid, allowed: false, status: failure(403, rejection.message), ...notesOf(rejection) });
 }
 
-/** For a malformed request. The API server never sends one, so no write is lost. `code` is an HTTP status of 400 or above. */
+/** For a request that is malformed or too large. `code` is an HTTP status of 400 or above. */
 export function errorResponse(uid: string, code: number, message: string): AdmissionReviewResponse {
   return review({ uid, allowed: false, status: failure(code, message) });
 }

@@ -76,6 +76,14 @@ export function findRequestUid(body: Buffer): string {
   return match?.[1] ?? '';
 }
 
+/** The request without its objects, for a review that is too large to parse. They follow all that names the lock and the requester. */
+export function findRequestHead(body: Buffer): AdmissionRequest | null {
+  const start = body.toString('utf8', 0, uncountedBytesMax);
+  const end = start.search(/,"object":[{n]/);
+  const { request } = asUnchecked<SentReview>(end === -1 ? null : parseJson(`${start.slice(0, end)}}}`));
+  return isObject(request) ? readRequest(asUnchecked<SentRequest>(request)) : null;
+}
+
 /** Takes missing and mistyped fields as empty. The result is valid only if `faultOf` finds nothing. */
 function readRequest(request: Unchecked<SentRequest>): AdmissionRequest {
   const { kind, resource, userInfo, object = null, oldObject = null } = request;

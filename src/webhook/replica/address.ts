@@ -18,9 +18,9 @@ export function webhookAddress(config: Config & Pick<ServeConfig, 'port'>, port:
   return { kind: 'url', url: url.href };
 }
 
-/** The one host name that API servers verify in the webhook's certificate. */
+/** The one host name that API servers verify in the webhook's certificate. They drop a final dot first. */
 export function webhookTlsServerName({ webhookUrl, namespace }: Config): string {
-  return webhookUrl?.hostname.replace(/^\[(.*)\]$/, '$1') ?? `${serviceName}.${namespace}.svc`;
+  return webhookUrl?.hostname.replace(/^\[|[\].]$/g, '') ?? `${serviceName}.${namespace}.svc`;
 }
 
 /** For the certificates that lockwarden issues. Replicas of earlier releases reject one without the `.cluster.local` name. */

@@ -247,6 +247,8 @@ function webhookUrlOf(value: string): URL {
       'give a URL such as https://127.0.0.1:9443, without user, query or fragment',
     );
   }
+  if (/(?:^|\.)\./.test(url.hostname))
+    throw invalid('--webhook-url', value, 'remove the extra dot from the host');
   if (url.pathname === '/') url.pathname = admissionPath;
   if (url.pathname !== admissionPath) {
     throw invalid('--webhook-url', value, `leave out the path, which is always ${admissionPath}`);

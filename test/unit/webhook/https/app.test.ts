@@ -5,6 +5,7 @@ import { text } from 'node:stream/consumers';
 import { setImmediate } from 'node:timers/promises';
 import { connect } from 'node:tls';
 import { describe, expect, it } from 'vitest';
+import { PolicyStore } from '../../../../src/policy/store.ts';
 import { decisionTimeoutMs } from '../../../../src/webhook/https/app.ts';
 import type { AdmissionHandler } from '../../../../src/webhook/judge/handler.ts';
 import {
@@ -200,6 +201,23 @@ describe('a body', () => {
     const { post } = await start(undefined, { lingerMs: 5_000 });
     const reply = await post(leaseReviewBody({ padding: 'x'.repeat(20 * 1024 * 1024) }));
     expect(reply.review.response).toMatchObject({ uid: reviewUid, allowed: false, status: { code: 413 } });
+  });
+
+  it.each<[object, boolean]>([
+    [{ enforcement: 'Audit' }, true],
+    [{ enforcement: 'Warn' }, true],
+    [{ exempt: { groups: ['system:serviceaccounts'] } }, true],
+    [{ enforcement: 'Audit', rules: [{ reason: 'ForeignRelease', enforcement: 'Deny' }] }, false],
+    [{}, false],
+  ])('with too many values or bytes, under the policy %j, is allowed: %s', async (spec, allowed) => {
+    const store = new PolicyStore('own');
+    store.put({ ref: { kind: 'LockPolicy', namespace: 'apps', name: 'p' }, generation: 1, spec });
+    const settings = store.effectiveFor({ kind: 'Lease', namespace: 'apps', name: 'controller' })!.settings;
+    const { post } = await start(defect, { bodyBytesMax: 400_000, lingerMs: 5_000 }, settings);
+    for (const data of [Array.from({ length: 170_000 }, () => 0), 'x'.repeat(500_000)]) {
+      const { status, review } = await post(leaseReviewBody({ object: { data } }));
+      expect([status, review.response]).toMatchObject([200, { uid: reviewUid, allowed }]);
+    }
   });
 
   it('that trickles in is rejected after its time, with its uid', async () => {

@@ -4,6 +4,7 @@ import type { Socket } from 'node:net';
 import type { Counter, Gauge } from 'prom-client';
 import { onTestFinished } from 'vitest';
 import { systemClock } from '../../../../src/runtime/clock.ts';
+import { builtInDefaults, type Settings } from '../../../../src/core/settings.ts';
 import { createMetrics, type WebhookMetrics } from '../../../../src/webhook/metrics/metrics.ts';
 import { createAdmissionApp } from '../../../../src/webhook/https/app.ts';
 import type { AdmissionHandler } from '../../../../src/webhook/judge/handler.ts';
@@ -53,13 +54,14 @@ export const certificate = await issueCertificate();
 export function createWebhook(
   judge: AdmissionHandler = ({ uid }) => Promise.resolve(allowedResponse(uid)),
   overrides: Limits = {},
+  settings: Settings | null = builtInDefaults,
 ): Webhook {
   const [clock, log, readiness] = [systemClock(), new RecordingLogger(), new Readiness(['serving'])];
   const metrics = createMetrics(clock, { processMetrics: false }).webhook;
   const limits = { ...requestLimits, ...connectionLimits, ...unhurried, lingerMs: 20, ...overrides };
   const handler = createAdmissionApp({
     judge,
-    settingsFor: () => null,
+    settingsFor: () => settings,
     ownNamespace: 'own',
     limits,
     clock,

@@ -21,3 +21,9 @@ test.each([
   expect(webhookAddress(config, 4711)).toEqual({ kind: 'url', url });
   expect(certificateHostnames(config)).toEqual(['::1']);
 });
+
+test('a final dot stays in the URL, but is no part of the name in the certificate', () => {
+  const config = testConfig({ webhookUrl: 'https://guard.example.:1' });
+  expect(webhookAddress(config, 1)).toEqual({ kind: 'url', url: 'https://guard.example.:1/validate' });
+  expect(certificateHostnames(config)).toEqual(['guard.example']);
+});

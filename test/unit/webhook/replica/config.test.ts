@@ -99,6 +99,7 @@ describe('the options of serve', () => {
     ['--webhook-url', { webhookUrl: 'https://u:p@127.0.0.1' }],
     ['--webhook-url', { webhookUrl: 'https://127.0.0.1/elsewhere' }],
     ['--webhook-url', { webhookUrl: 'nonsense' }],
+    ['--webhook-url', { webhookUrl: 'https://localhost..' }],
     ['--log-level', { logLevel: 'loud' }],
   ])('name %s if %o is invalid', (flag, wrong) => {
     const attempt = (): unknown => parseServeConfig({ ...given, ...wrong });
