@@ -7,6 +7,7 @@ import type { Labels } from '../../policy/selector.ts';
 import { isMarkedAsTest } from '../../policy/test-namespaces.ts';
 import { parseLockRef, describeLock, type LockKind, type LockRef } from '../../core/lock.ts';
 import { lastRenewalStamp } from '../../core/time/stamps.ts';
+import { withoutExpiredMarks } from '../../webhook/policies/test-marks.ts';
 import { lockoutsConfigMapName } from '../../webhook/replica/names.ts';
 import { readLockouts } from '../../features/lockouts/lockout.ts';
 import { addLockEvidence, mayBeElectionLock } from '../../features/diagnosis/elections.ts';
@@ -188,10 +189,10 @@ export class ClusterEvidenceReader {
       reading.time(),
     );
     this.nowMs = loader.now().min;
-    if (namespace === null)
-      this.#ownLabels = labelsOf(
-        (await nullOnKubeError(get(reading.client, { ...namespaces, name: ownNamespace }))) ?? {},
-      );
+    if (namespace === null) {
+      const own = await nullOnKubeError(get(reading.client, { ...namespaces, name: ownNamespace }));
+      this.#ownLabels = withoutExpiredMarks(labelsOf(own ?? {}), this.nowMs);
+    }
     for (const history of locks.all()) if (this.#isAsked(history.lock)) this.#addLock(history);
     this.#looksElsewhere = namespace !== null && !(isNamed && this.holders.size > 0);
     if (this.#looksElsewhere && !loader.unlisted.includes('Lease')) await listLeasesElsewhere(reading, locks);

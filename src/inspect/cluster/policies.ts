@@ -11,6 +11,8 @@ import {
   webhookConfigurationPlace,
   enforcementFlagOf,
 } from '../../webhook/registration/webhook-configuration.ts';
+import { systemClock } from '../../runtime/clock.ts';
+import { withoutExpiredMarks } from '../../webhook/policies/test-marks.ts';
 import { policyResources, type PolicyStatus } from '../../policy/api.ts';
 import { enforcementLabel } from '../../policy/built-in.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
@@ -35,7 +37,7 @@ export const policiesUnreadMessage = 'what policies say is not complete';
 
 /** With `isOfOneNamespace`, no permission to list namespaces is needed. */
 export async function loadPolicies(
-  { client, namespace, ownNamespace }: Omit<ReadScope, 'clock'>,
+  { client, namespace, ownNamespace, clock = systemClock() }: Omit<ReadScope, 'clock'> & Partial<ReadScope>,
   isOfOneNamespace = false,
 ): Promise<LoadedPolicies> {
   // The webhook configuration records the replicas' `--enforcement`, which is the default of policies.
@@ -45,7 +47,7 @@ export async function loadPolicies(
   let defaultOwner = ownerOf(foundOrNull(configuration));
   const putNamespace = (name: string, object: KubeObject): void => {
     const labels = labelsOf(object);
-    store.putNamespace(name, labels);
+    store.putNamespace(name, withoutExpiredMarks(labels, clock.wallMs()));
     if (name === ownNamespace && enforcementLabel in labels)
       defaultOwner = ownerOfLabel(object, enforcementLabel);
   };

@@ -22,10 +22,12 @@ import { nodeLeaseNamespace } from '../../policy/built-in.ts';
 import { isNamedForLeases } from '../../policy/classes.ts';
 import { needsReload } from '../../policy/group.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
+import type { Labels } from '../../policy/selector.ts';
 import { PolicyStore } from '../../policy/store.ts';
 import { generationOf, lastValidGenerationOf, readPolicyObject } from '../../policy/stored-object.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../replica/context.ts';
 import type { LockWatches } from '../replica/lock-watch.ts';
+import { readTestMarks, withoutExpiredMarks } from './test-marks.ts';
 
 export interface WatchedPolicy {
   /** Reduced to generation and status, because a tenant could put hundreds of kilobytes into the other fields. */
@@ -57,9 +59,11 @@ const startingMs = 10_000;
  */
 const comparePoliciesMs = (count: number): number => (count === 0 ? 60_000 : Math.max(11_000, 20 * count));
 const compareNamespacesMs = (count: number): number => Math.max(120_000, 20 * count);
+/** LIMIT: the marks of tests expire at whole seconds. */
+const markCheckMs = 1_000;
 
 interface Options extends PickDependencies<
-  CommonDependencyKeys | 'failures' | 'memories' | 'metrics' | 'sync',
+  CommonDependencyKeys | 'failures' | 'memories' | 'metrics' | 'nowMs' | 'sync',
   'enforcement' | 'inspectRenewals' | 'namespace'
 > {
   readonly locks: Pick<LockWatches, 'includeNodes'>;
@@ -78,6 +82,9 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
   #caughtUpAt = 0;
   readonly #stopping = new AbortController();
   readonly #rereading: Loop;
+  readonly #expiring: Loop;
+  /** Of lockwarden's own Namespace, with the expired marks that the store does not get. */
+  #ownLabels: Labels = {};
 
   constructor(options: Options) {
     super();
@@ -99,16 +106,22 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
         logger.warn({ reason: messageOf(error), retryInMs }, 'lock policy not read'),
       sleep,
     });
+    this.#expiring = new Loop({
+      check: () => Promise.resolve(this.#expireMarks()),
+      onError: () => undefined,
+      sleep,
+    });
   }
 
   start(): void {
     for (const watch of this.#watches) watch.start();
     this.#rereading.start();
+    this.#expiring.start();
   }
 
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await Promise.all([...this.#watches, this.#rereading].map((each) => each.stop()));
+    await Promise.all([...this.#watches, this.#rereading, this.#expiring].map((each) => each.stop()));
   }
 
   /** `policy` is the name in the decision. */
@@ -153,15 +166,33 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
 
   #namespaceSink(): WatchEventHandler<Namespace> {
     const put = ({ name, object }: WatchedObject<Namespace>): void => {
-      this.store.putNamespace(name, labelsOf(object));
+      if (name === this.#options.config.namespace) {
+        this.#ownLabels = labelsOf(object);
+        this.#putOwnLabels();
+        this.#expiring.wake();
+      } else this.store.putNamespace(name, labelsOf(object));
       this.#emitSoon();
     };
     const remove = ({ name }: ObjectDeletedUnseen): void => {
+      if (name === this.#options.config.namespace) this.#ownLabels = {};
       this.store.deleteNamespace(name);
       this.#options.memories.namespaceDeleted(name);
       this.#emitSoon();
     };
     return this.#sink('Namespace', put, remove);
+  }
+
+  #putOwnLabels(): void {
+    const { config, nowMs } = this.#options;
+    this.store.putNamespace(config.namespace, withoutExpiredMarks(this.#ownLabels, nowMs()));
+  }
+
+  /** Returns the time until the next check. No watch event says that a mark has expired. */
+  #expireMarks(): number {
+    if (readTestMarks(this.#ownLabels).size === 0) return Infinity;
+    this.#putOwnLabels();
+    if (this.store.version !== this.#emittedVersion) this.#emitSoon();
+    return markCheckMs;
   }
 
   #sink<T>(

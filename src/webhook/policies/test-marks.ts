@@ -28,3 +28,9 @@ export function readTestMarks(labels: Labels): ReadonlyMap<string, number> {
     marks.map(([label, value]) => [label, /^\d{1,10}$/.test(value) ? Number(value) * 1_000 : 0]),
   );
 }
+
+/** Whoever acts on marks reads lockwarden's Namespace through this, so that the marks of a killed run exempt nothing. */
+export function withoutExpiredMarks(labels: Labels, nowMs: number): Labels {
+  const marks = readTestMarks(labels);
+  return Object.fromEntries(Object.entries(labels).filter(([key]) => nowMs < (marks.get(key) ?? Infinity)));
+}

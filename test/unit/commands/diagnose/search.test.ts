@@ -62,9 +62,11 @@ describe('diagnose -A', () => {
     cluster.leases(namespace, { orders: { renewedAgoMs: 60_000 } });
     cluster.runElector(namespace);
     expect((await run()).text).toContain(namespace);
-    const labels = { [`test.lockwarden.dev/${namespace}`]: '' };
+    const labels = { [`test.lockwarden.dev/${namespace}`]: '9999999999' };
     cluster.objects.set('/api/v1/namespaces/lockwarden-system', { metadata: { labels } });
     expect((await run()).text).not.toContain(namespace);
+    labels[`test.lockwarden.dev/${namespace}`] = '0';
+    expect((await run()).text).toContain(namespace);
   });
 
   it('finds a program without a lock among more pods than it reads, and counts the others', async () => {

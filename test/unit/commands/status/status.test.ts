@@ -95,14 +95,18 @@ it('leaves out the policies of a test', async () => {
     metadata: { name, resourceVersion: '1', labels: { 'lockwarden.dev/stands-for': 'pay' } },
   });
   expect((await run()).text).toContain(name);
-  objects.set(own, {
-    metadata: {
-      name: 'lockwarden-system',
-      resourceVersion: '1',
-      labels: { [`test.lockwarden.dev/${name}`]: '' },
-    },
-  });
+  const markUntil = (until: string): unknown =>
+    objects.set(own, {
+      metadata: {
+        name: 'lockwarden-system',
+        resourceVersion: '1',
+        labels: { [`test.lockwarden.dev/${name}`]: until },
+      },
+    });
+  markUntil('9999999999');
   expect((await run()).text).not.toContain(name);
+  markUntil('0');
+  expect((await run()).text).toContain(name);
 });
 
 describe('a task that fails at a replica', () => {

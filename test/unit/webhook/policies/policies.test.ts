@@ -3,7 +3,7 @@ import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { LockWatches } from '../../../../src/webhook/replica/lock-watch.ts';
 import { PolicyWatch } from '../../../../src/webhook/policies/policies.ts';
 import { failure } from '../../kube-client/support/fake-api-server.ts';
-import { context, logger, server, time, renewFixture } from '../fixture.ts';
+import { context, logger, nowMs, server, time, renewFixture } from '../fixture.ts';
 import { patience } from '../../../support/patience.ts';
 
 beforeEach(renewFixture);
@@ -133,4 +133,39 @@ test('a policy beyond the limits is not kept, and is read again once it fits', a
   expect(request.url.searchParams.get('fieldSelector')).toBe('metadata.name=z');
   request.reply(200, { metadata: { resourceVersion: '3' }, items: [last] });
   await vi.waitFor(() => expect(takeover()).toBe('Audit'), patience);
+});
+
+test('a namespace is a test’s only until its mark expires', async () => {
+  const policies = new PolicyWatch({ ...context, nowMs, locks: new LockWatches(context) });
+  policies.start();
+  onTestFinished(() => policies.stop());
+  const seconds = Math.round(nowMs() / 1_000);
+  const marks = { 'locktest-running': seconds + 3, 'locktest-killed': seconds - 1, 'locktest-odd': 'soon' };
+  const names = Object.keys(marks);
+  const namespace = (name: string, labels: object) => ({
+    metadata: { name, uid: name, resourceVersion: '1', labels },
+  });
+  const labels = Object.entries(marks).map(
+    ([name, until]) => [`test.lockwarden.dev/${name}`, String(until)] as const,
+  );
+  const items = [
+    namespace(context.config.namespace, Object.fromEntries(labels)),
+    ...names.map((name) => namespace(name, { 'lockwarden.dev/stands-for': 'kube-system' })),
+  ];
+  const lists = [await server.next(), await server.next(), await server.next()];
+  lists
+    .find(({ url }) => url.pathname.endsWith('/namespaces'))!
+    .reply(200, { metadata: { resourceVersion: '1' }, items });
+  await vi.waitFor(() => expect(policies.store.hasNamespace('locktest-odd')).toBe(true), patience);
+  const unprotected = () =>
+    names.filter(
+      (name) => policies.store.effectiveFor({ kind: 'Lease', namespace: name, name: 'a' }) === null,
+    );
+  expect(unprotected()).toEqual(['locktest-running']);
+
+  // The webhook configuration and the stand-in follow this event.
+  const atChanges: string[][] = [];
+  policies.on('change', () => atChanges.push(unprotected()));
+  letTimePass();
+  await vi.waitFor(() => expect(atChanges.at(-1)).toEqual([]), patience);
 });
