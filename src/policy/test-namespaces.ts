@@ -17,6 +17,7 @@ export function nameStoodFor(namespace: string, labels: Labels, ownLabels: Label
   return isMarkedAsTest(namespace, ownLabels) ? (labels[standsForLabel] ?? null) : null;
 }
 
+/** The value of a mark is its expiry. It is not read here, so the caller must have dropped the expired marks. */
 export function isMarkedAsTest(namespace: string, ownLabels: Labels): boolean {
   return namespace.startsWith(testNamespacePrefix) && Object.hasOwn(ownLabels, testMarkPrefix + namespace);
 }
@@ -30,4 +31,15 @@ export function isPolicyOfTest(ref: PolicyRef, namespace: string): boolean {
   return ref.kind === 'LockPolicy'
     ? ref.namespace === namespace
     : ref.name.startsWith(testPolicyPrefix(namespace));
+}
+
+const testName = new RegExp(`(${testNamespacePrefix}[0-9a-z]+)(-?)`, 'g');
+
+/** Gives the namespaces and ClusterLockPolicies of tests in `text` the names that they have in their suites. */
+export function withSuiteNames(text: string, standsFor: (namespace: string) => string | null): string {
+  return text.replaceAll(testName, (found, namespace: string, dash: string) => {
+    const named = standsFor(namespace);
+    if (named === null) return found;
+    return dash === '' ? named : '';
+  });
 }

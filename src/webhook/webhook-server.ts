@@ -52,6 +52,7 @@ export function createWebhookServer(
     }),
     ownNamespace: config.namespace,
     testedUntilMs: (lock) => tested?.untilMs(lock) ?? null,
+    standsFor: (namespace) => store.standsFor(namespace),
     // The user name alone is not enough: a person who runs lockwarden outside the cluster may share it.
     isReleaser: ({ lock, requester }) =>
       requester.username === identity.username &&

@@ -1,5 +1,6 @@
 /** `lockwarden test`: runs suites of policy tests, offline or on a cluster. */
 import { statSync } from 'node:fs';
+import { addAbortSignal } from 'node:stream';
 import { systemClock, type Clock } from '../../runtime/clock.ts';
 import { LockwardenError, messageOf, misusedFlagError, usageError } from '../../runtime/errors.ts';
 import { readText } from '../../text/input/files.ts';
@@ -38,7 +39,7 @@ export interface TestCommandIo {
   readonly stderr: TextOutputStream;
   readonly env: NodeJS.ProcessEnv;
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  /** Aborts at Ctrl-C, so that `--watch` or a run on a cluster ends gracefully. */
+  /** Aborts at Ctrl-C, so that a run on a cluster can remove its objects. */
   readonly signal: AbortSignal;
 }
 
@@ -53,20 +54,20 @@ export async function runTestCommand(
   io: TestCommandIo = processIo(),
 ): Promise<number> {
   const settings = settingsOf(options);
-  if (settings.watch) return runOnChanges(settings, io);
   try {
-    return await runOnce(settings, io);
+    return await (settings.watch ? runOnChanges : runOnce)(settings, io);
   } catch (error) {
     if (!io.signal.aborted) throw error;
-    io.stderr.write('lockwarden: interrupted before all tests had run; their objects were removed\n');
+    const removed = settings.cluster ? '; their objects were removed' : '';
+    io.stderr.write(`lockwarden: interrupted before all tests had run${removed}\n`);
     return 1;
   }
 }
 
 function processIo(): TestCommandIo {
   const { stdin, stdout, stderr, env } = process;
-
-  return { stdin, stdout, stderr, env, clock: systemClock(), signal: abortOnSignal() };
+  const signal = abortOnSignal();
+  return { stdin: addAbortSignal(signal, stdin), stdout, stderr, env, clock: systemClock(), signal };
 }
 
 function settingsOf(options: TestCommandOptions): Settings {
@@ -123,7 +124,7 @@ async function runOnce(settings: Settings, io: TestCommandIo, watch?: FileWatch)
   const startedMs = io.clock.monotonicMs();
   const results: SuiteResult[] = [...invalid];
   if (settings.cluster) results.push(...(await runOnCluster(suites, settings, io)));
-  else for (const suite of suites) results.push(await runSuiteOffline(suite, io.clock));
+  else for (const suite of suites) results.push(await runSuiteOffline(suite, io.clock, io.signal));
   const paint = createTextStyler(supportsColour(io.stdout, io.env));
   io.stdout.write(reports[settings.output](results, io.clock.monotonicMs() - startedMs, paint));
   if (invalid.length > 0) return 2;

@@ -25,6 +25,6 @@ export function clusterCauseOf({ installation, passesOffline, isMarked }: TestFa
   if (installation.obstacle !== null) return installation.obstacle;
   if (!passesOffline) return null;
   if (!isMarked)
-    return `the test passes offline, but you may not patch the namespace ${installation.namespace}, so the cluster’s own policies and enforcement applied to it`;
-  return 'the test passes offline, so look for the difference with `lockwarden status`; replicas older than this command also apply the cluster’s own policies';
+    return `the test passes offline, but you may not patch the namespace ${installation.namespace}, so the cluster’s own policies and enforcement applied to it, and conditions saw other names of namespaces`;
+  return 'the test passes offline, so look for the difference with `lockwarden status`; replicas older than this command may apply the cluster’s own policies, and show conditions other names of namespaces';
 }

@@ -13,7 +13,7 @@ import type { Stage } from './stage.ts';
 /** Why a test that passes offline cannot pass on its stage. Null if it can, or if it also fails offline. */
 export async function whyStageDiffers(test: Test, suite: Suite, stage: Stage): Promise<string | null> {
   const cluster = new OfflineCluster(stage.test.lock, stagedSuite(suite, stage), punctual);
-  const staged = await new TestStepRunner(stage.test, cluster, 1, stage.restore).play();
+  const staged = await new TestStepRunner(stage.test, cluster, 1).play();
   if (hasTestPassed(staged)) return null;
   const original = await new TestStepRunner(test, new OfflineCluster(test.lock, suite, punctual), 1).play();
   if (!hasTestPassed(original)) return null;

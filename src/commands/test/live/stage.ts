@@ -6,20 +6,27 @@ import type { ClusterLockPolicySpec } from '../../../policy/api.ts';
 import { isExcludedNamespace } from '../../../policy/built-in.ts';
 import type { Policy } from '../../../policy/policy.ts';
 import { namespaceNameLabel, type Labels } from '../../../policy/selector.ts';
-import { standsForLabel, testNamespacePrefix, testPolicyPrefix } from '../../../policy/test-namespaces.ts';
+import {
+  standsForLabel,
+  testNamespacePrefix,
+  testPolicyPrefix,
+  withSuiteNames,
+} from '../../../policy/test-namespaces.ts';
 import type { Suite, SuitePolicy } from '../suite.ts';
 import type { Actor, Test, Principal } from '../test-case.ts';
 import { principalsOf } from './actors.ts';
-import { Renaming } from './renaming.ts';
 
 export interface Stage {
   /** The test with the names of the stage. */
   readonly test: Test;
   readonly namespaces: ReadonlyMap<string, Labels>;
   readonly policies: readonly SuitePolicy[];
-  /** Puts the suite's names back into a message. */
+  /** Puts the suite's names into a message that lacks them, such as one of the API server. */
   readonly restore: (text: string) => string;
 }
+
+/** The name that a namespace of the suite has on the stage. */
+type Staged = (named: string) => string;
 
 /** LIMIT: the longest name of an object. */
 const nameMax = 253;
@@ -28,30 +35,35 @@ const nameMax = 253;
 export function stageOf(test: Test, suite: Suite, newId: () => string): Stage {
   const accounts = principalsOf(test).filter((as) => as.kind === 'account');
   const named = new Set([test.lock, ...accounts].map(({ namespace }) => namespace));
-  const names = new Renaming(new Map([...named].map((name) => [name, testNamespacePrefix + newId()])));
+  const names = new Map([...named].map((name) => [name, testNamespacePrefix + newId()]));
+  const staged: Staged = (name) => names.get(name) ?? name;
   const labelsOf = (name: string): Labels => {
     const { [namespaceNameLabel]: _, ...labels } = suite.namespaces.get(name) ?? {};
     return { ...labels, [standsForLabel]: name };
   };
-  const prefix = testPolicyPrefix(names.namespace(test.lock.namespace));
+  const namespaces = new Map([...named].map((name) => [staged(name), labelsOf(name)]));
   return {
-    test: movedTest(test, names),
-    namespaces: new Map([...named].map((name) => [names.namespace(name), labelsOf(name)])),
-    policies: movedPolicies(test.lock.namespace, suite, names),
-    restore: (text) => names.restore(text.replaceAll(prefix, '')),
+    test: movedTest(test, staged),
+    namespaces,
+    policies: movedPolicies(test.lock.namespace, suite, staged),
+    restore: (text) => withSuiteNames(text, (name) => namespaces.get(name)?.[standsForLabel] ?? null),
   };
 }
 
-function movedTest(test: Test, names: Renaming): Test {
+function movedTest(test: Test, staged: Staged): Test {
   const moveUser = (as: Principal): Principal =>
     as.kind === 'account'
-      ? { ...as, namespace: names.namespace(as.namespace) }
-      : { ...as, name: names.subject(as.name), groups: as.groups.map((each) => names.subject(each)) };
+      ? { ...as, namespace: staged(as.namespace) }
+      : {
+          ...as,
+          name: movedSubject(as.name, staged),
+          groups: as.groups.map((each) => movedSubject(each, staged)),
+        };
   const move = <T extends { readonly actor: Actor }>(owner: T): T => ({
     ...owner,
     actor: { ...owner.actor, as: moveUser(owner.actor.as) },
   });
-  const lock = { ...test.lock, namespace: names.namespace(test.lock.namespace) };
+  const lock = { ...test.lock, namespace: staged(test.lock.namespace) };
   return { ...test, lock, start: test.start && move(test.start), steps: test.steps.map(move) };
 }
 
@@ -59,8 +71,8 @@ function movedTest(test: Test, names: Renaming): Test {
  * Copies the policies that select the namespace `named`. A selector confines each ClusterLockPolicy to the stage. Its namespace pattern only
  * keeps the order of precedence: the more specific the original, the longer the pattern.
  */
-function movedPolicies(named: string, { store }: Suite, names: Renaming): readonly SuitePolicy[] {
-  const namespace = names.namespace(named);
+function movedPolicies(named: string, { store }: Suite, staged: Staged): readonly SuitePolicy[] {
+  const namespace = staged(named);
   const policies = store
     .policiesFor(named)
     .filter(({ spec }) => !isExcludedNamespace(named) || spec.match?.namespaces?.includes(named) === true);
@@ -68,7 +80,7 @@ function movedPolicies(named: string, { store }: Suite, names: Renaming): readon
   const ranks = [...new Set(policies.map(rankOf))].sort((a, b) => a - b);
   return policies.map((policy) => {
     const { ref } = policy;
-    const spec = movedSettings(policy.spec, names);
+    const spec = movedSettings(policy.spec, staged);
     if (ref.kind === 'LockPolicy') return { ref: { ...ref, namespace }, spec };
     const { excludeNamespaces: _, ...kept } = spec.match ?? {};
     const match = {
@@ -81,13 +93,19 @@ function movedPolicies(named: string, { store }: Suite, names: Renaming): readon
   });
 }
 
-function movedSettings(original: ClusterLockPolicySpec, names: Renaming): ClusterLockPolicySpec {
+/** Only the names of ServiceAccounts move. Expressions stay as they are, because lockwarden shows them the suite's names. */
+function movedSettings(original: ClusterLockPolicySpec, staged: Staged): ClusterLockPolicySpec {
   const spec = structuredClone(original);
-  const { candidates = {}, exempt = {}, conditions = [] } = spec;
-  candidates.serviceAccounts &&= candidates.serviceAccounts.map((each) => names.account(each));
-  candidates.holderExpression &&= names.expression(candidates.holderExpression);
-  exempt.users &&= exempt.users.map((each) => names.subject(each));
-  exempt.groups &&= exempt.groups.map((each) => names.subject(each));
-  for (const condition of conditions) condition.expression = names.expression(condition.expression);
+  const { candidates = {}, exempt = {} } = spec;
+  candidates.serviceAccounts &&= candidates.serviceAccounts.map((each) =>
+    each.replace(/^[^/]+(?=\/)/, staged),
+  );
+  exempt.users &&= exempt.users.map((each) => movedSubject(each, staged));
+  exempt.groups &&= exempt.groups.map((each) => movedSubject(each, staged));
   return spec;
+}
+
+/** For the user name or the group of a ServiceAccount. */
+function movedSubject(subject: string, staged: Staged): string {
+  return subject.replace(/(?<=^system:serviceaccounts?:)[^:]+/, staged);
 }

@@ -11,7 +11,7 @@ import { parseReview } from '../../../webhook/judge/review.ts';
 import type { LockRef } from '../../../core/lock.ts';
 import { holderProcessStateOf, type PodProcessStatus } from '../../../core/holder/process.ts';
 import { isSameRenewal } from '../../../core/memory/stored.ts';
-import { monotonicMs, serverMs, type MonotonicMs } from '../../../core/time/time.ts';
+import { monotonicMs, type MonotonicMs } from '../../../core/time/time.ts';
 import { nextRhythm, watchedRenewalOf, type RenewalRhythm } from '../../../features/failover/rhythm.ts';
 import { fenceObjects } from '../../../features/fences/objects.ts';
 import type { JsonObject } from '../../../core/locks/json.ts';
@@ -46,8 +46,6 @@ interface Replica {
 
 /** LIMIT: an arbitrary whole second, fixed so that times in messages are reproducible. */
 const epochMs = Date.parse('2026-01-01T00:00:00Z');
-/** LIMIT: as often as a real replica asks for the API server's time. */
-const sampleIntervalMs = 10_000;
 const releaser = { username: 'system:serviceaccount:lockwarden-system:lockwarden', groups: [], extra: {} };
 
 export class OfflineCluster implements TestCluster {
@@ -59,7 +57,6 @@ export class OfflineCluster implements TestCluster {
   #lastAllowedBy: Replica | null = null;
   readonly #apiServer: ApiServerModel;
   #nowMs: number;
-  #nextSampleMs: number;
   #requests = 0;
   /** Whether the object was a lock in the last watch event. If so, replicas also get the next one, even if it is then no longer a lock. */
   #isWatched = false;
@@ -73,7 +70,6 @@ export class OfflineCluster implements TestCluster {
     this.#suite = suite;
     this.#variation = variation;
     this.#nowMs = epochMs + variation.phaseMs;
-    this.#nextSampleMs = this.#nowMs;
     const others = variation.isSplit === true ? [this.#createReplica()] : [];
     this.#replicas = [this.#createReplica(), ...others];
     this.#replicas[0].memories.onShown((_, before, after) => {
@@ -99,12 +95,12 @@ export class OfflineCluster implements TestCluster {
     if (this.#release !== null && this.#release.atMs <= untilMs) {
       const { atMs, patch } = this.#release;
       this.#release = null;
-      this.#advanceTo(atMs);
+      this.#nowMs = atMs;
       // The patch is conditional on the resourceVersion, so it fails if the lock was written since the crash.
       const caller = { userInfo: releaser, fieldManager: 'lockwarden' };
       await this.#apiServer.handle({ method: 'PATCH', body: patch }, caller);
     }
-    this.#advanceTo(untilMs);
+    this.#nowMs = untilMs;
   }
 
   crash({ as, clockMs }: Actor): void {
@@ -155,20 +151,12 @@ export class OfflineCluster implements TestCluster {
     return { status: 403, message: rejection };
   }
 
-  /** Also gives the replicas the samples of time that they would have taken meanwhile. */
-  #advanceTo(ms: number): void {
-    this.#nowMs = ms;
-    for (; this.#nextSampleMs <= ms; this.#nextSampleMs += sampleIntervalMs) {
-      const at = monotonicMs(this.#nextSampleMs - epochMs);
-      const date = serverMs(Math.floor(this.#nextSampleMs / 1_000) * 1_000);
-      for (const { memories } of this.#replicas)
-        memories.addClockSample({ sentAt: at, receivedAt: at, dateMs: date });
-    }
-  }
-
   #createReplica(): Replica {
     const { store } = this.#suite;
     const memories = new LockMemories();
+    // The virtual clock does not drift, so later samples of the API server's time would add nothing.
+    const at = this.#monotonicMs();
+    memories.addClockSample({ sentAt: at, receivedAt: at, dateMs: epochMs });
     memories.onFacts((lock, facts) => {
       const others = this.#replicas.filter((each) => each.memories !== memories);
       for (const other of others) other.memories.addSharedFacts(lock, facts, this.#monotonicMs());
@@ -177,6 +165,7 @@ export class OfflineCluster implements TestCluster {
       memories,
       monotonicNow: () => this.#monotonicMs(),
       settingsFor: (lock) => store.effectiveFor(lock)?.settings ?? null,
+      standsFor: (namespace) => store.standsFor(namespace),
       // Offline, a pod is never deleted: it runs unless a step has crashed it.
       processOf: ({ pod, tenancy }) => {
         const report = this.#crashed.get(pod.uid);

@@ -2,6 +2,7 @@
  * Runs policy tests without a cluster. Each test runs with the best and worst cases of request latency and of the API server's rounding of
  * timestamps to seconds. A test whose result differs between these cases fails, because it would be flaky on a real cluster.
  */
+import { setImmediate } from 'node:timers/promises';
 import type { Clock } from '../../../runtime/clock.ts';
 import { describeVerdict } from '../outcome.ts';
 import { hasTestPassed, TestStepRunner, type ExecutedTestSteps } from '../play.ts';
@@ -39,9 +40,15 @@ const scaledDelaysMs = [
   [0, 0, toleratedDelayMs, toleratedDelayMs],
 ];
 
-export async function runSuiteOffline(suite: Suite, clock: Pick<Clock, 'monotonicMs'>): Promise<SuiteResult> {
+export async function runSuiteOffline(
+  suite: Suite,
+  clock: Pick<Clock, 'monotonicMs'>,
+  signal?: AbortSignal,
+): Promise<SuiteResult> {
   const tests: TestResult[] = [];
   for (const test of suite.tests) {
+    // A test never yields to the event loop, which would keep Ctrl-C waiting.
+    if (signal !== undefined) await setImmediate(undefined, { signal });
     const startedMs = clock.monotonicMs();
     const played = await playExtremes(test, suite);
     tests.push(testResultOf({ ...played, test, scale: 1, tookMs: clock.monotonicMs() - startedMs }, suite));

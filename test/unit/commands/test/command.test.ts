@@ -6,6 +6,7 @@ import { Readable } from 'node:stream';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { runTestCommand, type TestCommandOptions } from '../../../../src/commands/test/test.ts';
 import { LiveSuiteRunner } from '../../../../src/commands/test/live/run.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { configFor } from '../../kube-client/support/fake-api-server.ts';
 import { read, root } from '../../../project/style/tree.ts';
 import { clock, folder, header, policy, put, timeline, removeSuiteFiles } from './suites.ts';
@@ -299,4 +300,22 @@ it('on a cluster, a file that cannot be read does not keep the other suites from
   const { code, stdout } = await run({ cluster: true, kubeconfig, output: 'junit' });
   expect([code, runner.mock.calls[0]?.[0].length]).toEqual([2, 1]);
   expect(stdout).toContain('broken.locktest.yaml');
+});
+
+it.each([false, true])('Ctrl-C ends an offline run, with watch: %s', async (watch) => {
+  put('orders.locktest.yaml', good);
+  const stop = new AbortController();
+  const ticks = vi.spyOn(clock, 'monotonicMs').mockImplementation(() => {
+    // Like a signal, this arrives only if the run yields to the event loop.
+    setImmediate(() => stop.abort());
+    return monotonicMs(0);
+  });
+  onTestFinished(() => ticks.mockRestore());
+  const stderr = 'lockwarden: interrupted before all tests had run\n';
+  expect(await run({ watch }, stop)).toEqual({ code: 1, stdout: '', stderr });
+});
+
+it('takes no longer for a step in a hundred years', async () => {
+  put('orders.locktest.yaml', good.replace('at: 15s', 'at: 876000h'));
+  expect((await run({})).code).toBe(0);
 });

@@ -3,7 +3,9 @@ import { randomBytes } from 'node:crypto';
 import { afterEach, describe, expect, it } from 'vitest';
 import { stagedSuite, whyStageDiffers } from '../../../../src/commands/test/live/rehearsal.ts';
 import { stageOf, type Stage } from '../../../../src/commands/test/live/stage.ts';
-import { runSuiteOffline } from '../../../../src/commands/test/offline/run.ts';
+import { OfflineCluster } from '../../../../src/commands/test/offline/cluster.ts';
+import { punctual, runSuiteOffline } from '../../../../src/commands/test/offline/run.ts';
+import { TestStepRunner } from '../../../../src/commands/test/play.ts';
 import { offlineOwnNamespace, readSuite, type Suite } from '../../../../src/commands/test/suite.ts';
 import type { Test } from '../../../../src/commands/test/test-case.ts';
 import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-policies.ts';
@@ -34,6 +36,8 @@ it.each([
   '"system:serviceaccounts:prod-shop" in requester.groups',
   'requester.groups.exists(group, group.endsWith(":prod-shop"))',
   'size("lock.namespace") == 14',
+  '["oidc:", "system:"].exists(p, requester.groups.exists(g, g.startsWith(p)))',
+  'lock["namespace"] == "prod-shop" && has(requester.groups)',
 ])('shows the suite’s names to the condition %s', (expression) => {
   const spec = `{ conditions: [{ name: c, expression: '${expression}' }], candidates: { holderExpression: '${expression}' } }`;
   return expectSameOnStage(
@@ -49,6 +53,41 @@ it.each([
     suiteOf(timeline([`5s b takeOver { deny: any, message: '${text}' }`], { spec, lock: 'namespace: shop' })),
   ),
 );
+
+it('copies expressions as they are', () => {
+  const expression = 'lock.namespace in requester.groups';
+  const spec = `{ conditions: [{ name: c, expression: '${expression}' }], candidates: { holderExpression: '${expression}' } }`;
+  expect(staged(suiteOf(timeline(['1s b takeOver deny'], { spec }))).policies).toMatchObject([
+    { spec: { conditions: [{ expression }], candidates: { holderExpression: expression } } },
+  ]);
+});
+
+describe.each([
+  ['ClusterLockPolicy', '{ tolerance: 0s }', '5s b takeOver deny'],
+  ['LockPolicy', '{ tolerance: 0s }', '5s b release deny'],
+  ['LockPolicy', '{ candidates: { serviceAccounts: [candidate] } }', '20s c takeOver deny'],
+])('the message under the %s %s', (kind, spec, step) => {
+  // One of these lengths is the last at which a detail fits.
+  it.each([1, 9, 17, 25, 33, 41, 49])('is that of production for a name of %d letters', async (length) => {
+    const text = timeline([step], { lock: `name: ${'n'.repeat(length)}` });
+    const suite = suiteOf(
+      `actors: { a: {}, b: {}, c: { serviceAccount: c } }\n${text.replace('policies: []', `policies: [${policy(spec, 'p', kind)}]`)}`,
+    );
+    const stage = staged(suite);
+    const outcomeOf = async (test: Test, of: Suite) =>
+      (await new TestStepRunner(test, new OfflineCluster(test.lock, of, punctual), 1).play()).steps[0]
+        ?.outcome;
+    const real = await outcomeOf(suite.tests[0]!, suite);
+    expect(real?.kind).toBe('deny');
+    expect(await outcomeOf(stage.test, stagedSuite(suite, stage))).toEqual(real);
+  });
+});
+
+it('acts as a controller of Kubernetes', () => {
+  const actors = 'actors: { a: {}, b: { namespace: kube-system, serviceAccount: namespace-controller } }';
+  const text = timeline(['1s b delete allow'], { spec: '{ deletion: Deny }' });
+  return expectSameOnStage(suiteOf(`${actors}\n${text}`));
+});
 
 it('quotes a condition as the suite has it', () => {
   const expression = 'after.holder != "b" || lock.namespace == "x"';

@@ -1,0 +1,44 @@
+/**
+ * Decides on a write in a namespace of `lockwarden test --cluster` under the names that the suite uses. So conditions see what they see in
+ * production, and a message has the same length, and with it the same details.
+ */
+import { decide } from '../../core/decide.ts';
+import type { PodRef } from '../../core/facts.ts';
+import { withSuiteNames } from '../../policy/test-namespaces.ts';
+
+type Rename = (name: string) => string | null;
+
+/** @param standsFor the name that a test's namespace stands for, or null for any other namespace */
+export function decideAsInSuite(standsFor: Rename): typeof decide {
+  return (write, facts, settings) => {
+    if (standsFor(write.lock.namespace) === null) return decide(write, facts, settings);
+    const realNames = new Map<string, string>();
+    const noting = (rename: Rename) => (text: string) => {
+      const name = rename(text);
+      if (name !== null && name !== text) realNames.set(name, text);
+      return name;
+    };
+    const show = noting((text) => withSuiteNames(text, noting(standsFor)));
+    const shown = <T>(value: T): T => mapStrings(value, show) as T;
+    const { lock, requester } = write;
+    const decision = decide({ ...write, ...shown({ lock, requester }) }, shown(facts), shown(settings));
+
+    // INVARIANT: what the replica remembers, looks up or counts is the test's own, and never a namesake in production.
+    const real = (name: string): string => realNames.get(name) ?? name;
+    const realPod = (pod: PodRef): PodRef => ({ ...pod, namespace: real(pod.namespace) });
+    const { policy, effect, question } = decision;
+    return {
+      ...decision,
+      policy: real(policy),
+      effect: effect?.kind === 'asserted' ? { ...effect, pod: effect.pod && realPod(effect.pod) } : effect,
+      question: question && { ...question, pod: realPod(question.pod) },
+    };
+  };
+}
+
+function mapStrings(value: unknown, map: Rename): unknown {
+  if (typeof value === 'string') return map(value);
+  if (Array.isArray(value)) return value.map((each) => mapStrings(each, map));
+  if (typeof value !== 'object' || value === null) return value;
+  return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, mapStrings(each, map)]));
+}
