@@ -89,6 +89,7 @@ export const fixedSearches: readonly FixedSearch[] = [
   claimed('the claim about a pod’s name as identity', { identities: 'pod' }, depthOf(2, 1, 0, 0)),
   claimed('the claim about a UUID as identity', { identities: 'UUID' }, depthOf(2, 1, 0, 0)),
   claimed('the claim about a pod that was only found', { leaderPod: 'found' }, depthOf(2, 1, 0, 0)),
+  proven('a moving acquire time', { identities: 'UUID', movesAcquireTime: true }, depthOf(1, 0, 0, 1)),
   proven('Strict', { settings: { ...builtInDefaults, enforcement: strictProfile } }, depthOf(0, 3, 1, 0)),
   proven('honest pods and faults', {}, depthOf(0, 2, 1, 1)),
   proven('a ConfigMap', { kind: 'ConfigMap' }, depthOf(3, 0, 0, 0)),

@@ -18,6 +18,7 @@ const usage = `Usage: npx node test/search/run.ts [FLAGS]
   --identities FORM  ${identityForms.join(', ')} (default "pod and UUID")
   --found            no replica saw the leader take the lock
   --new              begin before the lock exists
+  --moving           each renewal also moves the acquire time
   --max N            stop after so many counterexamples (default 10)
 
 The defaults take about a second. Each further step takes five to fifty times as long.`;
@@ -33,6 +34,7 @@ const { values } = parseArgs({
     identities: text('pod and UUID'),
     found: { type: 'boolean', default: false },
     new: { type: 'boolean', default: false },
+    moving: { type: 'boolean', default: false },
     max: text('10'),
     help: { type: 'boolean', default: false },
   },
@@ -59,6 +61,7 @@ const setup: Setup = {
   leaderPod: values.found ? 'found' : 'seen',
   settings: builtInDefaults,
   ...(values.new && { isNew: true }),
+  ...(values.moving && { movesAcquireTime: true }),
 };
 const depth = {
   stranger: count('stranger'),

@@ -12,6 +12,7 @@ import {
 import {
   collectorWrites,
   honestWrites,
+  strangerCopies,
   strangerTakes,
   strangerWrites,
   type Sight,
@@ -75,6 +76,7 @@ export function inTime(step: SearchStep): SearchStep {
 
 function writesOn(world: World, object: World['object'], program: Setup, mayPrepare: boolean): Write[] {
   const { nowMs } = world;
+  const deleted = object === null ? world.cached.previous : null;
   const sight: Sight = { program, object, nowMs };
   // client-go waits for a whole lease after the last change that it saw.
   const hasRunOut = nowMs >= (object?.stampedAt ?? 0) + 1_000 + (fieldsOf(object).durationS ?? 0) * 1_000;
@@ -84,6 +86,7 @@ function writesOn(world: World, object: World['object'], program: Setup, mayPrep
     ...collectorWrites(sight),
     ...strangerTakes(sight),
     ...(mayPrepare ? strangerWrites(sight) : []),
+    ...(mayPrepare && deleted !== null ? strangerCopies(deleted, program) : []),
   ];
 }
 

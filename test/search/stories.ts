@@ -180,4 +180,24 @@ export const knownStories: readonly KnownStory[] = [
     ],
     rejection: 'C3',
   },
+  {
+    name: 'a copy of a deleted lock passes, and its writer does not become the holder’s pod',
+    setup: { kind: 'ConfigMap', identities: 'UUID' },
+    lines: [
+      'the stranger deletes the lock at A',
+      'the stranger puts the lock back with an old renew time at B',
+      'the stranger empties the holder at A',
+    ],
+    rejection: 'U11',
+  },
+  {
+    name: 'a new transition count does not make a new replica forget the holder’s pod',
+    setup: { identities: 'UUID' },
+    lines: [
+      'the stranger counts a transition at A',
+      'B’s process restarts',
+      'the stranger empties the holder at B',
+    ],
+    rejection: 'U11',
+  },
 ];

@@ -13,6 +13,8 @@ export type IdentityForm = (typeof identityForms)[number];
 export interface Program {
   readonly kind: LockKind;
   readonly identities: IdentityForm;
+  /** Each renewal also moves the acquire time, as sherlock's do. */
+  readonly movesAcquireTime?: true;
 }
 
 export interface Write {
@@ -97,8 +99,9 @@ function taking(pod: Pod, sight: Sight): Request {
   if (object === null) return creation(claim(pod, sight, 0));
   const old = fieldsOf(object);
   const isRenewal = old.holder === identityOf(pod, sight.program);
+  const renewed = renewTime(sight);
   const record = isRenewal
-    ? { ...old, durationS: leaseS, renewed: renewTime(sight) }
+    ? { ...old, durationS: leaseS, renewed, ...(sight.program.movesAcquireTime && { acquired: renewed }) }
     : claim(pod, sight, (old.transitions ?? 0) + 1);
   return update(object, { record });
 }
@@ -157,6 +160,18 @@ export function strangerWrites(sight: Sight): readonly Write[] {
     ...(object.finalizer === 'none' && {
       'deletes the lock in the foreground': { verb: 'delete', isForeground: true },
     }),
+  });
+}
+
+/** The copies of the leader's lock that the stranger can create once it is `deleted`. */
+export function strangerCopies(deleted: LockObject, program: Program): readonly Write[] {
+  const old = fieldsOf(deleted);
+  if (old.holder !== identityOf('leader', program)) return [];
+  return byStranger({
+    'puts the lock back': creation(old),
+    'puts the lock back with an old renew time': creation({ ...old, renewed: deleted.createdAt - 3_600_000 }),
+    'puts the lock back with a short lease': creation({ ...old, durationS: 1 }),
+    'puts the lock back without a renew time': creation({ ...old, renewed: null }),
   });
 }
 

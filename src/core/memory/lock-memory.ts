@@ -135,7 +135,8 @@ function shown(before: LockMemory, event: EventOf<'shown'>): LockMemory {
   const { stored: previous, admitted } = memory;
   const since = { min: writes.renewalAdmittedAt(admitted, previous, state) ?? -Infinity, max: at };
   const changed = withPromise(memory, nextStoredLock(previous, state, source, since), source);
-  const told = changed.tombstone === memory.tombstone ? changed : published(changed, event.serverNow);
+  const kept = source === 'watch' && previous !== null ? withLastingFacts(changed, previous.state) : changed;
+  const told = kept.tombstone === memory.tombstone ? kept : published(kept, event.serverNow);
   if (admitted.length === 0) return told;
   const isFreed =
     previous?.holder == null &&
@@ -183,6 +184,23 @@ function withPromise(memory: LockMemory, stored: ObservedStoredLock, source: Loc
   if (previous !== null && isSameRenewal(previous, stored)) return { ...memory, stored, deleter };
   const renewTimes = withRenewTime(memory.renewTimes, state);
   return { ...memory, stored, deleter, tombstone: null, heldAt: version, renewTimes };
+}
+
+/**
+ * Some clients move the acquire time with each renewal, and anybody may change it or the transition count. The term's facts then lose that
+ * mark, or a replica that starts later would take them for those of an earlier term, and forget the holder's pod.
+ */
+function withLastingFacts(memory: LockMemory, before: LockState): LockMemory {
+  const { stored, known } = memory;
+  if (stored?.holder == null || stored.state.version === null) return memory;
+  const { state, holder, version, term } = stored;
+  const [then, now] = [facts.termMarksOf(lockRecordOf(before)), facts.termMarksOf(lockRecordOf(state))];
+  if (then.acquireTime === now.acquireTime && then.transitions === now.transitions) return memory;
+  const ofTerm = facts.podFactsOfTerm(known.asserted, { ...term, uid: state.uid, holder, upTo: version });
+  const asserted = ofTerm
+    .map((each) => facts.withoutChangedMarks(each, now))
+    .filter((each) => !ofTerm.includes(each));
+  return asserted.length === 0 ? memory : withOwn(memory, { asserted, deleted: null });
 }
 
 /**

@@ -23,7 +23,10 @@ import { serverMs, type Interval, type ServerMs } from '../time/time.ts';
 /** LIMIT: enough for the pods of one election (rarely over five) and their recent predecessors. */
 export const holderPodFactsMax = 16;
 
-/** Clients update both on a change of holder. If either differs between two states of a lock, they belong to different terms. */
+/**
+ * Clients update both on a change of holder, so a difference reveals one that no watch has shown. Null matches anything: the client writes
+ * no such value, or it was seen changing under one holder.
+ */
 export interface TermMarks {
   /** Exactly as the client wrote it. */
   readonly acquireTime: string | null;
@@ -83,18 +86,29 @@ export function asHarmless(deleted: LockDeletionFact): LockDeletionFact | null {
   return attribution === deleted.attribution ? null : { ...deleted, attribution };
 }
 
-/** Keeps the later deletion, and the latest `max` facts about pods. Returns `a` itself if `b` adds nothing. */
+/**
+ * Keeps the later deletion, and the latest `max` facts about pods, each with the marks that all its copies have. Returns `a` itself if `b`
+ * adds nothing.
+ */
 export function mergeSharedFacts(
   a: SharedLockFacts,
   b: SharedLockFacts,
   max = holderPodFactsMax,
 ): SharedLockFacts {
   if (b.asserted.length === 0 && b.deleted === null) return a;
-  const known = new Set(a.asserted.map(identityOf));
-  const added = b.asserted.filter((each) => !known.has(identityOf(each)));
-  const asserted = added.length === 0 ? a.asserted : [...a.asserted, ...added].sort(byVersion).slice(-max);
+  const all = new Map(a.asserted.map((each) => [identityOf(each), each]));
+  for (const each of b.asserted) {
+    const known = all.get(identityOf(each)) ?? each;
+    const common = withMarks(
+      known,
+      known.acquireTime === each.acquireTime,
+      known.transitions === each.transitions,
+    );
+    all.set(identityOf(each), common);
+  }
+  const asserted = [...all.values()].sort(byVersion).slice(-max);
   const deleted = laterDeletion(a.deleted, b.deleted);
-  const isNew = deleted !== a.deleted || asserted.some((each) => !known.has(identityOf(each)));
+  const isNew = deleted !== a.deleted || asserted.some((each) => !a.asserted.includes(each));
   return isNew ? { asserted, deleted } : a;
 }
 
@@ -203,20 +217,24 @@ export function termMarksOf(record: LockRecord | null): TermMarks {
   return { acquireTime: record?.acquireTime?.raw ?? null, transitions: record?.transitions ?? null };
 }
 
-function continues(each: HolderPodFact, span: TermVersionRange): boolean {
-  if (each.version >= span.seenFrom) return true;
-  return (
-    agree(each.acquireTime, span.acquireTime, isSameAcquireTime) && agree(each.transitions, span.transitions)
-  );
+/** Returns `earlier` itself if no mark has changed. */
+export function withoutChangedMarks<T extends TermMarks>(
+  earlier: T,
+  { acquireTime, transitions }: TermMarks,
+): T {
+  const keepsTime = acquireTime === null || isSameAcquireTime(earlier.acquireTime, acquireTime);
+  return withMarks(earlier, keepsTime, transitions === null || transitions === earlier.transitions);
 }
 
-/** A missing value matches anything, because many clients write neither an acquire time nor a transition count. */
-function agree<T>(
-  earlier: T | null,
-  later: T | null,
-  isSame: (earlier: T, later: T) => boolean = Object.is,
-): boolean {
-  return earlier === null || later === null || isSame(earlier, later);
+function withMarks<T extends TermMarks>(marks: T, keepsTime: boolean, keepsCount: boolean): T {
+  const acquireTime = keepsTime ? marks.acquireTime : null;
+  const transitions = keepsCount ? marks.transitions : null;
+  const isSame = acquireTime === marks.acquireTime && transitions === marks.transitions;
+  return isSame ? marks : { ...marks, acquireTime, transitions };
+}
+
+function continues(each: HolderPodFact, span: TermVersionRange): boolean {
+  return each.version >= span.seenFrom || withoutChangedMarks(each, span) === each;
 }
 
 function laterDeletion(a: LockDeletionFact | null, b: LockDeletionFact | null): LockDeletionFact | null {

@@ -2,7 +2,13 @@
 import type { RenewalObservation, PodRef } from '../facts.ts';
 import { isSameAcquireTime, type LockState } from '../lock.ts';
 import { laterVersion, versionPlus, type ResourceVersion } from './resource-version.ts';
-import { termMarksOf, podFactsOfTerm, type HolderPodFact, type TermMarks } from './shared-facts.ts';
+import {
+  termMarksOf,
+  podFactsOfTerm,
+  withoutChangedMarks,
+  type HolderPodFact,
+  type TermMarks,
+} from './shared-facts.ts';
 import { isRenewTimeSetBack, lastRenewalStamp, lockRecordOf, stampOfWrite } from '../time/stamps.ts';
 import { stampResolutionMs, type Interval, type MonotonicMs, type ServerMs } from '../time/time.ts';
 
@@ -88,7 +94,8 @@ function termFrom(
 ): ObservedTerm {
   const record = lockRecordOf(state);
   const earlier = previous?.holder === (record?.holder ?? null) ? previous.term : null;
-  if (earlier !== null && source !== 'list') return earlier;
+  if (earlier !== null && source === 'request') return earlier;
+  if (earlier !== null && source === 'watch') return withoutChangedMarks(earlier, termMarksOf(record));
   const { acquireTime, transitions } = termMarksOf(record);
   // A list may skip changes. With a different acquire time or transition count, the same holder may have lost the lock and taken it again.
   const goesOn = earlier?.transitions === transitions && isSameAcquireTime(earlier.acquireTime, acquireTime);

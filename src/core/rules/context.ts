@@ -79,6 +79,24 @@ export function reusesLastHolder({ tombstoneExpiry, after }: RuleContext): boole
   return leaseMayBeLive(tombstoneExpiry) && after?.holder === tombstoneExpiry.holder;
 }
 
+/**
+ * Whether somebody other than its holder creates a deleted lock again as it was, or with an older renew time, as `kubectl replace --force`
+ * does. That takes nothing from the holder, and a rejection would lose the object's data. Without a renew time and its stamp, other replicas
+ * could not prove that the lease is live.
+ */
+export function putsLockBack(context: RuleContext): boolean {
+  const { write, transition, after, facts, tombstoneRelation } = context;
+  if (transition !== 'create-held' || write.after === null || !reusesLastHolder(context)) return false;
+  if (tombstoneRelation === 'own' || facts.bindings.holderProcess === 'ended') return false;
+  const last = lockRecordOf(facts.tombstone?.state ?? null);
+  if (last?.renewTime == null || after?.renewTime == null || stampOfWrite(null, write.after) === null)
+    return false;
+  const isOlder = (after.renewTime.at ?? Infinity) <= (last.renewTime.at ?? -Infinity);
+  return (
+    after.leaseDurationMs === last.leaseDurationMs && (isOlder || after.renewTime.raw === last.renewTime.raw)
+  );
+}
+
 export function lengthensLease({ before, after }: RuleContext): boolean {
   const then = before?.leaseDurationMs ?? null;
   const now = after?.leaseDurationMs ?? null;

@@ -72,6 +72,7 @@ function violations(c: Case): string[] {
       found.push('D4 Audit');
     return found;
   }
+  if (isCopy(c)) return [];
   if (c.clock === 'behind' && isElection(c)) found.push(...byAWrongClock(c));
   if (c.stamps === 'planted' && (live || doubt || !changesStampsOnly(c))) found.push('U19 Deny');
   if (c.stamps !== 'intact' && (live || doubt) && carriesRenewTime(c.after)) {
@@ -120,6 +121,14 @@ function violations(c: Case): string[] {
   if (!longer && !c.renewed && c.before === c.after) return found;
   if (live && (c.requester === 'otherIdentity' || (longer && foreign))) found.push('U8 Deny');
   return found;
+}
+
+/** The tombstone's record is `held`. A renew time is older than its own unless a right clock has renewed it. */
+function isCopy(c: Case): boolean {
+  const isAsItWas = c.after === 'held' && c.sameHolder && (!c.renewed || c.clock === 'behind');
+  const isGuarded = c.tombstone !== 'none' && (c.age === 'live' || c.age === 'doubt');
+  const isOfStranger = !['own', 'keeper', 'renewer', 'appointed', 'boundPodGone'].includes(c.requester);
+  return c.operation === 'CREATE' && isAsItWas && isGuarded && isOfStranger && c.stamps !== 'reset';
 }
 
 function earlyTakeover({ requester }: Case): string {

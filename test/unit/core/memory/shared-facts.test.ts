@@ -46,8 +46,8 @@ const assertion: fc.Arbitrary<HolderPodFact> = fc.record({
   version: fc.integer({ min: 1, max: 40 }),
   holder: fc.constantFrom('a', 'b'),
   pod: fc.option(fc.constantFrom(podRef('a'), podRef('b'))),
-  acquireTime: fc.constant(null),
-  transitions: fc.constant(null),
+  acquireTime: fc.constantFrom(null, 'then', 'now'),
+  transitions: fc.constantFrom(null, 1, 2),
 });
 const deletion: fc.Arbitrary<LockDeletionFact> = fc
   .record({

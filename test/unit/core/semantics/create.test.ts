@@ -1,5 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { decide } from '../../../../src/core/decide.ts';
 import type { LeaseTombstone } from '../../../../src/core/facts.ts';
+import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { judge, reasonsOf } from '../../../support/decisions.ts';
 import {
   create,
@@ -12,8 +14,10 @@ import {
   stored,
   t0,
   untracked,
+  update,
   user,
   withEntries,
+  type RecordOptions,
 } from '../../../support/locks.ts';
 
 /** A lock of `a` that was deleted `ageMs` after its last renewal. */
@@ -151,6 +155,53 @@ describe('C3: re-creation with the identity of the former holder', () => {
       expiry: { verdict: 'doubt' },
       violations: [],
     });
+  });
+});
+
+describe('C5: a deleted live lock is put back as it was', () => {
+  const known = facts({
+    tombstone: { ...tombstoneAged(3000), holderPod },
+    bindings: { holderProcess: 'running' },
+  });
+  const copy = (change: RecordOptions = {}, manager: string | null = 'kubectl') =>
+    stored(record({ holder: 'a', ...change }), t0 + 3000, manager);
+
+  it.each([t0, t0 - 3_600_000])(
+    'C5: it passes with the renew time %i, and the holder keeps its pod',
+    (renewed) => {
+      for (const requester of [pod('b'), user()])
+        expect(judge(create(copy({ renewed }), requester), known)).toMatchObject({
+          violations: [],
+          effect: { kind: 'asserted', holder: 'a', pod: holderPod },
+        });
+    },
+  );
+
+  it('C5: its writer does not stand in for an unknown pod', () =>
+    expect(judge(create(copy()), facts({ tombstone: tombstoneAged(3000) })).effect).toMatchObject({
+      pod: null,
+    }));
+
+  it('C5: its writer need not be a candidate', () => {
+    const settings = { ...builtInDefaults, candidates: { ...builtInDefaults.candidates, usernames: [] } };
+    expect(decide(create(copy()), known, settings).violations).toEqual([]);
+    expect(reasonsOf(decide(create(copy()), facts(), settings))).toEqual(['P2 CandidateNotAllowed Deny']);
+  });
+
+  it.each([
+    ['another holder', copy({ holder: 'b' })],
+    ['a shorter lease', copy({ durationS: 14 })],
+    ['a longer lease', copy({ durationS: 16 })],
+    ['a later renew time', copy({ renewed: t0 + 1 })],
+    ['no renew time', copy({ renewed: null, acquired: t0 })],
+    ['no stamps', copy({}, null)],
+  ])('C5: a record with %s is no copy', (_, after) =>
+    expect(reasonsOf(judge(create(after), known))).toEqual(['C3 PrematureRecreation Deny']),
+  );
+
+  it('C5: nor is an update, which may be of a lock without stamps', () => {
+    const empty = { ...stored(record({ holder: null, renewed: null }), t0, null), uid: 'uid-2' };
+    expect(reasonsOf(judge(update(empty, copy()), known))).toContain('U3 PrematureRecreation Deny');
   });
 });
 

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ruleOf } from '../../../support/decisions.ts';
-import { pod, t0 } from '../../../support/locks.ts';
+import { pod, t0, type RecordOptions } from '../../../support/locks.ts';
 import { World } from '../../../support/world.ts';
 
 const release = { holder: null, durationS: 1 };
@@ -51,6 +51,35 @@ describe('E7: what other replicas have checked', () => {
     world.join('C');
     world.share('C');
     expect((await world.at('C').attempt(pod('b'), release)).violations).toEqual([]);
+  });
+
+  it.each([
+    ['acquire time', (): RecordOptions => ({ transitions: 3 })],
+    ['transition count', (): RecordOptions => ({ acquired: t0, transitions: world.nowMs })],
+  ])(
+    'E7: the pod outlasts a restart if each renewal changes the %s, for one more write',
+    async (_, change) => {
+      for (let count = 0; count < 3; count += 1) {
+        world.writeUnjudged('a', { holder: 'a', ...change() });
+        world.advance(1000);
+      }
+      expect(world.published).toHaveLength(2);
+      world.join('C');
+      world.share('C', (published) => published.toReversed());
+      expect(ruleOf(await world.at('C').attempt(pod('b'), release))).toBe('U11 Deny');
+      expect((await world.at('C').attempt(pod('a'), release)).violations).toEqual([]);
+    },
+  );
+
+  it('E7: if no replica saw the acquire time move, the next renewal brings the pod back', async () => {
+    const first = [...world.published];
+    world.writeUnjudged('a', { holder: 'a', transitions: 3 });
+    world.join('C');
+    world.share('C', () => first);
+    expect((await world.at('C').attempt(pod('b'), release)).violations).toEqual([]);
+    world.advance(1000);
+    world.writeUnjudged('a', { holder: 'a', transitions: 3 });
+    expect(ruleOf(await world.at('C').attempt(pod('b'), release))).toBe('U11 Deny');
   });
 
   it('E7: a deletion is protected against only while the lease can be live', async () => {
