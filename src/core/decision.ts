@@ -1,15 +1,11 @@
 /** The decision on one write to a lock. It is pure data, so that it can be logged, replayed and compared. */
+import type { SpecClauseId } from './clauses.ts';
 import type { Expiry } from './time/expiry.ts';
 import type { PodRef, ProcessLookup } from './facts.ts';
 import type { LockState } from './lock.ts';
 import type { Enforcement, ViolationReason } from './reasons.ts';
 import type { ResourceVersion } from './memory/resource-version.ts';
 import type { LockWriteKind } from './transition.ts';
-
-/** The clauses of docs/semantics.md. Each rule implements one or more. */
-export type SpecClauseId =
-  | 'C3' | 'C4' | 'U3' | 'U6' | 'U7' | 'U8' | 'U11' | 'U12' | 'U13' | 'U14' | 'U15' | 'U16' | 'U17' | 'U18' | 'U19'
-  | 'U20' | 'U21' | 'D4' | 'S1' | 'S2' | 'W1' | 'W2' | 'W3' | 'W4' | 'P1' | 'P2' | 'P3' | 'P4' | 'P5'; // prettier-ignore
 
 /** A rule that a write breaks, with the action that the policy sets for it. `message` is one sentence. */
 export interface Violation {

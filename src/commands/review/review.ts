@@ -4,7 +4,7 @@ import { LockwardenError, usageError } from '../../runtime/errors.ts';
 import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
 import { isValidName } from '../../policy/names.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
-import { clauseTexts } from './clauses.ts';
+import { clauseTexts } from '../../core/clauses.ts';
 import { entryKey, type LockLogEntry, type LoggedViolation } from '../../inspect/logs/entry.ts';
 import { checkMayEnforce } from './may-enforce.ts';
 import { keptEntriesMax, NewestLogEntries } from '../../inspect/logs/newest.ts';

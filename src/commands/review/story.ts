@@ -7,7 +7,7 @@ import { formatTimeSpan as duration } from '../../core/time/span.ts';
 import { isPolicyRefString } from '../../policy/policy-ref.ts';
 import { quoteForShell } from '../../text/print/shell.ts';
 import { formatRfc3339Seconds } from '../../text/print/words.ts';
-import { clauseTexts } from './clauses.ts';
+import { clauseTexts } from '../../core/clauses.ts';
 import {
   lockDisplayName,
   type LoggedHolderChange,

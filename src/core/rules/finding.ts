@@ -1,6 +1,6 @@
 /** A rule looks at one write to a lock, and has at most one finding. */
 import type { RuleContext } from './context.ts';
-import type { SpecClauseId } from '../decision.ts';
+import type { SpecClauseId } from '../clauses.ts';
 import type { Enforcement, ViolationReason } from '../reasons.ts';
 
 /** A rule's objection to a write, before the policy is applied. `atMost` limits the action, such as to `Warn` for weak evidence. */

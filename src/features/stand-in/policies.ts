@@ -16,7 +16,7 @@ import type {
   AdmissionPolicyValidation,
 } from '../../kube-client/objects.ts';
 import { withSuspensionCheck } from '../../webhook/registration/suspension.ts';
-import type { SpecClauseId } from '../../core/decision.ts';
+import type { SpecClauseId } from '../../core/clauses.ts';
 import { controlPlaneDeleters } from '../../core/holder/identity.ts';
 import { reasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
 import {

@@ -1,5 +1,6 @@
 /** Aggregates the rule violations in one lock's past writes: how often each rule was broken, by whom, and the first message. */
-import type { SpecClauseId, Decision } from '../../core/decision.ts';
+import type { SpecClauseId } from '../../core/clauses.ts';
+import type { Decision } from '../../core/decision.ts';
 import { isTimed } from '../../core/time/expiry.ts';
 import { enforcementSeverity, type Enforcement, type ViolationReason } from '../../core/reasons.ts';
 import { isSecondPodViolation } from '../../features/diagnosis/shared-identity.ts';

@@ -1,5 +1,6 @@
 /** Checks that the documents match the code. */
 import { describe, expect, it } from 'vitest';
+import { clauseTexts } from '../../../src/core/clauses.ts';
 import { compatibleProfile, reasonDescriptions, type ViolationReason } from '../../../src/core/reasons.ts';
 import { files, read } from './tree.ts';
 
@@ -17,8 +18,7 @@ describe('docs/semantics.md', () => {
   );
 
   it('specifies every clause that the code can name', () => {
-    const union = /export type SpecClauseId =([\s\S]*?);/.exec(read('src/core/decision.ts'))?.[1] ?? '';
-    const named = [...union.matchAll(/'(\w+)'/g)].map(([, clause]) => clause ?? '');
+    const named = Object.keys(clauseTexts);
     expect(named.length).toBeGreaterThan(15);
     expect(named.filter((clause) => !specified.has(clause))).toEqual([]);
   });

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { expect, vi } from 'vitest';
 
-import type { SpecClauseId } from '../../../../src/core/decision.ts';
+import type { SpecClauseId } from '../../../../src/core/clauses.ts';
 import type { LockKind, LockRef } from '../../../../src/core/lock.ts';
 import { reasonDescriptions, type ViolationReason } from '../../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { clauseTexts } from '../../../../src/commands/review/clauses.ts';
+import { clauseTexts } from '../../../../src/core/clauses.ts';
 import type { RejectionExplanation } from '../../../../src/commands/review/story.ts';
 import { runReviewShowCommand, type ReviewShowOptions } from '../../../../src/commands/review/show.ts';
 import { read } from '../../../project/style/tree.ts';

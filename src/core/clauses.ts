@@ -1,7 +1,6 @@
 /** The text of each rule in docs/semantics.md. A test checks that it matches that document. */
-import type { SpecClauseId } from '../../core/decision.ts';
 
-export const clauseTexts: Readonly<Record<SpecClauseId, string>> = {
+export const clauseTexts = {
   C3: 'with a holder, while the promise of a deleted lock is live, except as in C5: rejected (`PrematureRecreation`) if the holder is another identity, or the same identity from a pod that is proven not to be the holder. There is only a warning if it is not known who deleted the lock, or whether it was held since. The write is allowed if the process of the old holder has ended, or if the namespace was deleted and created again',
   C4: 'as a Lease, beside a live ConfigMap or Endpoints lock of the same name and another holder: allowed with a warning (`LockOfAnotherKind`), also when a Lease that was created without holder and times gets its first holder. An upgrade that changes the kind of lock in one step gives two leaders',
   U3: 'free → held, while the tombstone of a deleted lock is live; or any change of holder after another requester released the lock or shortened its lease: as C3',
@@ -32,3 +31,6 @@ export const clauseTexts: Readonly<Record<SpecClauseId, string>> = {
   P4: '`ConditionNotMet`: an expression in `conditions` is false. Conditions apply to all writes except renewals and writes that do not change the promise. An expression that fails rejects nothing, and counts as `CouldNotJudge`.',
   P5: '`DuplicateIdentity`: a second pod renews or releases a live lock under the identity of the pod that has it.',
 };
+
+/** Each rule implements one or more. */
+export type SpecClauseId = keyof typeof clauseTexts;
