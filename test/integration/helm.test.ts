@@ -1,11 +1,12 @@
 /** The life of a Helm release on a real API server, with a leader that writes to the release's objects. It runs with the `helm` in PATH. */
-import { join } from 'node:path';
+import { cp, mkdir, readFile, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { findOwnNamespace } from '../../src/inspect/cluster/own-namespace.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
-import { prometheusPatches } from '../../tools/deploy/patches.ts';
+import { prometheusPatches } from '../../src/commands/install/patches.ts';
 import { helm } from '../../tools/helm.ts';
 import { objectsIn, renderedWith } from '../../tools/render.ts';
 import { failureOf, microTime, Namespace } from '../unit/kube-client/support/cluster.ts';
@@ -19,6 +20,7 @@ import { runLockwarden } from './support/serve-process.ts';
 
 const chart = join(root, 'charts/lockwarden');
 const policies = '/apis/lockwarden.dev/v1alpha1/clusterlockpolicies';
+const crd = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions/lockpolicies.lockwarden.dev';
 /** LIMIT: Helm may have to be built, which takes some minutes on a busy machine. */
 const timeout = 900_000;
 const patience = { timeout: 60_000, interval: 250 };
@@ -36,7 +38,8 @@ afterAll(async () => {
 });
 
 function release(command: string, namespace: string, ...args: readonly string[]): Promise<string> {
-  const image = args.includes(chart) ? ['--set=image.repository=registry.example/lockwarden'] : [];
+  const takesChart = ['install', 'upgrade', 'template'].includes(command);
+  const image = takesChart ? ['--set=image.repository=registry.example/lockwarden'] : [];
   return helm(
     command,
     'lockwarden',
@@ -56,6 +59,10 @@ async function policyNames(): Promise<readonly string[]> {
   return listAt(await getObject(client, policies), 'items').map((each) => textAt(each, 'metadata', 'name'));
 }
 
+async function shortNames(): Promise<readonly unknown[]> {
+  return listAt(await getObject(client, crd), 'spec', 'names', 'shortNames');
+}
+
 async function kindsInRelease(namespace: string): Promise<readonly unknown[]> {
   const flags = ['-n', namespace, `--kubeconfig=${controlPlane.kubeconfig}`];
   return objectsIn(await helm('get', 'manifest', 'lockwarden', ...flags)).map(({ kind }) => kind);
@@ -71,6 +78,49 @@ async function startReplica(namespace: string): Promise<void> {
   const status = await runLockwarden(['status', '--wait', `--kubeconfig=${controlPlane.kubeconfig}`]);
   expect(status, status.stdout + status.stderr).toMatchObject({ code: 0 });
 }
+
+/** A folder that is removed with the control plane. */
+function scratch(name: string): string {
+  return join(dirname(controlPlane.kubeconfig), name);
+}
+
+/** The chart of another version, whose CRDs have another short name. */
+async function laterChart(): Promise<string> {
+  const folder = scratch('later');
+  await cp(chart, folder, { recursive: true });
+  for (const file of ['templates/custom-resource-definition.yaml', 'charts/crds/crds/policies.yaml']) {
+    const text = await readFile(join(folder, file), 'utf8');
+    const changed = text.replace(/- lockpol$/m, '- later').replaceAll(/\b[\da-f]{16}\b/g, 'another');
+    await writeFile(join(folder, file), changed);
+  }
+  return folder;
+}
+
+/** Creates policies in a hook, as the first installation of `a5f0ad41` did. */
+async function chartWithHook(): Promise<string> {
+  const folder = scratch('hook');
+  await mkdir(join(folder, 'templates'), { recursive: true });
+  await writeFile(join(folder, 'Chart.yaml'), '{ apiVersion: v2, name: lockwarden, version: 0.1.0 }');
+  const template = `{{- range .Values.policies }}
+apiVersion: lockwarden.dev/v1alpha1
+kind: ClusterLockPolicy
+metadata:
+  name: {{ .name }}
+  labels: { app.kubernetes.io/managed-by: Helm }
+  annotations:
+    helm.sh/hook: post-install,post-upgrade
+    meta.helm.sh/release-name: lockwarden
+    meta.helm.sh/release-namespace: platform
+spec: {{ toJson .spec }}
+{{- end }}`;
+  await writeFile(join(folder, 'templates/policies.yaml'), template);
+  return folder;
+}
+
+test('a dry run with policies works before their CRDs exist', { timeout }, async () => {
+  const output = await release('install', 'default', chart, '--dry-run=server', policy('first'));
+  expect(output).toMatch(/^kind: ClusterLockPolicy$/m);
+});
 
 test(
   'a release is installed in its own namespace, upgraded, rolled back and removed',
@@ -120,16 +170,40 @@ test(
   },
 );
 
+test('a release in another namespace upgrades the CRDs without flags', { timeout }, async () => {
+  await release('install', 'platform', chart, '--create-namespace');
+  await release('upgrade', 'platform', await laterChart());
+  expect(await shortNames()).toEqual(['later']);
+  await release('upgrade', 'platform', chart);
+  expect(await shortNames()).toEqual(['lockpol']);
+  await release('uninstall', 'platform');
+});
+
+test.for(['true', 'false'])(
+  'a policy from a hook outlives a rollback, until it is dropped: --server-side=%s',
+  { timeout },
+  async (isServerSide) => {
+    await release('install', 'platform', await chartWithHook(), `--server-side=${isServerSide}`, policy('a'));
+    await release('upgrade', 'platform', chart, policy('a'));
+    await release('rollback', 'platform');
+    expect(await getObject(client, `${policies}/a`)).toMatchObject({
+      spec: { match: { namespaces: ['a'] } },
+    });
+    await release('upgrade', 'platform', chart, policy('a'));
+    await release('upgrade', 'platform', chart, policy('b'));
+    expect(await policyNames()).toEqual(['b']);
+    await release('uninstall', 'platform');
+  },
+);
+
 test('an upgrade updates outdated CRDs, once the release owns them', { timeout }, async () => {
-  const path = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions/lockpolicies.lockwarden.dev';
-  const shortNames = async () => listAt(await getObject(client, path), 'spec', 'names', 'shortNames');
   await release('install', 'platform', chart);
   const current = await shortNames();
   const body = {
     metadata: { annotations: { 'lockwarden.dev/digest': null } },
     spec: { names: { shortNames: ['earlier'] } },
   };
-  await client.request({ method: 'PATCH', path, body, contentType: 'application/merge-patch+json' });
+  await client.request({ method: 'PATCH', path: crd, body, contentType: 'application/merge-patch+json' });
   await expect(release('upgrade', 'platform', chart)).rejects.toThrow('ownership');
   await release('upgrade', 'platform', chart, '--take-ownership', '--force-conflicts');
   expect(await shortNames()).toEqual(current);
