@@ -30,6 +30,8 @@ jobs:
       - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - uses: ./.github/actions/setup
+      # The default build, which installs the packages in a container.
+      - run: npm run image
       - run: npm run kind:up
       - run: npm run test:kind
 
