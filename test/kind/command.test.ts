@@ -129,7 +129,7 @@ describe('the packed command', () => {
     await shell(install);
     expect(await shell(theft, 1)).toContain('denied the request');
     expect(await shell(`lockwarden explain -n ${namespace} lease/${lock}`)).toContain(
-      'LockPolicy shop/orders',
+      'lockpolicy/shop/orders',
     );
   });
 

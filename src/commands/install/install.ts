@@ -21,10 +21,7 @@ import { secretOf } from './program.ts';
 import { prometheusWarnings } from './prometheus.ts';
 import { choosePullSecrets } from './pull-secret.ts';
 import { removeUnusedPrograms, storeProgram } from './secrets.ts';
-import { untilCalled, untilNamespaceUsable, untilRolledOut, type Run } from './waits.ts';
-
-/** LIMIT: the kubelet's message for a failed pull is the longest line. */
-const lineMax = 4_096;
+import { lineMax, untilCalled, untilNamespaceUsable, untilRolledOut, type Run } from './waits.ts';
 
 /** Asks no cluster. */
 export async function printManifests(request: InstallRequest, io: CommandIo): Promise<number> {

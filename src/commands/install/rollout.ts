@@ -19,6 +19,7 @@ export interface Obstacle {
   readonly pod: string | null;
   /** An error seldom ends by itself. Other obstacles often do, such as a node that is still being added. */
   readonly isError: boolean;
+  readonly isProbe?: boolean;
 }
 
 interface Progress {
@@ -36,6 +37,8 @@ interface Environment {
 }
 
 const pollMs = 1_000;
+/** LIMIT: the first probes of a healthy replica fail too, but it is ready within this time. */
+const startMs = 20_000;
 /** LIMIT: the kubelet tries to pull or start a container three times in about 30 s. */
 const errorMs = 45_000;
 /** LIMIT: an autoscaler adds a node, and that pulls the image, within some minutes. */
@@ -64,8 +67,11 @@ export async function awaitRollout(namespace: string, environment: Environment):
     if (now - errorFreeAt >= errorMs || now - advancedAt >= stalledMs)
       return obstacle ?? obstacleOf(null, false, 'no further pod has become ready for six minutes');
     const line = obstacle === null ? `New pods that are ready: ${mostReady}` : `Waiting: ${obstacle.reason}`;
-    if (!said.has(line)) say(line);
-    said.add(line);
+    const isUsual = obstacle?.isProbe === true && now - advancedAt < startMs;
+    if (!isUsual && !said.has(line)) {
+      say(line);
+      said.add(line);
+    }
     await sleep(pollMs);
   }
 }
@@ -131,7 +137,8 @@ function obstacleOfPod(pod: unknown, events: readonly unknown[]): Obstacle | nul
     undefined,
   );
   if (textAt(last, 'type') !== 'Warning') return null;
-  return obstacleOf(name, textAt(last, 'reason') === 'FailedMount', explained(last));
+  const reason = textAt(last, 'reason');
+  return { ...obstacleOf(name, reason === 'FailedMount', explained(last)), isProbe: reason === 'Unhealthy' };
 }
 
 /** Why a container cannot be pulled or started, or has crashed. */

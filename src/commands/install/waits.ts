@@ -5,7 +5,7 @@ import { get } from '../../kube-client/requests.ts';
 import { namespaces } from '../../kube-client/resources.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
 import { showProgress } from '../../text/print/progress.ts';
-import { printableLines } from '../../text/print/text.ts';
+import { printable } from '../../text/print/text.ts';
 import type { CommandIo } from '../cli/io.ts';
 import { waitUntil } from '../cli/wait.ts';
 import { readStatusReport, readStatusWait } from '../status/read-status.ts';
@@ -23,6 +23,9 @@ export interface Run extends CommandIo {
 const deletionMs = 180_000;
 /** LIMIT: a new leader registers the webhook within seconds, and proves the stand-in within 30. */
 const callMs = 90_000;
+
+/** LIMIT: the kubelet's message for a failed pull is the longest line. */
+export const lineMax = 4_096;
 
 function until(run: Run, timeoutMs: number, check: () => Promise<string | null>): Promise<string | null> {
   const shown = showProgress(run.stderr);
@@ -73,6 +76,7 @@ export async function untilCalled(run: Run): Promise<number> {
     missing === null
       ? 'lockwarden is installed.'
       : `The pods are ready, but the wait for ${missing} has timed out.`;
-  run.stdout.write(`${printableLines([outcome, summary.headline, summary.next].join('\n'))}\n`);
+  for (const line of [outcome, summary.headline, summary.next])
+    run.stdout.write(`${printable(line, lineMax)}\n`);
   return missing === null ? 0 : 1;
 }

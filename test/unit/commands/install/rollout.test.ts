@@ -125,7 +125,12 @@ describe('the rollout of an installation', () => {
     }),
   );
 
-  it('names a pod that stays unready at once, and gives up six minutes after the last progress', async () => {
+  it('does not mention the first probes of a pod that gets ready', async () => {
+    const events = [event(1, 'Warning', 'Unhealthy', 'Startup probe failed')];
+    expect((await rollout((second) => (second < 10 ? { events } : done))).said).toEqual([]);
+  });
+
+  it('names a pod that stays unready, and gives up six minutes after the last progress', async () => {
     const events = [event(1, 'Warning', 'Unhealthy', 'Readiness probe failed')];
     const reason = 'pod new: Unhealthy: Readiness probe failed';
     expect(
