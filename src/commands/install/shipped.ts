@@ -6,7 +6,7 @@ import { LockwardenError } from '../../runtime/errors.ts';
 import { ownVersion, packageFilePath } from '../../runtime/version.ts';
 import { packProgram, type Program, type Runtime } from './program.ts';
 import { runTool } from './run-tool.ts';
-import type { ShippedImage } from './source.ts';
+import { imageIn, type ShippedImage } from './source.ts';
 
 /** @throws LockwardenError `StorageFailed` */
 export function shippedImage(): ShippedImage {
@@ -16,10 +16,7 @@ export function shippedImage(): ShippedImage {
       'StorageFailed',
       'this copy of lockwarden has no manifests; use the package or a checkout (docs/install.md#get-the-command)',
     );
-  const text = readFileSync(file, 'utf8');
-  // A release removes this comment when it puts its own name into the manifests.
-  const isPublished = !text.includes('# The image is a placeholder');
-  return { image: /^ +image: (\S+)/m.exec(text)?.[1] ?? '', isPublished };
+  return imageIn(readFileSync(file, 'utf8'));
 }
 
 /** A package holds the bundled program, and a checkout bundles its sources now. @throws LockwardenError `ToolFailed` */

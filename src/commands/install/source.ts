@@ -14,6 +14,14 @@ export interface ShippedImage {
   readonly isPublished: boolean;
 }
 
+/** A release replaces this name in the manifests by its own. */
+const placeholder = 'ghcr.io/lockwarden/lockwarden';
+
+export function imageIn(manifests: string): ShippedImage {
+  const image = /^ +image: (\S+)/m.exec(manifests)?.[1] ?? placeholder;
+  return { image, isPublished: repositoryOf(image) !== placeholder };
+}
+
 /** On the Deployment: the image that the installer chose, or nothing if the user did. */
 export const defaultImageKey = 'lockwarden.dev/default-image';
 export const unpackerName = 'unpack';

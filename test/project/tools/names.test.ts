@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
+import { imageIn } from '../../../src/commands/install/source.ts';
 import { ownVersion } from '../../../src/runtime/version.ts';
 import { findHome } from '../../../tools/home.ts';
 import { nameManifests, namePackage } from '../../../tools/release/names.ts';
@@ -85,6 +86,14 @@ describe('a release', () => {
     expect(parse(textAt('charts/lockwarden/values.yaml'))).toMatchObject({
       image: { repository: 'ghcr.io/jane/lockwarden' },
     });
+  });
+
+  it('makes `lockwarden install` use its image, unlike a checkout', () => {
+    const at = copyOf('manifests');
+    const image = () => imageIn(readFileSync(at('manifests/install.yaml'), 'utf8'));
+    expect(image().isPublished).toBe(false);
+    nameManifests(at(''), home);
+    expect(image()).toEqual({ image: `ghcr.io/jane/lockwarden:${ownVersion()}`, isPublished: true });
   });
 
   it('has packages that name the repository, as provenance requires, and import themselves', () => {
