@@ -156,15 +156,31 @@ describe.runIf(isInstalled('kubectl'))('lockwarden install', () => {
     expect(() => kubectl(`patch ${part} -p {"data":{"more":""}}`)).toThrow('immutable');
   });
 
-  test('restores an altered or missing part', async () => {
+  test('stores an altered or missing part under a new name, which no kubelet has cached', async () => {
     const before = programSecrets();
     const [altered = '', missing = ''] = before;
-    const content = (): string => kubectl(`get ${altered} -o=jsonpath={.data}`);
-    const real = content();
+    const content = (name: string): string => kubectl(`get ${name} -o=jsonpath={.data}`);
+    const real = [altered, missing].map(content);
     kubectl(`delete ${altered} ${missing}`);
     kubectl(`create secret generic ${altered.replace('secret/', '')} --from-literal=a=b`);
     await install();
-    expect([programSecrets(), content()]).toEqual([before, real]);
+    const added = programSecrets().filter((each) => !before.includes(each));
+    expect(added.map(content)).toEqual(real);
+    const { volumes } = await podOf();
+    const used = volumes!
+      .flatMap(({ projected }) => projected?.sources ?? [])
+      .map(({ secret }) => `secret/${secret!.name!}`);
+    expect(used).toEqual([...added, ...before.slice(2)]);
+    await install();
+    expect((await podOf()).volumes).toEqual(volumes);
+  });
+
+  test('changes nothing if a component needs an operator that is missing', async () => {
+    const before = await deployment();
+    await expect(install({ component: ['cert-manager'] })).rejects.toThrow(
+      'the cluster has no Issuer in cert-manager.io/v1',
+    );
+    expect(await deployment()).toEqual(before);
   });
 
   test('adds and removes components, and keeps their CRDs', async () => {

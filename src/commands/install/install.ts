@@ -11,7 +11,7 @@ import { printable } from '../../text/print/text.ts';
 import { defaultOwnNamespace } from '../cli/command.ts';
 import type { CommandIo } from '../cli/io.ts';
 import { nameOfComponent } from './components.ts';
-import { nothingInstalled, readInstalled, requireNoFences } from './installed.ts';
+import { nothingInstalled, readInstalled, requireKinds, requireNoFences } from './installed.ts';
 import { kubectl, objectsOf } from './kubectl.ts';
 import { chooseNamespace, requireOwnable } from './namespace.ts';
 import type { Patch } from './overlay.ts';
@@ -28,7 +28,12 @@ export async function printManifests(request: InstallRequest, io: CommandIo): Pr
   const namespace = request.namespace ?? defaultOwnNamespace;
   requireOwnable(namespace);
   const patches = pullSecretPatches(request.pullSecret === null ? [] : [request.pullSecret]);
-  const { manifests, program } = await planOf(request, nothingInstalled, namespace, patches);
+  const { manifests, program } = await planOf(request, {
+    client: null,
+    installed: nothingInstalled,
+    namespace,
+    patches,
+  });
   const secrets = (program?.parts ?? []).map((part) => formatData(secretOf(part, namespace), 'yaml'));
   // The Secrets need the namespace, and the pods need the Secrets.
   const [ownNamespace = '', ...rest] = manifests.split(/^---\n/m);
@@ -38,21 +43,20 @@ export async function printManifests(request: InstallRequest, io: CommandIo): Pr
 
 /** Resolves to 0 once an API server calls the new replicas. @throws LockwardenError; KubeError */
 export function install(request: InstallRequest, io: CommandIo): Promise<number> {
-  return withKubeClient(kubeconfigOf(request.cluster), async (client) => {
+  const config = kubeconfigOf(request.cluster);
+  return withKubeClient(config, async (client) => {
     const say = (line: string): void => void io.stderr.write(`${printable(line, lineMax)}\n`);
-    say(`Installing lockwarden ${ownVersion()} into the cluster at ${client.server}`);
+    say(
+      `Installing lockwarden ${ownVersion()} into the cluster \`${config.getCurrentContext()}\` (${client.server})`,
+    );
     const namespace = await chooseNamespace(client, request.namespace);
     const run: Run = { ...io, client, namespace, cluster: request.cluster, say };
     await untilNamespaceUsable(run);
     const installed = await readInstalled(client, namespace);
     if (request.components.removed.includes('fences')) await requireNoFences(client);
     const { components } = componentsFor(request, installed);
-    const plan = await planOf(
-      request,
-      installed,
-      namespace,
-      await patchesFor(run, components, request.pullSecret),
-    );
+    const patches = await patchesFor(run, components, request.pullSecret);
+    const plan = await planOf(request, { client, installed, namespace, patches });
     for (const line of describe(plan, request)) say(line);
     await apply(plan, run);
     if (request.components.removed.includes('audit-only')) await endAuditOnly(client, namespace);
@@ -104,18 +108,17 @@ async function apply({ manifests, program }: Plan, { client, cluster, namespace,
   const objects = objectsOf(manifests);
   const isCrd = ({ kind }: KubeObject): boolean => kind === 'CustomResourceDefinition';
   const isFirst = (object: KubeObject): boolean => isCrd(object) || object.kind === 'Namespace';
+  const applyAll = (some: readonly KubeObject[]): void => {
+    for (const warning of kubectl(cluster, ['apply'], some)) say(warning);
+  };
+  await requireKinds(client, objects);
   say(`Applying ${objects.length} objects`);
-  for (const warning of kubectl(cluster, ['apply'], objects.filter(isFirst))) say(warning);
+  applyAll(objects.filter(isFirst));
   if (program !== null && (await storeProgram(client, namespace, program)))
     say(`Stored the program in ${program.parts.length} Secrets`);
   // The policies of components need their CRDs.
   kubectl(cluster, ['wait', '--for=condition=Established'], objects.filter(isCrd));
-  for (const warning of kubectl(
-    cluster,
-    ['apply'],
-    objects.filter((each) => !isFirst(each)),
-  ))
-    say(warning);
+  applyAll(objects.filter((each) => !isFirst(each)));
 }
 
 /** `kubectl apply` leaves a label that was set by hand. */

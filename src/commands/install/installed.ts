@@ -1,13 +1,15 @@
-/** Reads the installation that a cluster already has. */
+/** Reads the installation that a cluster already has, and checks that the cluster can take the new one. */
 import { lockFenceResource } from '../../features/fences/api.ts';
 import { ownBindingLocation } from '../../inspect/cluster/own-namespace.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import { listWithoutPaging } from '../../kube-client/list.ts';
+import type { KubeObject } from '../../kube-client/objects.ts';
 import { ownerOf } from '../../kube-client/owner.ts';
-import { get } from '../../kube-client/requests.ts';
+import { get, getApiResources } from '../../kube-client/requests.ts';
 import { labelsOf } from '../../kube-client/resource.ts';
 import { clusterRoles, namespaces } from '../../kube-client/resources.ts';
+import { apiGroup } from '../../policy/api.ts';
 import { enforcementLabel } from '../../policy/built-in.ts';
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
 import type { Traces } from './components.ts';
@@ -53,4 +55,19 @@ export async function requireNoFences(client: KubeClient): Promise<void> {
     throw usageError(
       'delete your LockFences before you remove the component; `kubectl get lockfences -A` lists them',
     );
+}
+
+/** kubectl would apply all other objects, and leave replicas that wait for a certificate, for example. @throws LockwardenError; KubeError */
+export async function requireKinds(client: KubeClient, objects: readonly KubeObject[]): Promise<void> {
+  for (const [apiVersion, ofVersion] of Map.groupBy(objects, (each) => each.apiVersion ?? '')) {
+    if (apiVersion.startsWith(`${apiGroup}/`)) continue;
+    const served = await getApiResources(client, apiVersion).catch(nullOnErrorKind('not-found'));
+    const missing = ofVersion.find(
+      ({ kind }) => served?.resources?.some((each) => each.kind === kind) !== true,
+    );
+    if (missing !== undefined)
+      throw usageError(
+        `the cluster has no ${missing.kind ?? ''} in ${apiVersion}, so nothing was changed; lockwarden needs Kubernetes 1.30 or later, and some components need more (docs/install-options.md#components)`,
+      );
+  }
 }

@@ -1,5 +1,6 @@
 /** Works out the manifests from a request and from what is installed. It changes nothing in the cluster. */
 import type { KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import type { KubeClient } from '../../kube-client/client.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
 import { labelsOf } from '../../kube-client/resource.ts';
 import { componentsIn, ordered } from './components.ts';
@@ -9,6 +10,7 @@ import type { Patch } from './overlay.ts';
 import { enforcementPatch } from './patches.ts';
 import { imagePatch, programPatch } from './pods.ts';
 import type { Program } from './program.ts';
+import { withUsableNames } from './secrets.ts';
 import { shippedImage, shippedProgram } from './shipped.ts';
 import { keptSource, type Source } from './source.ts';
 
@@ -52,16 +54,25 @@ export function componentsFor(
   return { before, components: ordered([...before.filter((each) => !removed.includes(each)), ...added]) };
 }
 
-/** @throws LockwardenError */
+interface Target {
+  /** Null if no cluster is asked. */
+  readonly client: KubeClient | null;
+  readonly installed: Installed;
+  readonly namespace: string;
+  readonly patches: readonly Patch[];
+}
+
+/** @throws LockwardenError; KubeError */
 export async function planOf(
   request: InstallRequest,
-  installed: Installed,
-  namespace: string,
-  patches: readonly Patch[],
+  { client, installed, namespace, patches }: Target,
 ): Promise<Plan> {
   const shipped = shippedImage();
-  const source = (await namedSource(request)) ?? keptSource(installed.traces?.deployment ?? null, shipped);
-  const program = source.kind === 'program' ? shippedProgram() : null;
+  const deployment = installed.traces?.deployment ?? null;
+  const source = (await namedSource(request)) ?? keptSource(deployment, shipped);
+  const packed = source.kind === 'program' ? shippedProgram() : null;
+  const program =
+    packed === null || client === null ? packed : await withUsableNames(client, deployment, packed);
   const { before, components } = componentsFor(request, installed);
   const isLabelKept = components.includes('audit-only') && !request.components.added.includes('audit-only');
   const manifests = await render({

@@ -10,8 +10,11 @@ export interface Runtime {
   readonly env: Readonly<Record<string, string>>;
 }
 
-/** A slice of the program. `name` is that of its Secret, and of the only key there. */
+/** A slice of the program. */
 export interface Part {
+  /** The only key in its Secret, and so the name of its file in the pod. */
+  readonly key: string;
+  /** The name of its Secret, which begins with the key. */
   readonly name: string;
   readonly content: Buffer;
 }
@@ -36,26 +39,26 @@ const partBytes = 384 * 1024;
 export function packProgram(files: Readonly<Record<string, string>>, runtime: Runtime): Program {
   const whole = Buffer.from(JSON.stringify(files));
   const digest = createHash('sha256').update(whole).digest('hex');
-  const parts = Array.from({ length: Math.ceil(whole.length / partBytes) }, (_, index) => ({
-    name: `lockwarden-program-${digest.slice(0, 12)}-${String(index).padStart(2, '0')}`,
-    content: whole.subarray(index * partBytes, (index + 1) * partBytes),
-  }));
+  const parts = Array.from({ length: Math.ceil(whole.length / partBytes) }, (_, index) => {
+    const key = `lockwarden-program-${digest.slice(0, 12)}-${String(index).padStart(2, '0')}`;
+    return { key, name: key, content: whole.subarray(index * partBytes, (index + 1) * partBytes) };
+  });
   return { digest, parts, runtime };
 }
 
-export function secretOf({ name, content }: Part, namespace: string): Secret {
+export function secretOf({ key, name, content }: Part, namespace: string): Secret {
   return {
     apiVersion: 'v1',
     kind: 'Secret',
     metadata: { name, namespace, labels: programLabels },
     immutable: true,
-    data: { [name]: gzipSync(content).toString('base64') },
+    data: { [key]: gzipSync(content).toString('base64') },
   };
 }
 
-export function holdsPart(secret: Secret, { name, content }: Part): boolean {
+export function holdsPart(secret: Secret, { key, content }: Part): boolean {
   try {
-    const packed = Buffer.from(secret.data?.[name] ?? '', 'base64');
+    const packed = Buffer.from(secret.data?.[key] ?? '', 'base64');
     return (
       Object.keys(secret.data ?? {}).length === 1 &&
       gunzipSync(packed, { maxOutputLength: partBytes }).equals(content)

@@ -2,6 +2,7 @@
 import type { KubeClient } from '../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import { list } from '../../kube-client/list.ts';
+import type { Deployment, ReplicaSet } from '../../kube-client/objects.ts';
 import { create, get, remove } from '../../kube-client/requests.ts';
 import { deployments, replicaSets, secrets } from '../../kube-client/resources.ts';
 import { holdsPart, programLabels, secretOf, type Program } from './program.ts';
@@ -9,6 +10,32 @@ import { holdsPart, programLabels, secretOf, type Program } from './program.ts';
 const labelSelector = Object.entries(programLabels)
   .map((label) => label.join('='))
   .join();
+
+/**
+ * The program with the names of Secrets that pods can use. A kubelet caches an immutable Secret by its name for as long as a pod uses it, so
+ * a part of the installed program that was altered or deleted gets a new name. @throws KubeError
+ */
+export async function withUsableNames(
+  client: KubeClient,
+  deployment: Deployment | null,
+  program: Program,
+): Promise<Program> {
+  const { namespace, generation = 0 } = deployment?.metadata ?? {};
+  const used = deployment === null ? [] : secretsOf(deployment);
+  const parts = program.parts.map(async (part) => {
+    const name = used.find((each) => each.startsWith(part.key));
+    if (name === undefined) return part;
+    const stored = await get(client, { ...secrets, namespace, name });
+    return { ...part, name: stored !== null && holdsPart(stored, part) ? name : `${part.key}-${generation}` };
+  });
+  return { ...program, parts: await Promise.all(parts) };
+}
+
+function secretsOf({ spec }: Deployment | ReplicaSet): readonly string[] {
+  return (spec?.template?.spec?.volumes ?? [])
+    .flatMap(({ projected }) => projected?.sources ?? [])
+    .flatMap(({ secret }) => secret?.name ?? []);
+}
 
 /** Also replaces a part that was altered. Resolves to whether it wrote anything. @throws KubeError */
 export async function storeProgram(
@@ -35,10 +62,7 @@ export async function removeUnusedPrograms(client: KubeClient, namespace: string
     ...(await list(client, { ...deployments, namespace })),
     ...(await list(client, { ...replicaSets, namespace })),
   ];
-  const needed = users
-    .flatMap(({ spec }) => spec?.template?.spec?.volumes ?? [])
-    .flatMap(({ projected }) => projected?.sources ?? [])
-    .map(({ secret }) => secret?.name);
+  const needed = users.flatMap(secretsOf);
   for (const name of stored.map(({ metadata }) => metadata?.name ?? ''))
     if (!needed.includes(name))
       await remove(client, { ...secrets, namespace, name }).catch(nullOnErrorKind('not-found'));

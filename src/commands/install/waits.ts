@@ -54,7 +54,7 @@ export async function untilRolledOut(run: Run): Promise<void> {
 export function failureText({ reason, pod }: Obstacle, kubectl: string): string {
   const lines = [
     `the new pods do not get ready: ${reason}`,
-    'The manifests stay applied, and Kubernetes keeps trying.',
+    'The manifests stay applied, and Kubernetes keeps trying. Ready pods of an earlier run go on serving, and any change of audit-only already holds for them.',
   ];
   if (/ErrImagePull|ImagePullBackOff/.test(reason))
     lines.push(
