@@ -60,6 +60,8 @@ interface ExplainedTakeover {
   readonly reasons: readonly ViolationReason[];
   /** What policies require of a candidate, such as its ServiceAccount. It must meet all. */
   readonly onlyIf: readonly string[];
+  /** Set if the holder's lease has expired. */
+  readonly hasExpired?: true;
 }
 
 type ExplainedGap = ProtectionGap & GapDescription;
@@ -309,7 +311,7 @@ function takeoverOf(subject: ExplanationInputs, configured: Settings): Explained
   const bindings = { ...emptyDecisionFacts.bindings, holderPod, takenBy: holderPod, holderProcess };
   const facts = { ...emptyDecisionFacts, serverNow: now, tombstone, bindings };
   // The next candidate is unknown, so the report lists the requirements instead of evaluating them.
-  const { outcome, violations } = decide(write, facts, overrideSettings(settings, noRequirements));
+  const { outcome, violations, expiry } = decide(write, facts, overrideSettings(settings, noRequirements));
   const told = violations.filter(({ enforcement }) => enforcement !== 'Audit');
   const warns = violations[0]?.enforcement === 'Warn';
   const isFree = lockRecordOf(write.before)?.holder == null;
@@ -318,6 +320,7 @@ function takeoverOf(subject: ExplanationInputs, configured: Settings): Explained
     messages: told.map(({ message }) => message),
     reasons: told.map(({ reason }) => reason),
     onlyIf: [...new Set(floorAndOwnSettings(settings).flatMap(requirementsOf))],
+    ...(expiry.verdict === 'expired' && { hasExpired: true }),
   };
 }
 

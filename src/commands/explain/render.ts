@@ -326,7 +326,8 @@ function takeoverSentence(
   const doubt = isInDoubt ? '\nA replica that has seen the last renewal may know better, and reject it.' : '';
   if (outcome === 'Warn')
     return `${what} now would pass, with a warning:${reasons}${doubt}${unless}${byHand}`;
-  if (outcome === 'Allow') return `${what} now would pass.${unless}`;
+  const why = takeover.hasExpired === true ? ', because the lease has expired' : '';
+  if (outcome === 'Allow') return `${what} now would pass${why}.${unless}`;
   if (unreadable !== null)
     return `lockwarden lets anybody replace it, but a client that cannot read it may not try.${unless}`;
   return requirements === ''

@@ -164,7 +164,11 @@ describe('explain', () => {
       messages: [],
       reasons: [],
       onlyIf,
+      hasExpired: true,
     });
+    expect(renderExplanation(explained([], { afterMs: 20_000 }), 'table')).toContain(
+      'A takeover now would pass, because the lease has expired.',
+    );
     const lenient = local('team', 'p', {
       candidates: { serviceAccounts: ['orders'] },
       rules: [{ reason: 'CandidateNotAllowed', enforcement: 'Warn' }],
