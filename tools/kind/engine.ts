@@ -5,7 +5,6 @@
  * exports the variables for reaching it.
  */
 import { access, constants } from 'node:fs/promises';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { LockwardenError } from '../../src/runtime/errors.ts';
 import { withElapsedTime, type ProgressSink } from '../../src/text/print/progress.ts';
@@ -58,9 +57,9 @@ export async function findEngine({ env, progress, onLab }: Settings): Promise<En
   };
 }
 
-/** The lab in `LOCKWARDEN_KIND_LAB` or next to this checkout; null if there is none. */
-export async function labOf(env: NodeJS.ProcessEnv): Promise<string | null> {
-  const lab = env['LOCKWARDEN_KIND_LAB'] ?? join(root, '../shared/kind/kind-lab');
+/** The lab in `LOCKWARDEN_KIND_LAB`; null if there is none. */
+async function labOf(env: NodeJS.ProcessEnv): Promise<string | null> {
+  const lab = env['LOCKWARDEN_KIND_LAB'] ?? '';
   if (lab === '') return null;
   try {
     await access(lab, constants.X_OK);

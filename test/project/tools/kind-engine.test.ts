@@ -81,7 +81,7 @@ test('a lab that does not come up is told with what it said last', async () => {
 
 test('with neither, a sentence says what to do', async () => {
   await program('docker', 'exit 1');
-  await expect(find({ LOCKWARDEN_KIND_LAB: '' })).rejects.toMatchObject({
+  await expect(find({})).rejects.toMatchObject({
     code: 'ToolMissing',
     message: expect.stringContaining('start one') as string,
   });
