@@ -9,7 +9,7 @@ import { runCommand } from '../../src/commands/start/sandbox/run-command.ts';
 import { root } from '../project/style/tree.ts';
 
 export interface Release {
-  /** Also names its folder in `test/fixtures/stored` and its list in `test/compatibility`. */
+  /** Also names its folder in `test/fixtures/stored`. */
   readonly name: string;
   readonly commit: string;
   /**

@@ -1,7 +1,8 @@
 /**
- * `node tools/interface/list.ts > test/compatibility/releases/NAME.json`: everything that users of a release may rely on, as
- * lines of text, made from the source. test/compatibility/releases.test.ts compares later versions with it.
+ * Everything that users may rely on, as lines of text, made from the source. `node tools/interface/list.ts` adds the new lines to the list
+ * of all releases, with which test/compatibility/interface.test.ts compares later versions.
  */
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import type { Argument, Command, Option } from 'commander';
@@ -19,6 +20,19 @@ import { readSource } from './source.ts';
 
 /** Lines by interface. A removed line is a breaking change. */
 export type PublicInterface = Readonly<Record<string, readonly string[]>>;
+
+const listPath = 'test/compatibility/interface.json';
+
+export function releasedInterface(): PublicInterface {
+  return JSON.parse(read(listPath)) as PublicInterface;
+}
+
+export function unionOf(earlier: PublicInterface, later: PublicInterface): PublicInterface {
+  const grown = Object.entries(later).map(
+    ([name, lines]) => [name, [...new Set([...(earlier[name] ?? []), ...lines])]] as const,
+  );
+  return { ...earlier, ...Object.fromEntries(grown) };
+}
 
 export async function publicInterface(): Promise<PublicInterface> {
   const source = readSource();
@@ -111,4 +125,7 @@ function crdLines({ spec: { scope, names, versions } }: Crd): readonly string[] 
   ];
 }
 
-if (import.meta.main) console.log(JSON.stringify(await publicInterface(), null, 2));
+if (import.meta.main) {
+  const list = unionOf(releasedInterface(), await publicInterface());
+  await writeFile(join(root, listPath), `${JSON.stringify(list, null, 2)}\n`);
+}

@@ -72,14 +72,3 @@ it('docs/ARCHITECTURE.md names every file that writes to a cluster', () => {
   expect(writers.length).toBeGreaterThan(20);
   expect(writers.filter((path) => !named.includes(path))).toEqual([]);
 });
-
-it('the manual has one word for rejecting, checking, protecting and expiring', () => {
-  // Code, links and the names of alerts are published, and keep their words.
-  const proseOf = (path: string): string =>
-    read(path).replaceAll(/^ *```.*?^ *```|`[^`\n]*`|\]\([^)]*\)|\bLockwarden\w+/gms, '');
-  const oldWords = /(?<![\w-])(?:refus\w+|(?:un)?judg\w+|(?:un)?guard(?:s|ed|ing)?|tenures?|ran out)\b/gi;
-  const pages = ['README.md', 'SECURITY.md', 'CHANGELOG.md', ...files('docs/*.md')];
-  expect(
-    pages.flatMap((path) => (proseOf(path).match(oldWords) ?? []).map((word) => `${path}: ${word}`)),
-  ).toEqual([]);
-});

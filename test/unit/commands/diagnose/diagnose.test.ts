@@ -226,7 +226,11 @@ describe('a file', () => {
       '"names":["orders"]',
       'Read:',
     ]);
-    expect(text).not.toMatch(/unknown time|nobody led/);
+    // The logs do not show how long the locks had no leader, so only the time of each loss is given.
+    expect(text.match(/(?<=^Unknown: .*\n).*/gm)).toEqual([
+      '  2026-03-01T12:00:00Z',
+      '  2026-03-01T12:01:40Z',
+    ]);
   });
 
   it('has its lines counted, and its failures shown although they cost no lock', async () => {

@@ -153,7 +153,11 @@ describe('a task that fails at a replica', () => {
     expect((await run()).text).toContain('b (silent: it hangs, is cut off, or has died)');
   });
 
-  it.each(['PodLookups', 'PolicyWatch', 'Heartbeat'])('is named by explain too: %s', async (task) => {
+  it.each([
+    ['PodLookups', 'It would be partly protected'],
+    ['PolicyWatch', 'Its protection is not known'],
+    ['Heartbeat', 'Its protection is not known'],
+  ])('is named by explain too: %s', async (task, answer) => {
     if (task === 'Heartbeat') objects.set(heartbeat, proof(60));
     report(task);
     objects.set('/api/v1/namespaces/team', {});
@@ -161,7 +165,8 @@ describe('a task that fails at a replica', () => {
     const { text } = await resultOf((io) => runExplainCommand({ ...options, output: 'table' }, io));
     expect(text.replaceAll(/\s+/g, ' ')).toMatch(/a replica cannot [^:]+: exceeded quota/);
     expect(text).not.toContain('every theft is rejected');
-    expect(text).not.toContain('ask as a user');
+    expect(text).toContain(`lease/team/orders does not exist. ${answer}: `);
+    expect(text).toMatch(/remove (?:that|the) cause.* recovers by itself\.\n$/i);
   });
 
   it.each([1, 60])(

@@ -33,7 +33,10 @@ it('counts the failed requests of a log without times in any order', () => {
 });
 
 it('does not deny a failed request whose line is cut', () => {
-  expect(adviceOf(timed(read.slice(0, 38), gaveUp))).not.toContain('no failed request');
+  expect(adviceOf(timed(read.slice(0, 38), gaveUp)).split('\n')).toEqual([
+    expect.stringMatching(/^The error above is incomplete/),
+    expect.stringMatching(/^No error is known to belong to this loss/),
+  ]);
 });
 
 it.each([
