@@ -1,5 +1,6 @@
 /**
- * Lists a collection and then watches it, like client-go's Reflector.
+ * Lists a collection and then watches it, like client-go's Reflector. It replaces the informer of client-node, which in 2.0.1 stops after
+ * one response with the status 500.
  *
  * The handler has separate methods for lists and for events, because they prove different things. An event is exactly one write, so the
  * object's managedFields timestamps can bound the time of that write on both sides. A list shows the result of any number of writes, so its

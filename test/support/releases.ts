@@ -88,26 +88,30 @@ async function extract(commit: string, folder: string): Promise<void> {
   await rm(archive);
 }
 
-/** Reuses this checkout's node_modules if it has the same dependency ranges. Otherwise runs `npm ci`. */
+/** Reuses this checkout's node_modules if it has locked the same versions of the release's dependencies. Otherwise runs `npm ci`. */
 async function installPackages(folder: string): Promise<void> {
-  const { dependencies, devDependencies } = await manifestOf(folder);
-  const ours = (await manifestOf(root)).devDependencies;
-  const needed = Object.entries(dependencies ?? devDependencies).filter(
-    ([name]) => !name.startsWith('@types/'),
-  );
-  if (needed.every(([name, range]) => ours[name] === range))
+  const [theirs, ours] = await Promise.all([lockedIn(folder), lockedIn(root)]);
+  const { dependencies, devDependencies } = theirs[''];
+  const needed = Object.keys(dependencies ?? devDependencies)
+    .filter((name) => !name.startsWith('@types/'))
+    .map((name) => `node_modules/${name}` as const);
+  if (needed.every((path) => ours[path]?.version === theirs[path]?.version))
     await symlink(join(root, 'node_modules'), join(folder, 'node_modules'));
   else await run('npm', ['ci', '--ignore-scripts'], folder);
 }
 
-interface PackageManifest {
-  /** LIMIT: releases after 407db8d have none, because they are bundled. */
-  readonly dependencies?: Readonly<Record<string, string>>;
-  readonly devDependencies: Readonly<Record<string, string>>;
+interface LockedPackages {
+  readonly '': {
+    /** LIMIT: releases after 407db8d have none, because they are bundled. */
+    readonly dependencies?: Readonly<Record<string, string>>;
+    readonly devDependencies: Readonly<Record<string, string>>;
+  };
+  readonly [path: `node_modules/${string}`]: { readonly version: string };
 }
 
-async function manifestOf(folder: string): Promise<PackageManifest> {
-  return JSON.parse(await readFile(join(folder, 'package.json'), 'utf8')) as PackageManifest;
+async function lockedIn(folder: string): Promise<LockedPackages> {
+  const text = await readFile(join(folder, 'package-lock.json'), 'utf8');
+  return (JSON.parse(text) as { packages: LockedPackages }).packages;
 }
 
 async function run(command: string, args: readonly string[], cwd: string): Promise<void> {

@@ -1,5 +1,6 @@
 /**
- * Runs a kubeconfig's exec credential plugin and caches the result.
+ * Runs a kubeconfig's exec credential plugin and caches the result. It replaces the code of client-node, which in 2.0.1 gives a plugin no
+ * `KUBERNETES_EXEC_INFO`, from which plugins learn the API version, the cluster, and whether they may prompt.
  * SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/authentication/#client-go-credential-plugins
  */
 import { spawn } from 'node:child_process';
