@@ -165,9 +165,7 @@ function trueCondition(object: unknown, type: string): unknown {
 }
 
 function explained(state: unknown): string {
-  return [textAt(state, 'reason'), textAt(state, 'message').trim().replaceAll('\n', ' ')]
-    .filter((each) => each !== '')
-    .join(': ');
+  return [textAt(state, 'reason'), textAt(state, 'message').trim()].filter((each) => each !== '').join(': ');
 }
 
 function obstacleOf(pod: string | null, isError: boolean, text: string): Obstacle {
