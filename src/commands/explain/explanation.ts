@@ -268,8 +268,10 @@ function rulesOf(effective: EffectivePolicy, { kind }: LockRef): readonly Explai
 
 /** The settings that have little or no effect, such as a rule that needs another setting. */
 function idleValuesOf(effective: EffectivePolicy, { kind }: LockRef): readonly string[] {
-  const { settings, sources } = effective;
+  const { settings, sources, overruled = [] } = effective;
   return (Object.keys(settings.enforcement) as ViolationReason[]).flatMap((reason) => {
+    // A floor only keeps a rule as it was, so nobody has asked for more.
+    if (overruled.some(({ field }) => field === `rules[${reason}]`)) return [];
     const { need } = actualEnforcementOf(reason, effective, kind);
     const isByProfile =
       need?.isMinor !== true &&

@@ -62,6 +62,18 @@ describe('explain', () => {
     });
   });
 
+  it('does not warn of the idle rules that a floor keeps', () => {
+    const policies = [
+      cluster('wide', { floor: { enforcement: 'Deny' } }),
+      local('team', 'p', { enforcement: 'Warn' }),
+    ];
+    const { rules, faults } = explained(policies);
+    expect(rules).toContainEqual(
+      expect.objectContaining({ from: 'floor of clusterlockpolicy/wide', needs: '`conditions`' }),
+    );
+    expect(faults.filter((each) => each.includes(' without '))).toEqual([]);
+  });
+
   it('shows what a rule really does, and warns if a policy has asked for more', () => {
     const rules = [{ reason: 'LiveLockDeleted' as const, enforcement: 'Deny' as const }];
     const [idle, working] = [{ rules }, { rules, deletion: 'Deny' as const }].map((spec) =>
