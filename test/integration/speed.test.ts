@@ -101,14 +101,15 @@ describe('linting large input takes only seconds:', () => {
     expect(findings.map(({ rule }) => rule)).toEqual(Array(5_000).fill('BelowFloor'));
   });
 
-  it.each<[string, string, (index: number) => string]>([
-    ['names', 'LockPolicy', (i) => `names: [app-${i}-*]`],
-    ['labels', 'ClusterLockPolicy', (i) => `namespaceSelector: { matchLabels: { t: t${i} } }`],
-  ])('2,000 policies that differ in %s', (_, kind, matchOf) => {
+  it.each<[string, string, (index: number) => string, string[]]>([
+    // So many exceed the quota of their namespace.
+    ['names', 'LockPolicy', (i) => `names: [app-${i}-*]`, ['OverLimit']],
+    ['labels', 'ClusterLockPolicy', (i) => `namespaceSelector: { matchLabels: { t: t${i} } }`, []],
+  ])('2,000 policies that differ in %s', (_, kind, matchOf, rules) => {
     const text = many(2_000, (i) =>
       policy(`match: { ${matchOf(i)} }\ntolerance: ${i}ms`, `name: p${i}`, kind),
     );
-    expect(findWithin(15_000, text)).toEqual([]);
+    expect(findWithin(15_000, text).map(({ rule }) => rule)).toEqual(rules);
   });
 });
 
