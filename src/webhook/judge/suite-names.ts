@@ -25,7 +25,7 @@ export function decideAsInSuite(standsFor: Rename): typeof decide {
 
     // INVARIANT: what the replica remembers, looks up or counts is the test's own, and never a namesake in production.
     const real = (name: string): string => realNames.get(name) ?? name;
-    const realPod = (pod: PodRef): PodRef => ({ ...pod, namespace: real(pod.namespace) });
+    const realPod = (pod: PodRef): PodRef => mapStrings(pod, real) as PodRef;
     const { policy, effect, question } = decision;
     return {
       ...decision,

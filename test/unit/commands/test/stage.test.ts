@@ -24,8 +24,9 @@ async function expectSameOnStage(suite: Suite): Promise<void> {
     expect(await whyStageDiffers(test, suite, staged(suite, test)), test.name).toBeNull();
 }
 
-it.each(files('policies/*/*.locktest.yaml'))('%s passes on its stages', (path) =>
-  expectSameOnStage(readSuite(`${root}/${path}`, read(path)).suite!),
+it.each([...files('policies/*/*.locktest.yaml'), 'test/kind/dead-holders.locktest.yaml'])(
+  '%s passes on its stages',
+  (path) => expectSameOnStage(readSuite(`${root}/${path}`, read(path)).suite!),
 );
 
 it.each([
