@@ -48,10 +48,10 @@ function rejects({ reason, atMost = 'Deny' }: RuleFinding, context: RuleContext)
  * or fails a deployment, every version names the way out.
  */
 function* wordingsOf(finding: RuleFinding, context: RuleContext, isRejected: boolean): Iterable<Wording> {
-  const { clause, summary = reasonDescriptions[finding.reason], detail } = finding;
+  const { summary = reasonDescriptions[finding.reason], detail } = finding;
   const what = detail === '' ? summary : `${summary} (${detail})`;
   const { held, renewed, evidence, expires } = promiseOf(finding, context);
-  const wayOut = isRejected ? lockoutAdvice(finding, context) || manifestAdvice(finding, context) : '';
+  const wayOut = isRejected ? manifestAdvice(finding, context) || lockoutAdvice(finding, context) : '';
   const hint = wayOut === '' ? releaseAdvice(finding, context) : '';
   for (const advice of hint === '' ? [wayOut] : [hint, '']) {
     yield [what, held(), renewed + evidence, expires, advice];
@@ -59,12 +59,13 @@ function* wordingsOf(finding: RuleFinding, context: RuleContext, isRejected: boo
     yield [what, held(), expires, advice];
     yield [what, held(quotedMaxLength), expires, advice];
     // A person whose manual release is rejected needs the `lockwarden release` command more than the explanation.
-    if (advice !== '' && clause === 'U11') yield [held(quotedMaxLength), expires, advice];
+    if (advice !== '' && finding.reason === 'ForeignRelease' && finding.summary === undefined)
+      yield [held(quotedMaxLength), expires, advice];
   }
   yield [what, held(quotedMaxLength), wayOut];
   // The shortest versions omit the rule's standard description, because its name says the same.
-  const essence = finding.summary === undefined || detail === '' ? detail : what;
-  if (essence === '') yield [summary, held(48), wayOut];
+  const essence = finding.summary === undefined ? detail : what;
+  if (detail === '') yield [summary, held(48), wayOut];
   for (const lengthMax of [64, 40, 20])
     yield [essence, held(lengthMax), essence === '' ? expires : '', wayOut];
   // Used only if no version fits. Abbreviating the identity would then gain nothing.
@@ -75,11 +76,11 @@ export function releaseCommandLine({ kind, namespace, name }: LockRef, { force =
   return `lockwarden release ${kind.toLowerCase()}/${name} -n ${namespace}${force ? ' --force' : ''} --reason TEXT`;
 }
 
-/** Points a person who empties a live lock to the command that first checks the holder. */
+/** Points a person who empties or shortens a live lock to the command that first checks the holder. */
 function releaseAdvice({ clause }: RuleFinding, context: RuleContext): string {
   const { write } = context;
   if ((write.releaseReason ?? '') !== '' || mayBreakRules(context)) return '';
-  return clause === 'U11' && write.requester.pod === null
+  return (clause === 'U11' || clause === 'U6') && write.requester.pod === null
     ? `to free it by hand: ${releaseCommandLine(write.lock)}`
     : '';
 }
@@ -93,13 +94,17 @@ function manifestAdvice({ clause }: RuleFinding, { write, after }: RuleContext):
 }
 
 /**
- * The command that helps if a rejection keeps a candidate from a lock that nobody holds. If a policy configures the rule (P1 to P5), a
+ * The command that helps if a rejection may keep candidates from a lock whose holder is gone. If a policy configures the rule (P1 to P5), a
  * release would not.
  */
-function lockoutAdvice({ clause, reason }: RuleFinding, { write, expiry, after }: RuleContext): string {
+function lockoutAdvice(
+  { clause, reason }: RuleFinding,
+  { write, expiry, after, evidence }: RuleContext,
+): string {
+  const byForce = `if it is dead: ${releaseCommandLine(write.lock, { force: true })}`;
+  if (reason === 'ForeignRelease' && evidence === 'another program') return byForce;
   if (after?.holder == null) return '';
-  if (reason === 'PrematureRecreation')
-    return `if it is dead: ${releaseCommandLine(write.lock, { force: true })}`;
+  if (reason === 'PrematureRecreation') return byForce;
   const isLeaderless = expiry.verdict === 'free' || expiry.verdict === 'expired';
   return isLeaderless && clause.startsWith('P')
     ? 'if no candidate can lead: lockwarden suspend --reason TEXT'

@@ -1,57 +1,7 @@
-/**
- * Decides whether a write comes from the lock's holder. Candidates share a ServiceAccount, and the lock records no author. So the only
- * evidence is the pod in a bound token (`authentication.kubernetes.io/pod-uid`), compared with the pod that wrote the holder identity. A
- * mismatch alone proves nothing, for two reasons. Some holders are not pods but a component, node or job, for which any pod of an operator
- * may write. And a holder may restart under the same identity (a StatefulSet's pod: same name, new uid) and renew unnoticed, because
- * renewals usually do not reach lockwarden.
- */
+/** Says whose a holder identity is, and who a requester is. */
 import type { KnownHolderPods, PodRef } from '../facts.ts';
-import { guessPodNames } from './holder-pod.ts';
 import type { LockWrite, Requester } from '../lock.ts';
 import { containsPodName, hostNameOf, hostInIdentity, uuidsIn } from './pod-names.ts';
-
-/**
- * `own`: the requester's pod took or renewed the lock for the holder, or is the pod that the identity names. `foreign`: the holder is
- * another pod, whose process may still run. `ask`: a lookup must first show whether that process runs. `unknown`: there is no evidence
- * either way, or no holder.
- */
-export type HolderRelation = 'own' | 'foreign' | 'ask' | 'unknown';
-
-export function relationToHolder(
-  holder: string | null,
-  requester: Requester,
-  bindings: KnownHolderPods,
-): HolderRelation {
-  const { holderPod, holderProcess, requesterSuperseded } = bindings;
-  if (holder === null) return 'unknown';
-  const pod = requesterPodOf(requester);
-  if (holderPod === null) return pod !== null && namesFirst(holder, pod) ? 'own' : 'unknown';
-  if (pod !== null && (pod.uid === holderPod.uid || hasAppointed(holder, pod, bindings))) return 'own';
-  // A recreated StatefulSet pod has the old pod's name. Once it has written the identity, the old pod is no longer the holder.
-  const isOlder = requesterSuperseded && containsPodName(holder, holderPod.name);
-  if (pod !== null && identityRefersToPod(holder, pod, holderPod) && !isOlder) return 'own';
-  if (isSharedIdentity(holder, bindings)) return 'unknown';
-  switch (holderProcess) {
-    case 'running':
-    case 'outlived':
-      return 'foreign';
-    case 'abandoned':
-      // The holder's pod was force-deleted. A requester that is not a pod is no thief, because whoever force-deletes a pod must make sure
-      // that its process has stopped.
-      return pod === null ? 'unknown' : 'foreign';
-    case 'unasked':
-      return 'ask';
-    case 'unknown':
-      return usedAnotherIdentity(holder, requester, bindings) ? 'foreign' : 'unknown';
-    case 'ended':
-      return 'unknown';
-  }
-}
-
-/** Whether the pod's name is the likeliest one in the identity. The substring test comes first: it is cheap, and rarely true. */
-function namesFirst(holder: string, { name }: PodRef): boolean {
-  return containsPodName(holder, name) && guessPodNames(holder)[0] === name;
-}
 
 export function usedAnotherIdentity(
   holder: string | null,
@@ -93,12 +43,6 @@ export function identityRefersToPod(holder: string, pod: PodRef, holderPod: PodR
   if (!containsPodName(holder, pod.name)) return false;
   if (!containsPodName(holder, holderPod.name)) return true;
   return pod.namespace === holderPod.namespace && pod.name.includes(hostNameOf(holderPod.name));
-}
-
-/** Whether `pod` wrote another pod's identity into the lock, and that pod has renewed since. */
-function hasAppointed(holder: string, pod: PodRef, { holderPod, takenBy }: KnownHolderPods): boolean {
-  if (takenBy?.uid !== pod.uid || holderPod === null) return false;
-  return containsPodName(holder, holderPod.name) && !containsPodName(holder, pod.name);
 }
 
 export function serviceAccountOf(

@@ -92,15 +92,24 @@ export function endsWithRenewal({ stamps }: LockState): boolean {
   );
 }
 
-/** Whether a write comes from another field manager than those that own the holder and the renew time in the old object. */
-export function isByAnotherManager(before: LockState | null, after: LockState | null): boolean {
+/**
+ * Whether a write comes from another field manager than those that own the holder and the renew time in the old object. A write that only
+ * removes fields leaves no stamp, so its manager is known only if the request has `named` it, as kubectl's do.
+ */
+export function isByAnotherManager(
+  before: LockState | null,
+  after: LockState | null,
+  named?: string,
+): boolean {
   const earlier = before?.stamps.entries ?? [];
   const holders = earlier.filter((each) => each.ownsRenewTime || each.ownsHolder);
   const stamped = (after?.stamps.entries ?? []).filter(
     ({ key, at }) => !earlier.some((each) => each.key === key && each.at === at),
   );
-  const isOfHolder = ({ manager }: Stamp): boolean => holders.some((each) => each.manager === manager);
-  return holders.length > 0 && stamped.length > 0 && !stamped.some(isOfHolder);
+  const managers = named === undefined ? stamped.map(({ manager }) => manager) : [named];
+  return (
+    holders.length > 0 && managers.length > 0 && !holders.some((each) => managers.includes(each.manager))
+  );
 }
 
 /** Null if there is no state, or its record is missing or unreadable. */

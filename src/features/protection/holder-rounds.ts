@@ -2,7 +2,7 @@
  * Finds out, on the leading replica, which holders' pods are gone. No write to the lock shows that, but a theft in two steps passes then.
  * It reads one pod at a time, because a watch of all pods would cost too much.
  */
-import { processLookupFor } from '../../core/holder/lookup.ts';
+import { processLookupFor } from '../../core/lookup.ts';
 import type { ProcessLookup } from '../../core/facts.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { holderProcessStateOf, type HolderProcessState } from '../../core/holder/process.ts';

@@ -13,6 +13,7 @@ import {
   type LockRecord,
   type LockState,
 } from '../../core/lock.ts';
+import { isRunningElection } from '../../core/holder/running-election.ts';
 import { termMarksOf } from '../../core/memory/shared-facts.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import { holderPodsOf, type ObservedStoredLock } from '../../core/memory/stored.ts';
@@ -64,14 +65,20 @@ export function withLastHolder(target: TheftTarget): TheftTarget {
   if (isTheftTargetHeld(target)) return target;
   const { identity: holder, pods } = lastHolderOf(target.memory) ?? flawless;
   const [victim, atMs] = [victimRecordOf(target), target.now?.max ?? 0];
-  const [renewTime, acquireTime] = [victim.renewTime && timeAt(atMs), victim.acquireTime && timeAt(atMs)];
+  const last = lastHeldOf(target.memory)?.state ?? null;
+  const wasRunning = last === null ? victim.renewTime !== null : isRunningElection(last);
+  const takenAtMs = wasRunning ? atMs - usualLeaseMs : atMs;
+  const [renewTime, acquireTime] = [
+    victim.renewTime && timeAt(atMs),
+    victim.acquireTime && timeAt(takenAtMs),
+  ];
   const record = { ...victim, renewTime, acquireTime };
   const state: LockState = {
     uid: 'held again',
     version: pods.length + 1,
     reading: { kind: 'record', record },
     stamps: renewalStampsAt(lacksManagedFields(target) ? null : serverMs(atMs)),
-    createdAt: null,
+    createdAt: wasRunning ? serverMs(takenAtMs) : null,
     terminating: target.memory.stored?.state.terminating ?? false,
   };
   const asserted = pods.map((pod, index) => ({

@@ -27,6 +27,7 @@ import {
   lacksManagedFields,
   stampTheft,
   mayTakeExpired,
+  personWithKubectl,
   simulatedPodRequester,
   standInDecisionOf,
   theftMethodsFor,
@@ -233,14 +234,27 @@ function attemptAsCandidate(
   thief: Requester,
 ): TheftAttempt {
   const plain = { ...settings, ...noRequirements, floors: [] };
-  const result = simulateTheft(way, target, plain, thief);
+  const result = attemptWithHelp(way, target, plain, thief);
   if (result.isRejected || settings.conditions.length === 0) return result;
   const conditions = settings.conditions.filter(
     (condition) =>
       condition.readsRequester === false &&
       mayTakeExpired(target, { ...plain, conditions: [condition] }, thief),
   );
-  return simulateTheft(way, target, { ...plain, conditions }, thief);
+  return attemptWithHelp(way, target, { ...plain, conditions }, thief);
+}
+
+/** If the thief cannot free the lock, a person with kubectl may, and then any candidate takes it. */
+function attemptWithHelp(
+  way: TheftMethod,
+  target: TheftTarget,
+  settings: Settings,
+  thief: Requester,
+): TheftAttempt {
+  const alone = simulateTheft(way, target, settings, thief);
+  return alone.isRejected && waysThatNeedFacts.includes(way)
+    ? simulateTheft(way, target, settings, thief, personWithKubectl)
+    : alone;
 }
 
 /** Only then does a lock's protection depend on the holder's ServiceAccount, which takes a request to find out. */

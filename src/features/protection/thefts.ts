@@ -24,6 +24,7 @@ import {
   type Requester,
 } from '../../core/lock.ts';
 import type { HolderProcessState } from '../../core/holder/process.ts';
+import { isRunningElection } from '../../core/holder/running-election.ts';
 import { recallFacts } from '../../core/memory/recall.ts';
 import { laterVersion, versionPlus } from '../../core/memory/resource-version.ts';
 import type { Settings } from '../../core/settings.ts';
@@ -102,6 +103,9 @@ export function simulatedPodRequester(username: string, name: string): Requester
 /** No ServiceAccount can have this name, so no policy and no known program names it. */
 export const anonymousAccount = '-';
 
+/** Has no pod, and no policy names it. */
+export const personWithKubectl: Requester = { username: '-', groups: ['system:authenticated'], pod: null };
+
 export function isAnonymousThief({ username }: Requester): boolean {
   return username.endsWith(`:${anonymousAccount}`);
 }
@@ -124,12 +128,14 @@ function recordOf({ memory }: Pick<TheftTarget, 'memory'>): LockRecord {
 /**
  * The thief writes right after a renewal, but in the next second. That is the worst case: stamps have whole seconds, so the lease looks a
  * second older than it is.
+ * @param opener makes the first of two writes, after which the thief takes the lock
  */
 export function simulateTheft(
   way: TheftMethod,
   target: TheftTarget,
   settings: Settings,
   thief: Requester,
+  opener = thief,
 ): TheftAttempt {
   const { holderProcess = 'running' } = target;
   const renewed = afterRenewal(target);
@@ -138,7 +144,7 @@ export function simulateTheft(
   const decisions: Decision[] = [];
   let bindings: KnownHolderPods | undefined;
   for (const step of steps[way]) {
-    let write = writeOf(target, moment, step, claimed, thief);
+    let write = writeOf(target, moment, step, claimed, step === take ? thief : opener);
     const now = { min: moment.atMs, max: moment.atMs + stampResolutionMs - 1 };
     const known = recallFacts(moment.memory, write, monotonicMs(moment.atMs), now, null);
     const facts = { ...known, bindings: { ...known.bindings, holderProcess } };
@@ -291,10 +297,12 @@ function writeOf(
     stamps: renewalStampsAt(
       changed === 'unstamped' || lacksManagedFields({ memory }) ? null : serverMs(atMs),
     ),
-    createdAt: before?.createdAt ?? null,
+    // Without this time, a simulated renewal cannot make a running election of a mutex or of a script's lock.
+    createdAt: before !== null && isRunningElection(before) ? before.createdAt : null,
     terminating: before?.terminating ?? false,
   };
-  return { ...write, operation: before === null ? 'CREATE' : 'UPDATE', after };
+  const named = requester === personWithKubectl && { manager: 'kubectl-patch' };
+  return { ...write, ...named, operation: before === null ? 'CREATE' : 'UPDATE', after };
 }
 
 export function timeAt(ms: number): ClientWrittenTime {

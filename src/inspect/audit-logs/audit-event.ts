@@ -173,12 +173,14 @@ function unseenWrite(event: AuditEvent, kind: LockKind, level: string): UnseenWr
 /** A `deletecollection` event holds several writes, so `index` keeps their audit IDs unique. */
 function requestOf(event: AuditEvent, index: number): AuditedRequest {
   const { auditID, user, impersonatedUser, userAgent, requestObject } = event;
+  const manager = new URLSearchParams(event.requestURI.split('?')[1]).get('fieldManager') ?? '';
   return {
     auditId: `${auditID}${index === 0 ? '' : `#${index + 1}`}`,
     requester: requesterOf(impersonatedUser ?? user),
     agent: userAgent,
     basedOn: asText(requestObject?.metadata?.resourceVersion),
     dryRun: isDryRun(event),
+    ...(manager !== '' && { manager }),
   };
 }
 

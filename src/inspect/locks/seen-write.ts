@@ -40,6 +40,8 @@ export interface AuditedRequest {
   /** The `resourceVersion` that the client sent as a precondition, or empty. */
   readonly basedOn: string;
   readonly dryRun: boolean;
+  /** The field manager, if the request names one. */
+  readonly manager?: string;
 }
 
 export function observedWriteOf(
@@ -131,6 +133,7 @@ export function asAdmissionWrite(
     after: operation === 'DELETE' ? null : stateOf(after),
     requester: request?.requester ?? unknownRequester,
     dryRun: request?.dryRun ?? false,
+    ...(request?.manager !== undefined && { manager: request.manager }),
   };
 }
 

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import type { KnownHolderPods } from '../../../../src/core/facts.ts';
 import { emptyDecisionFacts } from '../../../../src/core/facts.ts';
-import {
-  isIdentityOfOnePod,
-  requesterPodOf,
-  relationToHolder,
-} from '../../../../src/core/holder/identity.ts';
+import { isIdentityOfOnePod, requesterPodOf } from '../../../../src/core/holder/identity.ts';
+import { relationToHolder, type HolderRelation } from '../../../../src/core/holder/relation.ts';
 import type { Requester } from '../../../../src/core/lock.ts';
-import { holderPod, pod, user } from '../../../support/locks.ts';
+import { heldByA, holderPod, pod, remove, user } from '../../../support/locks.ts';
+
+const relationOf = (holder: string | null, requester: Requester, bindings: KnownHolderPods): HolderRelation =>
+  relationToHolder(holder, remove(heldByA, requester), bindings).relation;
 
 /** Bindings in which `holderPod` is bound to the holder. */
 const boundWhile = (
@@ -25,7 +25,7 @@ const asserted = (requesterAsserted: string): KnownHolderPods => ({
 });
 
 describe('a requester and the holder `a`', () => {
-  it.each<[string, Requester, KnownHolderPods, ReturnType<typeof relationToHolder>]>([
+  it.each<[string, Requester, KnownHolderPods, HolderRelation]>([
     ['its own pod', pod('a'), boundWhile('unasked'), 'own'],
     ['its own pod, which used another identity before', pod('a'), boundWhile('unasked', 'b'), 'own'],
     ['its own pod, though a question about it was not answered', pod('a'), boundWhile('unknown'), 'own'],
@@ -55,12 +55,10 @@ describe('a requester and the holder `a`', () => {
     ['a pod of which nothing is known', pod('b'), emptyDecisionFacts.bindings, 'unknown'],
     // Assertions belong to pods, so they do not apply to a token without a pod.
     ['a person of whom nothing is known', user(), asserted('b'), 'unknown'],
-  ])('%s', (_, requester, bindings, relation) =>
-    expect(relationToHolder('a', requester, bindings)).toBe(relation),
-  );
+  ])('%s', (_, requester, bindings, relation) => expect(relationOf('a', requester, bindings)).toBe(relation));
 
   it('the relation is unknown if there is no holder', () =>
-    expect(relationToHolder(null, pod('a'), boundWhile('running', 'a'))).toBe('unknown'));
+    expect(relationOf(null, pod('a'), boundWhile('running', 'a'))).toBe('unknown'));
 });
 
 describe('a holder identity', () => {
@@ -80,7 +78,7 @@ describe('a holder identity', () => {
     'operator-7d4b90',
     'myoperator-7d4b9',
   ])('that is not specific to one pod makes no requester foreign: %s', (holder) =>
-    expect(relationToHolder(holder, pod('operator-x'), whileIt('running'))).toBe('unknown'),
+    expect(relationOf(holder, pod('operator-x'), whileIt('running'))).toBe('unknown'),
   );
 
   it.each([
@@ -94,7 +92,7 @@ describe('a holder identity', () => {
     `node-1_${uuid}`,
     uuid.toUpperCase(),
   ])('that is specific to one pod makes other pods foreign: %s', (holder) =>
-    expect(relationToHolder(holder, pod('operator-x'), whileIt('running'))).toBe('foreign'),
+    expect(relationOf(holder, pod('operator-x'), whileIt('running'))).toBe('foreign'),
   );
 
   it('matches a pod name that was truncated to the length of a host name', () => {
@@ -104,7 +102,7 @@ describe('a holder identity', () => {
 
   it('does not match a pod with the same name in another namespace', () => {
     const stranger = { ...pod('operator-7d4b9', '2'), username: 'system:serviceaccount:other:default' };
-    expect(relationToHolder('operator-7d4b9', stranger, whileIt('running'))).toBe('foreign');
+    expect(relationOf('operator-7d4b9', stranger, whileIt('running'))).toBe('foreign');
   });
 });
 

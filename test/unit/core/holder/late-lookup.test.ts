@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../../src/core/decide.ts';
 import { lateAttributionOf } from '../../../../src/core/effect.ts';
-import { processLookupFor } from '../../../../src/core/holder/lookup.ts';
+import { processLookupFor } from '../../../../src/core/lookup.ts';
 import type { KnownHolderPods } from '../../../../src/core/facts.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import {

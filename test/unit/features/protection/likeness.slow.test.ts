@@ -11,7 +11,7 @@ import { likenessOf } from '../../../../src/features/protection/likeness.ts';
 import { likeliestThiefOf, protectionWhileCalled } from '../../../../src/features/protection/protection.ts';
 import type { TheftTarget } from '../../../../src/features/protection/thefts.ts';
 import type { LockPolicySpec } from '../../../../src/policy/api.ts';
-import { record, stored, t0 } from '../../../support/locks.ts';
+import { record, stored, t0, wholeSecond } from '../../../support/locks.ts';
 import { lock, storeWith, team } from '../../policy/policies.ts';
 import { memoryOf } from '../../webhook/judge/guards.ts';
 
@@ -62,19 +62,25 @@ const targets: fc.Arbitrary<TheftTarget> = fc
     name: names,
     identity: identities,
     pod: fc.constantFrom('unknown', 'seen', 'found'),
-    durationS: mostly(15, 1, 2, 3, 137, null),
+    durationS: mostly(15, 1, 2, 3, 137, 600, null),
     transitions: mostly(3, 0, null),
     ageMs: mostly(0, 2_000, 14_000, 60_000),
     clockMs: mostly(0, -600_000, 600_000),
-    manager: mostly('client', 'other', null),
+    manager: mostly('client', 'other', 'kubectl-replace', null),
+    heldMs: mostly(60_000, 0),
     terminating: mostly(false, true),
     isReleased: mostly(false, true),
     holderProcess: mostly('running', 'ended', 'abandoned', 'outlived', 'unknown') as fc.Arbitrary<'running'>,
   })
   .map(({ kind, namespace, name, identity, pod, ageMs, clockMs, manager, terminating, ...rest }) => {
-    const { holderProcess, isReleased, ...fields } = rest;
-    const written = record({ ...fields, holder: identity(name), renewed: t0 - ageMs + clockMs });
-    const state = { ...stored(written, t0 - ageMs, manager), terminating };
+    const { holderProcess, isReleased, heldMs, ...fields } = rest;
+    const renewed = t0 - ageMs + clockMs;
+    const written = record({ ...fields, holder: identity(name), renewed, acquired: renewed - heldMs });
+    const state = {
+      ...stored(written, t0 - ageMs, manager),
+      terminating,
+      createdAt: wholeSecond(t0 - ageMs - heldMs),
+    };
     const held = memoryOf(state, pod === 'unknown' ? null : podNamed(name, pod === 'found'));
     const released = { ...stored({ ...written, holder: null }, t0, 'other', state), version: 9 };
     const shown = { kind: 'shown', source: 'watch', at: monotonicMs(1), serverNow: now } as const;
@@ -98,7 +104,12 @@ describe('like locks', () => {
       }),
       { numRuns: 3_000 },
     );
-    for (const each of ['15000 false unknown', '15000 false seen', '15000 false found'])
+    for (const each of [
+      '15000 false unknown',
+      '15000 false seen',
+      '15000 false found',
+      '15000 false found running',
+    ])
       expect(likenesses).toContain(`Lease ${each}`);
   }, 60_000);
 

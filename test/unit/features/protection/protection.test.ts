@@ -39,6 +39,7 @@ interface Situation extends Partial<Omit<TheftTarget, 'memory'>> {
   readonly record?: Partial<LockRecord>;
   readonly state?: Partial<LockState>;
   readonly isPodKnown?: boolean;
+  readonly isFound?: true;
 }
 
 function argumentsOf({ installation = called, spec = {}, isPodKnown = true, ...given }: Situation) {
@@ -47,7 +48,7 @@ function argumentsOf({ installation = called, spec = {}, isPodKnown = true, ...g
     lock,
     now: oneSecondIntervalFrom(t0),
     ...given,
-    memory: memoryOf(state, isPodKnown ? pod : null),
+    memory: memoryOf(state, isPodKnown ? { ...pod, ...(given.isFound && { isFound: true }) } : null),
   };
   return [installation, target, storeWith(team(spec)).effectiveFor(target.lock)?.settings ?? null] as const;
 }
@@ -62,6 +63,15 @@ const failing = (task: string): InstallationState => ({
 });
 const twoSteps = 'EmptyAndTake ShortenAndTake DeleteAndCreate';
 const expired = { now: oneSecondIntervalFrom(t0 + 60_000) };
+const oldLeader = (changes: Partial<LockRecord> = {}, manager = 'a'): Situation => ({
+  isFound: true,
+  record: {
+    ...record({ holder: 'a_3f2b8c1e-7a4d-4e6f-9b0a-5c1d2e3f4a5b', acquired: t0 - 60_000 }),
+    ...changes,
+  },
+  state: { createdAt: serverMs(t0 - 60_000), stamps: stored(record(), t0, manager).stamps },
+});
+const byKubectl = 'Partial HolderPodGuessed DeleteAndCreate';
 const exempting = { exempt: { users: [account] } };
 
 describe('a theft now', () => {
@@ -84,6 +94,17 @@ describe('a theft now', () => {
       'under Audit, if a task fails',
       'AuditOnly MildRule',
       { installation: failing('FactWatch'), spec: { enforcement: 'Audit' } },
+    ],
+    ['from a leader that was there first', 'Enforcing', oldLeader()],
+    ['after its lease has expired', 'Enforcing', { ...oldLeader(), ...expired }],
+    ['if kubectl can delete its long lease', byKubectl, oldLeader({ leaseDurationMs: 600_000 })],
+    ['or its lock without a count', byKubectl, oldLeader({ transitions: null })],
+    ['or the lock of a script', byKubectl, oldLeader({}, 'kubectl-replace')],
+    ['or a lock that was never renewed', byKubectl, oldLeader({ acquireTime: record().renewTime })],
+    [
+      'from a process without a pod',
+      'Partial HolderUnknown EmptyAndTake ShortenAndTake',
+      { ...oldLeader(), isPodKnown: false },
     ],
     ['under Strict', 'Enforcing', { spec: { profile: 'Strict' } }],
     ['without a tolerance', 'Enforcing', { spec: { tolerance: '0s' } }],

@@ -53,6 +53,7 @@ describe('an audit event', () => {
     [{ impersonatedUser: other }, { requester: { ...other, pod: null } }],
     [{ requestURI: '/x?dryRun=All' }, { dryRun: true }],
     [{ requestURI: '/x?fieldManager=dryRun=All' }, { dryRun: false }],
+    [{ requestURI: '/x?timeout=5s&fieldManager=my+tool' }, { manager: 'my tool' }],
     [{ verb: 'delete', requestObject: { dryRun: ['All'] } }, { dryRun: true }],
   ])('with %j describes the request', (change, request) => expect(read(change)).toMatchObject([{ request }]));
 

@@ -5,16 +5,21 @@ import {
   needsTombstoneLookup,
   ruleContextOf,
   type RuleContext,
-} from '../rules/context.ts';
-import { leaseMayBeLive } from '../time/expiry.ts';
-import type { DecisionFacts, PodRef, ProcessLookup } from '../facts.ts';
-import { isControlPlaneDeleter, isExempt, mayBeGarbageCollector, mayBeResourceUid } from './identity.ts';
-import type { LockState, LockWrite } from '../lock.ts';
-import { tenancyOf } from './process.ts';
-import { firstPodWithIdentity } from '../rules/second-pod.ts';
-import { mayBeNewKeeper, mayReplaceDeadHolder } from '../rules/succession.ts';
-import type { Settings } from '../settings.ts';
-import { endsWithRenewal } from '../time/stamps.ts';
+} from './rules/context.ts';
+import { leaseMayBeLive } from './time/expiry.ts';
+import type { DecisionFacts, PodRef, ProcessLookup } from './facts.ts';
+import {
+  isControlPlaneDeleter,
+  isExempt,
+  mayBeGarbageCollector,
+  mayBeResourceUid,
+} from './holder/identity.ts';
+import type { LockState, LockWrite } from './lock.ts';
+import { tenancyOf } from './holder/process.ts';
+import { firstPodWithIdentity } from './rules/second-pod.ts';
+import { mayBeNewKeeper, mayReplaceDeadHolder } from './rules/succession.ts';
+import type { Settings } from './settings.ts';
+import { endsWithRenewal } from './time/stamps.ts';
 
 /** Null if it does not matter whether the holder's process still runs. */
 export function questionOf(context: RuleContext): ProcessLookup | null {
