@@ -33,6 +33,7 @@ import { describeUnreadData, unreadDataLines, type UnreadData } from '../../insp
 import type { LockWithHolderProcess } from '../../inspect/cluster/one-lock.ts';
 import type { HolderPod } from '../../inspect/cluster/pods/pod-index.ts';
 import { durationlessHoldersOf, type DurationlessHolders } from '../../inspect/cluster/rows/lock-rows.ts';
+import { datedByWrite } from './misdated.ts';
 
 export interface ExplainedValue {
   readonly name: string;
@@ -62,6 +63,8 @@ interface ExplainedTakeover {
   readonly onlyIf: readonly string[];
   /** Set if the holder's lease has expired. */
   readonly hasExpired?: true;
+  /** Set if the renew time is wrong. The result is then that of a replica which saw the write. */
+  readonly countsFromWrite?: true;
 }
 
 type ExplainedGap = ProtectionGap & GapDescription;
@@ -147,6 +150,7 @@ export interface ExplanationInputs extends LockWithHolderProcess, Pick<LockExpla
   /** Null if the lock is excluded. */
   readonly effective: EffectivePolicy | null;
   readonly isJudgeKnown: boolean;
+  readonly installedAtMs?: number | undefined;
   readonly cause: ClusterProblem | null;
   readonly limits: readonly UnreadData[];
   /** Absent if lockwarden's state could not be read. */
@@ -283,8 +287,8 @@ function idleValuesOf(effective: EffectivePolicy, { kind }: LockRef): readonly s
 }
 
 /**
- * Checks a takeover as a replica would that has watched no renewals: only by the lock object, the remembered holder of a deleted lock, and
- * whether the holder's process runs.
+ * Checks a takeover as a replica would, but only by the lock object, the remembered holder of a deleted lock, and whether the holder's
+ * process runs.
  */
 function takeoverOf(subject: ExplanationInputs, configured: Settings): ExplainedTakeover {
   const {
@@ -294,6 +298,7 @@ function takeoverOf(subject: ExplanationInputs, configured: Settings): Explained
     tombstone,
     holderPod,
     protection,
+    installedAtMs,
     thief = simulatedPodRequester('thief', ''),
   } = subject;
   const holderProcess = processForTakeover(subject);
@@ -309,7 +314,10 @@ function takeoverOf(subject: ExplanationInputs, configured: Settings): Explained
   );
   const settings = passesUnjudged === true ? suspendedSettings(configured) : configured;
   const target = { lock, memory, now };
-  const write = simulatedTakeoverWrite(target, victimRecordOf(target), thief);
+  const theft = simulatedTakeoverWrite(target, victimRecordOf(target), thief);
+  const dated =
+    theft.before && datedByWrite(theft.before, { now, installedAtMs, toleranceMs: settings.toleranceMs });
+  const write = { ...theft, before: dated ?? theft.before };
   const bindings = { ...emptyDecisionFacts.bindings, holderPod, takenBy: holderPod, holderProcess };
   const facts = { ...emptyDecisionFacts, serverNow: now, tombstone, bindings };
   // The next candidate is unknown, so the report lists the requirements instead of evaluating them.
@@ -323,6 +331,7 @@ function takeoverOf(subject: ExplanationInputs, configured: Settings): Explained
     reasons: told.map(({ reason }) => reason),
     onlyIf: [...new Set(floorAndOwnSettings(settings).flatMap(requirementsOf))],
     ...(expiry.verdict === 'expired' && { hasExpired: true }),
+    ...(dated !== null && { countsFromWrite: true }),
   };
 }
 

@@ -308,6 +308,9 @@ function holderSentence({ lock, holder, pod, unreadable }: LockExplanation): str
   return `It is held by ${quoteUntrustedText(holder)}${isNews ? `, in the pod ${pod.namespace}/${pod.name}` : ''}.`;
 }
 
+const misdatedSentence =
+  'Its lease counts from the write, and not from the renew time in it. A replica that did not see that renewal lets a takeover pass.';
+
 function takeoverSentence(
   explanation: LockExplanation,
   takeover: NonNullable<LockExplanation['takeover']>,
@@ -318,7 +321,8 @@ function takeoverSentence(
   const reasons = messages.map((message) => `\n  ${message}`).join('');
   const hasEnded = holder !== null && holderProcess === 'ended';
   const byHand = hasEnded ? `\nIts holder’s process has ended, so free it: ${releaseCommand}` : '';
-  if (outcome === 'Deny') return `${what} now would be rejected:${reasons}${byHand}`;
+  const misdated = takeover.countsFromWrite === true ? `\n${misdatedSentence}` : '';
+  if (outcome === 'Deny') return `${what} now would be rejected:${reasons}${misdated}${byHand}`;
   const requirements = onlyIf.map((requirement) => `\n  ${requirement}`).join('');
   const unless = requirements === '' ? '' : `\nThe policy lets nobody take it unless${requirements}`;
   // The command knows only the lock's stamps.

@@ -56,6 +56,7 @@ export function explanationInputsIn(
     effective,
     arePoliciesKnown: errors.length === 0,
     isJudgeKnown: isEnforcementKnown(snapshot),
+    installedAtMs: own.installation.installedAtMs,
     isInstalled:
       own.obstacle?.kind === 'NotInstalled' || own.obstacle?.kind === 'TurnedOff'
         ? false

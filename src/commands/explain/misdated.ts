@@ -1,0 +1,32 @@
+/**
+ * A replica counts a lease from the write that it saw, whatever renew time that stored. `explain` has seen no write, so it goes by the
+ * write's stamp. Pure.
+ */
+import type { LockState } from '../../core/lock.ts';
+import { expiryOf } from '../../core/time/expiry.ts';
+import { lastRenewalStamp, lockRecordOf } from '../../core/time/stamps.ts';
+import type { Interval } from '../../core/time/time.ts';
+
+interface Circumstances {
+  readonly now: Interval;
+  readonly toleranceMs: number;
+  /** No replica has seen an earlier write. */
+  readonly installedAtMs: number | undefined;
+}
+
+/** The lock with the time of its write as the renew time. Null unless a wrong renew time is all that hides a live lease. */
+export function datedByWrite(
+  state: LockState,
+  { now, toleranceMs, installedAtMs = 0 }: Circumstances,
+): LockState | null {
+  const record = lockRecordOf(state);
+  const at = lastRenewalStamp(state);
+  if (record?.renewTime == null || at === null || at < installedAtMs) return null;
+  // If somebody else has set the time back, that may have been no renewal (E12).
+  if (!state.stamps.entries.some((each) => each.ownsRenewTime && each.ownsHolder)) return null;
+  const expiry = expiryOf(state, null, now, toleranceMs);
+  if (expiry.verdict !== 'doubt' || expiry.ageMs.max !== Infinity) return null;
+  const renewTime = { ...record.renewTime, at };
+  const dated: LockState = { ...state, reading: { kind: 'record', record: { ...record, renewTime } } };
+  return expiryOf(dated, null, now, toleranceMs).verdict === 'live' ? dated : null;
+}
