@@ -19,7 +19,7 @@ export const clauseTexts = {
   U20: 'live → another holder, by the pod that keeps the lock for others: allowed with a warning (`HandedOn`)',
   U21: "live → another holder, after the holder's process is proven to have ended: allowed with a warning (`DeadHolderTakeover`); rejected as in U15 under `Strict`",
   D4: 'a live lock, by another requester: allowed and recorded (`LiveLockDeleted`), or rejected if the policy says so',
-  S1: 'A takeover is rejected (`StaleRenewTime`) if it writes a renew time so old that the new lease has already expired. The rejection ends when the previous promise is certainly older than two of its leases. After that the takeover is allowed with a warning. It is also allowed with a warning if the lock is new, free or untimed.',
+  S1: 'A takeover is rejected (`StaleRenewTime`) if it writes a renew time that is more than its lease behind, or if it keeps the renew time of an expired lock and writes no new acquire time. The rejection ends when the previous promise is certainly older than two of its leases. After that the takeover is allowed with a warning. It is also allowed with a warning if the lock is new, free or untimed. But a takeover of a held lock that writes a renew time more than a day behind is always rejected, unless the record has no duration before and after.',
   S2: 'A takeover with an old renew time that the same identity has stored in this lock before is rejected as in S1.',
   W1: "`RenewTimeSkewed`: a new renew time is more than a minute away from the API server's time.",
   W2: '`RenewTimeBackward`: a renewal moves the renew time back.',

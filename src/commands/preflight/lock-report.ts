@@ -2,6 +2,7 @@
 import { isSecondPodViolation } from '../../features/diagnosis/shared-identity.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { formatSeconds } from '../../core/message.ts';
+import { clockBehindMaxMs } from '../../core/rules/stale-renew-time.ts';
 import type { Settings } from '../../core/settings.ts';
 import type { Interval } from '../../core/time/time.ts';
 import { whyExcluded } from '../../policy/built-in.ts';
@@ -135,7 +136,11 @@ function remarksAbout(history: LockHistory, settings: Settings, needsPolicy: boo
 function withConsequence(clock: string, history: LockHistory, settings: Settings): string {
   if (isNextTakeoverDenied(history, settings)) {
     const lease = formatSeconds(leaseMsOf(history) ?? 0);
-    return `${clock}, and its lease is only ${lease}: its renewals pass, but its next takeover of a lock would be denied (S1 StaleRenewTime) until that lock has been expired for another ${lease}; set the clock, or the time zone if the client writes local time`;
+    const isForGood = -(history.clockOffset()?.max ?? 0) > clockBehindMaxMs;
+    const until = isForGood
+      ? 'however long it waits'
+      : `until that lock has been expired for another ${lease}`;
+    return `${clock}, and its lease is only ${lease}: its renewals pass, but its next takeover of a lock would be denied (S1 StaleRenewTime) ${until}; set the clock, or the time zone if the client writes local time`;
   }
   if (history.client()?.judgesBy !== 'the recorded time') return `${clock}: lockwarden does not go by it`;
   const compared = `${clock}, and its candidates compare the recorded time with theirs`;

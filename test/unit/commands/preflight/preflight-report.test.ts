@@ -156,6 +156,11 @@ describe('a holder’s clock', () => {
     }
   });
 
+  it('that is more than a day behind is not told that waiting helps', () => {
+    const report = watchReport(shifted('go-lease', -25 * 3_600_000).slice(2, 6));
+    expect(onlyLock(report).remarks[0]).toContain('denied (S1 StaleRenewTime) however long it waits');
+  });
+
   it('is estimated from a list if no renewal was seen', () => {
     const history = newHistory();
     history.locks.found(orders, lease(orders, { renewedAgoMs: 30_000, stampedAgoMs: 0 }), monotonicMs(0));

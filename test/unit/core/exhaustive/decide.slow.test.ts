@@ -25,7 +25,7 @@ function observed(age: Case['age'], state: LockState | null): RenewalObservation
 // bound of the rules that look at clocks.
 const recordedAt = t0 - 2500;
 const renewedAt = t0 + 2000;
-const behindMs = 3_600_000;
+const behindMs = { right: 0, behind: 3_600_000, daysBehind: 48 * 3_600_000 };
 
 function carry(carried: Carried, holder: string, renewed: number): LockState | null {
   // The acquire time disagrees with the stamp too, so that a record without a renew time promises nothing.
@@ -128,7 +128,7 @@ function requesterOf(c: Case): { requester: Requester; bindings: Partial<Decisio
 function inputOf(c: Case): { write: LockWrite; known: DecisionFacts } {
   const holder = holders[c.requester] ?? 'a';
   const before = carry(c.before, holder, recordedAt);
-  const newlyRenewedAt = c.clock === 'right' ? renewedAt : renewedAt - behindMs;
+  const newlyRenewedAt = renewedAt - behindMs[c.clock];
   const carried = carry(c.after, c.sameHolder ? holder : 'b', c.renewed ? newlyRenewedAt : recordedAt);
   const after = carried === null ? null : stampsAfter(c, { ...carried, uid: before?.uid ?? '' }, before);
   const { requester, bindings } = requesterOf(c);
@@ -194,7 +194,7 @@ function* cases(): Generator<Case> {
                   : (['intact', 'reset', 'planted'] as const))
                   for (const tombstone of ['none', 'byOther', 'byUnknown'] as const)
                     for (const clock of renewed && operation !== 'DELETE' && stamps === 'intact'
-                      ? (['right', 'behind'] as const)
+                      ? (['right', 'behind', 'daysBehind'] as const)
                       : (['right'] as const))
                       yield {
                         operation,

@@ -1,0 +1,64 @@
+import { describe, expect, it } from 'vitest';
+import { decide } from '../../../../src/core/decide.ts';
+import { builtInDefaults } from '../../../../src/core/settings.ts';
+import { at, create, facts, record, stored, t0, update, type RecordOptions } from '../../../support/locks.ts';
+
+const dayMs = 86_400_000;
+
+/** What S1 does to `b`, which takes the lock `afterMs` after it was last written. */
+function answerTo(written: RecordOptions, afterMs: number, held: RecordOptions = {}): string {
+  const before = stored(record(held), t0, 'a');
+  const after = stored(record({ holder: 'b', transitions: 1, ...written }), t0 + afterMs, 'b', before);
+  const { violations } = decide(
+    update(before, after),
+    facts({ serverNow: at(t0 + afterMs) }),
+    builtInDefaults,
+  );
+  return violations.find(({ clause }) => clause === 'S1')?.enforcement ?? 'nothing';
+}
+
+describe('a takeover that keeps the renew time', () => {
+  const onlyAcquired = { renewed: null, acquired: t0 };
+
+  it.each<[string, RecordOptions, RecordOptions]>([
+    ['keeps the acquire time', {}, {}],
+    ['removes the acquire time', { acquired: null }, {}],
+    ['finds and writes no acquire time', { acquired: null }, { acquired: null }],
+    ['keeps an acquire time that is the only time', onlyAcquired, onlyAcquired],
+  ])('and %s is rejected for one more lease, and then warned of', (_, written, held) => {
+    const answers = [20_000, 40_000, 3 * dayMs].map((afterMs) => answerTo(written, afterMs, held));
+    expect(answers).toEqual(['Deny', 'Warn', 'Warn']);
+  });
+
+  it.each([20_000, 3 * dayMs])('passes with a new acquire time after %i ms', (afterMs) =>
+    expect(answerTo({ acquired: t0 + afterMs }, afterMs)).toBe('nothing'),
+  );
+
+  it('passes in the second in which the holder has let go, because whole seconds repeat', () =>
+    expect(answerTo({}, 500, { durationS: 1 })).toBe('nothing'));
+});
+
+describe('a renew time from long ago', () => {
+  const afterMs = 600_000;
+  const renewed = t0 + afterMs - dayMs - 1;
+
+  it.each<[string, string, RecordOptions, RecordOptions]>([
+    ['Deny', 'it is more than a day behind', {}, {}],
+    ['Deny', 'the acquire time is right', { acquired: t0 + afterMs }, {}],
+    ['Deny', 'the new lease lasts a week', { durationS: 7 * 86_400 }, {}],
+    ['Deny', 'the duration is removed', { durationS: null }, {}],
+    ['Deny', 'the lock had no duration', {}, { durationS: null }],
+    ['Warn', 'it is just one day behind', { renewed: renewed + 1 }, {}],
+    ['Warn', 'the lock is free', {}, { holder: null }],
+    ['nothing', 'the holder renews', { holder: 'a' }, {}],
+    ['nothing', 'the lock is no election', { durationS: null }, { durationS: null }],
+  ])('gets %s if %s', (answer, _, written, held) =>
+    expect(answerTo({ renewed, ...written }, afterMs, held)).toBe(answer),
+  );
+
+  it('in a new lock is not said to have expired', () => {
+    const [warning] = decide(create(stored(record({ renewed }), t0)), facts(), builtInDefaults).violations;
+    expect(warning?.message).toContain('the lease counts from this write');
+    expect(warning?.message).not.toContain('expired');
+  });
+});
