@@ -11,6 +11,7 @@ import { startControlPlane } from '../../src/commands/start/sandbox/control-plan
 import { formatKubeconfig } from '../../src/commands/start/sandbox/kubeconfig.ts';
 import { quoteForShell } from '../../src/text/print/shell.ts';
 import { packageFilePath } from '../../src/runtime/version.ts';
+import { read } from '../project/style/tree.ts';
 import { isQuick } from '../support/effort.ts';
 import { runPageCommands } from './support/doc-commands.ts';
 import { configurationPath, clientFor } from './support/requests.ts';
@@ -71,6 +72,21 @@ afterAll(() => decoy.close());
 
 const hasTools = ['kubectl', 'jq'].every((tool) => spawnSync(tool, ['--help']).error === undefined);
 
+const firstCommand = /^```sh\n(.+)/m.exec(read('README.md'))?.[1] ?? 'false';
+const untilRenewed = `renewed() { kubectl get lease orders -o 'jsonpath={.spec.renewTime}'; }
+last=$(renewed)
+while [ "$(renewed)" = "$last" ]; do [ $SECONDS -lt 60 ]; sleep 0.2; done`;
+/** The warning, `explain` and the rejection must agree about such a lock. */
+const backdating = `kubectl create -f - <<END
+apiVersion: coordination.k8s.io/v1
+kind: Lease
+metadata: { name: backdated }
+spec: { holderIdentity: old, leaseDurationSeconds: 600, renewTime: "2020-01-01T00:00:00.000000Z" }
+END
+trap 'kubectl delete lease backdated' EXIT
+lockwarden explain lease/default/backdated
+${firstCommand.replace('orders', 'backdated')}`;
+
 describe('lockwarden start, kept running', () => {
   let demo: ServeProcess;
   const printed = (pattern: RegExp): string => pattern.exec(demo.output)?.[1] ?? '';
@@ -93,6 +109,7 @@ describe('lockwarden start, kept running', () => {
     expect(output).toMatch(/PrematureTakeover[\s\S]*PrematureRecreation[\s\S]*NotTheHolder/);
     expect(output).toContain("lockwarden's own elector");
     expect(output.split('\n').length).toBeLessThan(40);
+    expect(output.trimEnd().split('\n').at(-1)?.trim()).toBe(firstCommand);
   });
 
   it.runIf(hasTools)('runs docs/first-steps.md and the other commands', () =>
@@ -123,17 +140,18 @@ describe('lockwarden start, kept running', () => {
   it.runIf(hasTools)('runs the commands of the README', () =>
     runPageCommands('README.md', kubeconfig(), {
       beforehand: async (run) => {
-        const { code, output } = await run(`kubectl create -f - <<END
-apiVersion: coordination.k8s.io/v1
-kind: Lease
-metadata: { name: orders, namespace: default }
-spec: { holderIdentity: orders-0, leaseDurationSeconds: 60, renewTime: "$(date -u +%FT%T.000000Z)" }
-END`);
+        // The holder must still be renewing. This also keeps the theft from racing with a renewal, which changes the answer's evidence.
+        const { code, output } = await run(untilRenewed);
         expect(code, output).toBe(0);
       },
       afterwards: async (run) => {
         const { output } = await run('lockwarden review --cluster --since 1h');
         expect(output).toMatch(/lease\/default\/orders +orders-0 +thief .* rejected/);
+        expect((await run(firstCommand)).output).toMatch(/held by `orders-0`.* U15 PrematureTakeover/);
+        const backdated = await run(backdating);
+        expect(backdated.output).toMatch(
+          /^Warning: .*counts from this write[^]*would be rejected:[^]*^Error .*too early/m,
+        );
       },
       // These need a new checkout, or a cluster with nodes.
       skipped: /^npm |^lockwarden install/m,

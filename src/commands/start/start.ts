@@ -10,7 +10,7 @@ import { findLocalAddress } from '../../kube-client/local-address.ts';
 import { loadKubeconfig } from '../../kube-client/login/kubeconfig.ts';
 import { showProgress } from '../../text/print/progress.ts';
 import { quoteForShell } from '../../text/print/shell.ts';
-import { lockwardenNamespace } from './demo/cluster.ts';
+import { lockName, lockwardenNamespace, readmeHolder } from './demo/cluster.ts';
 import { lockwardenCommandLine, runDemo } from './demo/embedded.ts';
 import { processReviewIo } from '../cli/review-io.ts';
 import { serveUi } from '../ui/server.ts';
@@ -88,5 +88,8 @@ Paste this into a second terminal:
 Then try these, or follow docs/first-steps.md to write and test a policy:
   lockwarden locks -A           # who leads, and is it protected?
   lockwarden review --cluster   # what was rejected?
-  lockwarden diagnose -n demo   # why were leaders lost?`;
+  lockwarden diagnose -n demo   # why were leaders lost?
+
+Or play the thief. ${readmeHolder.name} now holds lease/${readmeHolder.namespace}/${lockName}:
+  kubectl patch lease ${lockName} --type=merge -p '{"spec":{"holderIdentity":"thief"}}'`;
 }

@@ -12,6 +12,7 @@ import { getOrThrow, patch } from '../../../kube-client/requests.ts';
 import { configMaps } from '../../../kube-client/resources.ts';
 import { Elector, leaseLock, type ElectorOptions } from '../../../election/elector.ts';
 import { messageOf } from '../../../runtime/errors.ts';
+import { untilAborted } from '../../../runtime/ports.ts';
 import { textAt } from '../../../core/locks/json.ts';
 import type { CandidateEvent } from './elector.ts';
 
@@ -50,7 +51,9 @@ export async function runCandidate(args: readonly string[]): Promise<number> {
     releaseOnStop: values['release-on-cancel'] === 'true',
     onStartedLeading: ({ signal }) => {
       report('started-leading');
-      return handOutNumbers({ client, numbers, identity, signal, report });
+      return values.numbers === ''
+        ? untilAborted(signal)
+        : handOutNumbers({ client, numbers, identity, signal, report });
     },
     onStoppedLeading: () => report('stopped-leading'),
     onNewLeader: (leader) => report('new-leader', { leader: leader ?? '' }),

@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { createKubeClient, type KubeClient } from '../../../kube-client/client.ts';
 import * as identity from '../../../kube-client/login/identity.ts';
 import type { ContainerState, KubeObject } from '../../../kube-client/objects.ts';
-import { create, getOrThrow, patch } from '../../../kube-client/requests.ts';
+import { create, get, getOrThrow, patch } from '../../../kube-client/requests.ts';
 import { configMaps, namespaces, pods } from '../../../kube-client/resources.ts';
 import { loadKubeconfig } from '../../../kube-client/login/kubeconfig.ts';
 import type { JsonObject } from '../../../core/locks/json.ts';
@@ -20,25 +20,35 @@ import { formatKubeconfig } from '../sandbox/kubeconfig.ts';
 
 export const lockwardenNamespace = 'lockwarden-system';
 export const namespace = 'demo';
+/** The lock of the README's first command is in this pod's namespace. The pod has no rivals, so it always leads. */
+export const readmeHolder = { namespace: 'default', name: 'orders-0' };
 /** Also the name of the candidates' ServiceAccount, and of their fence. */
 export const lockName = 'orders';
 /** The pod and ServiceAccount that try to steal the lock. */
 export const rogueClientName = 'rogue';
 export const counterName = 'numbers';
 
-/** LIMIT: a new policy takes effect in a second or two, or later on a busy machine. */
-const policyTimeoutMs = 60_000;
+/** LIMIT: a new namespace or policy takes effect in a second or two, or later on a busy machine. */
+const setupTimeoutMs = 60_000;
 
-export async function createDemoObjects(admin: KubeClient): Promise<void> {
+export async function createDemoObjects(admin: KubeClient, signal: AbortSignal): Promise<void> {
   await create(admin, namespaces, { metadata: { name: namespace } });
+  // The API server may be ready before it has created its own namespaces.
+  await pollUntil(() => get(admin, { ...namespaces, name: readmeHolder.namespace }), {
+    what: `the namespace ${readmeHolder.namespace} exists`,
+    timeoutMs: setupTimeoutMs,
+    signal,
+  });
 
   // Like many real controllers, these may write all Leases in their namespace.
   const leases = { apiGroups: ['coordination.k8s.io'], resources: ['leases'] };
-  await createAccount(admin, rogueClientName, [
+  await createAccount(admin, { namespace, name: rogueClientName }, [
     { ...leases, verbs: ['get', 'create', 'update', 'patch', 'delete'] },
   ]);
-  await createAccount(admin, lockName, [
-    { ...leases, verbs: ['get', 'create', 'update'] },
+  const electing = { ...leases, verbs: ['get', 'create', 'update'] };
+  await createAccount(admin, { ...readmeHolder, name: lockName }, [electing]);
+  await createAccount(admin, { namespace, name: lockName }, [
+    electing,
     { apiGroups: [''], resources: ['configmaps'], verbs: ['get', 'patch'] },
   ]);
 
@@ -66,8 +76,9 @@ export async function createFromManifest(admin: KubeClient, object: KubeObject &
   );
 }
 
-async function createAccount(admin: KubeClient, name: string, rules: identity.PolicyRule[]): Promise<void> {
-  const account = { namespace, name };
+type Named = Readonly<Record<'namespace' | 'name', string>>;
+
+async function createAccount(admin: KubeClient, account: Named, rules: identity.PolicyRule[]): Promise<void> {
   await identity.createServiceAccount(admin, account);
   await identity.grantRole(admin, account, { rules, subjects: [{ kind: 'ServiceAccount', ...account }] });
 }
@@ -75,10 +86,11 @@ async function createAccount(admin: KubeClient, name: string, rules: identity.Po
 export async function createPodWithKubeconfig(
   plane: ControlPlane,
   admin: KubeClient,
-  { name, account, signal }: { name: string; account: string; signal: AbortSignal },
-): Promise<{ readonly identity: string; readonly kubeconfig: string }> {
-  const pod = await identity.createUnscheduledPod(admin, { namespace, name }, account);
-  return { identity: name, kubeconfig: await writePodKubeconfig(plane, admin, { pod, account, signal }) };
+  { account, signal, ...named }: Named & { account: string; signal: AbortSignal },
+): Promise<Readonly<Record<'namespace' | 'identity' | 'kubeconfig', string>>> {
+  const pod = await identity.createUnscheduledPod(admin, named, account);
+  const kubeconfig = await writePodKubeconfig(plane, admin, { pod, account, signal });
+  return { namespace: named.namespace, identity: named.name, kubeconfig };
 }
 
 /** Resolves to the file's path once the API server accepts the pod's token. */
@@ -93,7 +105,7 @@ export async function writePodKubeconfig(
     { ...pod, name: account },
     { pod, expirationSeconds: credentialValiditySeconds },
   );
-  const kubeconfig = join(dirname(adminKubeconfig), `${name}.kubeconfig`);
+  const kubeconfig = join(dirname(adminKubeconfig), `${pod.namespace}.${name}.kubeconfig`);
   const content = formatKubeconfig({ name, server, authority, user: { token } });
   await writeFile(kubeconfig, content, { mode: 0o600 });
   const client = clientFromKubeconfig(kubeconfig);
@@ -109,8 +121,10 @@ export function clientFromKubeconfig(kubeconfig: string): KubeClient {
 type Place = Readonly<Record<'namespace' | 'container', string>>;
 const candidatePlace: Place = { namespace, container: 'main' };
 
-export function reportPodRunning(admin: KubeClient, pod: string, place = candidatePlace): Promise<void> {
-  return reportStatus(admin, pod, place, 'Running', { running: { startedAt: new Date().toISOString() } });
+export function reportPodRunning(admin: KubeClient, pod: string, place: Partial<Place>): Promise<void> {
+  return reportStatus(admin, pod, { ...candidatePlace, ...place }, 'Running', {
+    running: { startedAt: new Date().toISOString() },
+  });
 }
 
 export function reportPodEnded(admin: KubeClient, pod: string): Promise<void> {
@@ -146,7 +160,7 @@ export async function applyFailoverPolicy(admin: KubeClient, signal: AbortSignal
   };
   await pollUntil(isReady, {
     what: `policy ${metadata.name} is in force`,
-    timeoutMs: policyTimeoutMs,
+    timeoutMs: setupTimeoutMs,
     signal,
   });
 }

@@ -35,6 +35,8 @@ interface DemoOptions {
 }
 
 const candidateNames = ['orders-0', 'orders-1', 'orders-2', 'orders-3'];
+/** LIMIT: the lease is the one in the README's answer. Two renewals fit into the deadline. */
+const readmeDurations = { leaseDurationMs: 15_000, renewDeadlineMs: 12_000, retryPeriodMs: 4_000 };
 /** LIMIT: users do not notice so short a wait, even if it delays the shutdown. */
 const restartPauseMs = 500;
 
@@ -50,7 +52,7 @@ export async function runDemo(options: DemoOptions): Promise<void> {
   const plane = await startControlPlane({ binaries, etcdEnv });
   const admin = cluster.clientFromKubeconfig(plane.kubeconfig);
   try {
-    await cluster.createDemoObjects(admin);
+    await cluster.createDemoObjects(admin, options.signal);
     options.signal.throwIfAborted();
     await runScenario(plane, admin, options);
   } finally {
@@ -118,13 +120,24 @@ async function restartLosers(
   }
 }
 
+async function createReadmeCandidate(
+  plane: ControlPlane,
+  admin: KubeClient,
+  signal: AbortSignal,
+): Promise<CandidateOptions> {
+  const { readmeHolder, lockName: name } = cluster;
+  const pod = await cluster.createPodWithKubeconfig(plane, admin, { ...readmeHolder, account: name, signal });
+  await cluster.reportPodRunning(admin, pod.identity, pod);
+  return { ...pod, ...readmeDurations, ...candidateProgram(), name };
+}
+
 async function runScenario(plane: ControlPlane, admin: KubeClient, options: DemoOptions): Promise<void> {
   const { print, clock } = options;
   const stopping = new AbortController();
   const signal = AbortSignal.any([options.signal, stopping.signal]);
   const { namespace, lockName: lock, counterName: numbers, rogueClientName: rogueName } = cluster;
   const podOf = (name: string, account: string) =>
-    cluster.createPodWithKubeconfig(plane, admin, { name, account, signal });
+    cluster.createPodWithKubeconfig(plane, admin, { namespace, name, account, signal });
   const pods = await Promise.all(candidateNames.map((name) => podOf(name, lock)));
   const rogue = cluster.clientFromKubeconfig((await podOf(rogueName, rogueName)).kubeconfig);
   const review = () => reviewDemo(plane.kubeconfig);
@@ -133,10 +146,10 @@ async function runScenario(plane: ControlPlane, admin: KubeClient, options: Demo
   const electors: CandidateProcess[] = [];
   try {
     print(`The demo runs on an embedded kube-apiserver ${plane.version}. No other cluster is touched.\n`);
-    const common = { ...demoDurations, ...candidateProgram(), namespace, name: lock, numbers };
-    const candidates = pods.map((pod) => ({ ...pod, ...common }));
+    const common = { ...demoDurations, ...candidateProgram(), name: lock, numbers };
+    const candidates: CandidateOptions[] = pods.map((pod) => ({ ...pod, ...common }));
     electors.push(...candidates.map((each) => new CandidateProcess(each)));
-    for (const name of candidateNames) await cluster.reportPodRunning(admin, name);
+    for (const name of candidateNames) await cluster.reportPodRunning(admin, name, { namespace });
     const leader = await scenario.elect(electors);
     await installLockwarden(admin);
     const tasks = [
@@ -145,6 +158,11 @@ async function runScenario(plane: ControlPlane, admin: KubeClient, options: Demo
     ];
     await beside(tasks, stopping, async () => {
       await scenario.run(leader, electors);
+      const ofReadme = await createReadmeCandidate(plane, admin, signal);
+      const holder = new CandidateProcess(ofReadme);
+      candidates.push(ofReadme);
+      electors.push(holder);
+      await holder.until('started-leading');
       demoLog.showRejections();
       const restarts = [(until: AbortSignal) => restartLosers(electors, candidates, admin, until)];
       // Aborting `stopping` this early would also stop the replica, and count as a failure of the demo.
