@@ -5,14 +5,15 @@ import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
 import { objectAt, textAt, type JsonObject } from '../src/core/locks/json.ts';
+import { addOnPolicy } from '../src/policy/add-ons.ts';
 import { ownVersion } from '../src/runtime/version.ts';
 import { withValues } from './chart-values.ts';
 import { changesOf, type Change } from './line-diff.ts';
 import { objectsWith, root } from './render.ts';
 
 /**
- * Components by the value that enables them. `kube-system` is missing: it is a policy, and goes into the value `policies`. Those for GKE
- * and flow control only choose defaults of other values, in _helpers.tpl.
+ * Components by the value that enables them. Policies need their CRDs first, so templates/policies.yaml renders `add-ons`, and `kube-system`
+ * goes into the value `policies`. Those for GKE and flow control only choose defaults of other values, in _helpers.tpl.
  */
 export const switches: Readonly<Record<string, string>> = {
   auditOnly: 'audit-only',
@@ -64,6 +65,7 @@ export async function renderedChart(): Promise<ReadonlyMap<string, string>> {
   const digest = digestOf(crds);
   const files = new Map([
     [`${folder}/Chart.yaml`, `# ${header}\n` + stringify(description(), { singleQuote: true })],
+    [`${folder}/templates/_add-ons.tpl`, addOnEntry()],
     ...crdChartFiles(crds, digest),
   ]);
   for (const key of new Set([base, ...variants.values()].flatMap((objects) => [...objects.keys()]))) {
@@ -76,6 +78,12 @@ export async function renderedChart(): Promise<ReadonlyMap<string, string>> {
     files.set(path, (files.get(path) ?? preamble) + (isEarly ? earlyCrd(name, digest, text) : text));
   }
   return files;
+}
+
+/** The policy of the component `add-ons`, in the form of an entry of the value `policies`. */
+function addOnEntry(): string {
+  const entry = stringify({ name: addOnPolicy.ref.name, spec: addOnPolicy.spec }, yamlOptions);
+  return `{{- /* ${header} */ -}}\n{{- define "lockwarden.addOnPolicy" -}}\n${entry}{{- end -}}\n`;
 }
 
 /** Clusters hold the digest of `df65d006`, which also covered the metadata, for the same specs. */

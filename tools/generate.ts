@@ -6,7 +6,8 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parse, stringify } from 'yaml';
-import { apiGroup, clusterPolicyDefinition, lockPolicyDefinition } from '../src/policy/api.ts';
+import { addOnPolicy } from '../src/policy/add-ons.ts';
+import { apiGroup, apiVersion, clusterPolicyDefinition, lockPolicyDefinition } from '../src/policy/api.ts';
 import { lockFenceKind } from '../src/features/fences/api.ts';
 import { buildCrd, fenceColumns, type CustomResourceDefinition } from './schemas/crd.ts';
 import { editorSchemaOf } from '../src/policy/json-schema.ts';
@@ -46,6 +47,13 @@ async function crdManifest(crd: CustomResourceDefinition): Promise<string> {
   return formatYaml(header + text);
 }
 
+function addOnManifest(): Promise<string> {
+  const { ref, spec } = addOnPolicy;
+  return formatYaml(`# Covers kube-system, except the locks of the control plane and those that are taken early by design.
+# Generated from src/policy/add-ons.ts by \`npm run generate\`. Do not edit.
+${stringify({ apiVersion, kind: ref.kind, metadata: { name: ref.name }, spec })}`);
+}
+
 /** The generated files: their texts by path in the checkout. */
 export async function generated(): Promise<ReadonlyMap<string, string>> {
   const files = new Map<string, string>();
@@ -59,6 +67,7 @@ export async function generated(): Promise<ReadonlyMap<string, string>> {
     files.set(`manifests/schemas/${policyKind.kind.toLowerCase()}.json`, schema);
   }
   files.set('manifests/base/stand-in.yaml', await admissionManifest(standInHeader, noOpStandInObjects));
+  files.set('manifests/components/add-ons/policy.yaml', await addOnManifest());
   const anchors = {
     'manifests/base/anchor.yaml': anchorObjects('Validating'),
     'manifests/components/mutating-anchor/anchor.yaml': anchorObjects('Mutating'),

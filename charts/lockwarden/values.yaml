@@ -35,6 +35,8 @@ env: {}
 extraArgs: []
 
 auditOnly: false
+# Also protects the locks of add-ons in kube-system. Read docs/locks.md#add-ons-in-kube-system first.
+addOns: false
 policies: []
 # - name: reviewed-teams
 #   spec:

@@ -1,22 +1,25 @@
 /**
  * Tells the locks of add-ons in `kube-system` from the locks of the control plane. lockwarden excludes both kinds from protection by
- * default, so the distinction affects only the advice that commands print.
+ * default. The component `add-ons`, the chart and the advice of commands all take the distinction from here.
  */
-import { matchesAnyName } from '../core/names/known-programs.ts';
 import type { LockRef } from '../core/lock.ts';
 import { unenforcedLockNames } from './built-in.ts';
+import { matchesPattern } from './pattern.ts';
 
 export const addOnNamespace = 'kube-system';
 /** Prints a policy that protects the add-ons' locks. */
 export const addOnLocksCommand = `lockwarden locks -n ${addOnNamespace}`;
+export const addOnsManual = 'docs/locks.md#add-ons-in-kube-system';
 
 /** Kubernetes' own locks, and those named after a distribution or cloud provider. */
 const controlPlaneNames: readonly string[] = [
   'kube-scheduler',
   'kube-controller-manager',
+  '*cloud-controller-manager*',
   'leader-election-controller',
   'apiserver-*',
   'kube-apiserver-*',
+  'konnectivity-*',
   'cloud-provider-extraction-migration*',
   'k3s*',
   'rke2*',
@@ -25,22 +28,23 @@ const controlPlaneNames: readonly string[] = [
   'gke-*',
 ];
 
+/** In `kube-system`, a policy also covers the locks that are taken early by design, and would break their programs. */
+const excludeNames = [...controlPlaneNames, ...unenforcedLockNames];
+
+/** The policy of the component `add-ons`. It sets no enforcement, so an audit-only installation only records. */
+export const addOnPolicy = {
+  ref: { kind: 'ClusterLockPolicy', namespace: '', name: 'add-ons' } as const,
+  spec: { match: { namespaces: [addOnNamespace], excludeNames } },
+};
+
 type Named = Pick<LockRef, 'namespace' | 'name'>;
 
 export function isControlPlaneLock({ namespace, name }: Named): boolean {
-  return (
-    namespace === addOnNamespace &&
-    (matchesAnyName(controlPlaneNames, name) || name.includes('cloud-controller-manager'))
-  );
+  return namespace === addOnNamespace && controlPlaneNames.some((each) => matchesPattern(each, name));
 }
 
-/** Locks that are taken over early by design do not count, because a policy that named one would break its program. */
-export function isAddOnLock(lock: Named): boolean {
-  return (
-    lock.namespace === addOnNamespace &&
-    !isControlPlaneLock(lock) &&
-    !matchesAnyName(unenforcedLockNames, lock.name)
-  );
+export function isAddOnLock({ namespace, name }: Named): boolean {
+  return namespace === addOnNamespace && !excludeNames.some((each) => matchesPattern(each, name));
 }
 
 /**

@@ -3,7 +3,11 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
-import { failureOf, Namespace, withSpec } from '../unit/kube-client/support/cluster.ts';
+import { enforcementLabel } from '../../src/policy/built-in.ts';
+import { patch } from '../../src/kube-client/requests.ts';
+import { namespaces } from '../../src/kube-client/resources.ts';
+import { objectsWith } from '../../tools/render.ts';
+import { failureOf, microTime, Namespace, withSpec } from '../unit/kube-client/support/cluster.ts';
 import { startCluster } from './support/cluster.ts';
 import { Applier, kubeconfigOfServiceAccount, objectsOf } from './support/manifests.ts';
 import { ReplicaSet } from './support/replica-set.ts';
@@ -56,3 +60,42 @@ test(
   },
   buildTimeoutMs,
 );
+
+test('the components for kube-system only record, until audit-only ends', async () => {
+  const applier = new Applier(client);
+  for (const object of await objectsWith(['add-ons', 'kube-system']))
+    if (object['kind'] === 'ClusterLockPolicy') await applier.apply(object);
+  const system = new Namespace(client, 'kube-system');
+  const record = () => ({
+    spec: { holderIdentity: microTime(), leaseDurationSeconds: 600, renewTime: microTime() },
+  });
+  const steal = (name: string) => failureOf(system.patch('leases', name, 'merge', record()));
+  const [covered, spared] = [
+    ['autoscaler', 'kube-scheduler'],
+    ['aws-cloud-controller-manager', 'istio-leader'],
+  ];
+  const patience = { timeout: 30_000, interval: 100 };
+  for (const name of [...covered, ...spared]) await system.post('leases', name, record());
+
+  const failures = new Set<unknown>();
+  for (const name of covered)
+    await vi.waitFor(async () => {
+      failures.add(await steal(name));
+      expect(replicas?.replicas[0]?.process.lines).toContainEqual(
+        expect.objectContaining({ msg: 'lock write audited', name }),
+      );
+    }, patience);
+  expect([...failures]).toEqual([null]);
+
+  await patch(
+    client,
+    { ...namespaces, name: 'lockwarden-system' },
+    { metadata: { labels: { [enforcementLabel]: null } } },
+  );
+  for (const name of covered)
+    await vi.waitFor(
+      async () => expect((await steal(name))?.message).toContain('PrematureTakeover'),
+      patience,
+    );
+  for (const name of spared) expect(await steal(name)).toBeNull();
+});

@@ -60,6 +60,19 @@ describe('the Helm chart', { timeout: buildTimeoutMs }, () => {
     expect(comparable(await chartWith(setting))).toEqual(comparable(await objectsWith(components))),
   );
 
+  it('addOns adds the policy of the component add-ons to the others', async () => {
+    const specsIn = (objects: readonly JsonObject[]) =>
+      ofKind(objects, 'ClusterLockPolicy').map((each) => [describeObject(each), each['spec']]);
+    const entry = (name: string) => `--set-json=policies=[{"name":"${name}","spec":{}}]`;
+    const wanted = specsIn(await objectsWith(['add-ons']));
+    expect(specsIn(await chartWith('addOns=true,policies=null'))).toEqual(wanted);
+    expect(specsIn(await chartWith('addOns=true', entry('own')))).toEqual([
+      ['ClusterLockPolicy/own', {}],
+      ...wanted,
+    ]);
+    await expect(chartWith('addOns=true', entry('add-ons'))).rejects.toThrow('another name');
+  });
+
   it('lets values override the choices for a platform', async () => {
     const objects = await chartWith('autopilot=true,flowControl=true,port=8443,resources.requests.cpu=1');
     expect(ofKind(objects, 'FlowSchema')).toHaveLength(3);

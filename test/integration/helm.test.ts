@@ -132,9 +132,10 @@ test(
       chart,
       '--create-namespace',
       '--set=auditOnly=true',
+      '--set=addOns=true',
       policy('first'),
     );
-    expect(await policyNames()).toEqual(['first']);
+    expect(await policyNames()).toEqual(['add-ons', 'first']);
     // Only objects in the manifest are pruned by Helm, and restored by Flux.
     expect(await kindsInRelease('platform')).toContain('ClusterLockPolicy');
     await startReplica('platform');
@@ -147,6 +148,27 @@ test(
         spec: { holderIdentity: microTime(), renewTime: microTime() },
       });
       expect(replicas?.replicas[0]?.process.output).toContain('lock write audited');
+    }, patience);
+
+    const system = new Namespace(client, 'kube-system');
+    await system.post('leases', 'autoscaler', { spec });
+    await vi.waitFor(async () => {
+      await system.patch('leases', 'autoscaler', 'merge', {
+        spec: { holderIdentity: microTime(), renewTime: microTime() },
+      });
+      expect(replicas?.replicas[0]?.process.lines).toContainEqual(
+        expect.objectContaining({ msg: 'lock write audited', name: 'autoscaler' }),
+      );
+    }, patience);
+    await release('upgrade', 'platform', chart, '--reuse-values', '--set=addOns=false');
+    expect(await policyNames()).toEqual(['first']);
+    await vi.waitFor(async () => {
+      const [leases] = listAt(await getObject(client, configurationPath), 'webhooks');
+      const [excluded] = listAt(leases, 'namespaceSelector', 'matchExpressions');
+      expect(excluded).toMatchObject({
+        operator: 'NotIn',
+        values: expect.arrayContaining(['kube-system']) as unknown,
+      });
     }, patience);
 
     await new Namespace(client, 'platform').post('leases', 'neighbour', { spec });

@@ -15,7 +15,7 @@ import { getOrThrow, patch } from '../../src/kube-client/requests.ts';
 import { labelsOf } from '../../src/kube-client/resource.ts';
 import type * as shipped from '../../src/commands/install/shipped.ts';
 import { isInstalled } from '../../tools/run.ts';
-import { root } from '../project/style/tree.ts';
+import { read, root } from '../project/style/tree.ts';
 import { startCluster } from './support/cluster.ts';
 
 // Every run would bundle the same sources again.
@@ -207,6 +207,18 @@ describe.runIf(isInstalled('kubectl'))('lockwarden install', () => {
     );
     expect(left).not.toMatch(/lockwarden-(?:failover|fence|release-only)/);
     expect(left).toMatch(/lockfences.*prioritylevelconfiguration\S*\/lockwarden/s);
+  });
+
+  test('adds, keeps and removes the policies for kube-system, and warns of one that ignores audit-only', async () => {
+    const policies = () => kubectl('get clusterlockpolicies -o=jsonpath={.items[*].metadata.name}');
+    kubectl('apply -f -', read('policies/control-plane-guard/policy.yaml'));
+    expect(await install({ auditOnly: true, component: ['add-ons'] })).toContain(
+      'control plane are still rejected',
+    );
+    expect(await install({ component: ['kube-system'] })).not.toContain('overrides');
+    expect(policies()).toBe('add-ons control-plane-guard');
+    await install({ auditOnly: false, removeComponent: ['add-ons'] });
+    expect(policies()).toBe('control-plane-guard');
   });
 
   test('changes to an image and keeps it, and removes the program once no ReplicaSet needs it', async () => {

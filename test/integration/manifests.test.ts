@@ -131,6 +131,7 @@ describe('manifests/install.yaml', () => {
 describe('components and overlays', () => {
   test('are complete', () => {
     expect(components).toEqual([
+      'add-ons',
       'audit-only',
       'autopilot',
       'cert-manager',
@@ -270,9 +271,10 @@ describe('the installation', () => {
     ]);
   });
 
-  test('has the same policy in the kube-system component as in policies/', async () => {
+  test('has the same policy in the kube-system component as in policies/, but for its enforcement', async () => {
     const policy = find(await objectsWith(['kube-system']), 'ClusterLockPolicy/control-plane-guard');
-    expect(policy).toEqual(parse(read('policies/control-plane-guard/policy.yaml')));
+    const shipped = parse(read('policies/control-plane-guard/policy.yaml')) as JsonObject;
+    expect(policy).toEqual({ ...shipped, spec: { ...objectAt(shipped, 'spec'), enforcement: undefined } });
   });
 
   test('is audit-only from the start with that overlay, which needs no custom resource', async () => {

@@ -6,6 +6,16 @@ it would delete the policy. Such a policy gets the annotations in $kept, until i
 {{- $kept := dict "helm.sh/resource-policy" "keep" $mark "true" }}
 {{- $ownership := include "lockwarden.ownership" . | fromYaml }}
 {{- $installsCrds := and (dig "crds" "enabled" true .Values.AsMap) (include "lockwarden.hasCluster" .) }}
+{{- $policies := .Values.policies | default list }}
+{{- if .Values.addOns }}
+{{- $addOns := include "lockwarden.addOnPolicy" . | fromYaml }}
+{{- range $policies }}
+{{- if and (eq .name $addOns.name) (empty .namespace) }}
+{{- fail (printf "addOns installs the ClusterLockPolicy %s, so give the entry of policies another name" .name) }}
+{{- end }}
+{{- end }}
+{{- $policies = append $policies $addOns }}
+{{- end }}
 {{- range $kind := list "ClusterLockPolicy" "LockPolicy" }}
 {{- $crd := printf "%sies.lockwarden.dev" (trimSuffix "y" (lower $kind)) }}
 {{- $lacksCrd := and $installsCrds (not (lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" $crd)) }}
@@ -19,7 +29,7 @@ it would delete the policy. Such a policy gets the annotations in $kept, until i
 {{- end }}
 {{- end }}
 
-{{- range $.Values.policies }}
+{{- range $policies }}
 {{- if eq $kind (ternary "ClusterLockPolicy" "LockPolicy" (empty .namespace)) }}
 {{- $key := print (.namespace | default "") "/" .name }}
 {{- $found := get $stored $key | default dict }}

@@ -3,3 +3,7 @@ apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
   - ../../../policies/control-plane-guard
+patches:
+  # Without an enforcement of its own, the policy only records while the installation is audit-only.
+  - target: { kind: ClusterLockPolicy, name: control-plane-guard }
+    patch: '[{ "op": "remove", "path": "/spec/enforcement" }]'

@@ -1,9 +1,11 @@
 /** The installer, for `lockwarden install` and `npm run deploy`. Every step can be repeated, so a second run finishes an interrupted one. */
 import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
+import { loadPolicies } from '../../inspect/cluster/policies.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
 import { patch } from '../../kube-client/requests.ts';
 import { namespaces } from '../../kube-client/resources.ts';
+import { addOnNamespace } from '../../policy/add-ons.ts';
 import { enforcementLabel } from '../../policy/built-in.ts';
 import { ownVersion } from '../../runtime/version.ts';
 import { formatData } from '../../text/print/data.ts';
@@ -15,6 +17,7 @@ import { nothingInstalled, readInstalled, requireKinds, requireNoFences } from '
 import { kubectl, objectsOf } from './kubectl.ts';
 import { chooseNamespace, requireOwnable } from './namespace.ts';
 import type { Patch } from './overlay.ts';
+import { overrideWarnings } from './overrides.ts';
 import { prometheusPatches, pullSecretPatches } from './patches.ts';
 import { componentsFor, obsoleteObjects, planOf, type InstallRequest, type Plan } from './plan.ts';
 import { secretOf } from './program.ts';
@@ -70,6 +73,7 @@ export function install(request: InstallRequest, io: CommandIo): Promise<number>
       await obsoleteObjects(plan, request.components.removed),
     );
     await removeUnusedPrograms(client, namespace);
+    await warnOfOverrides(run);
     return untilCalled(run);
   });
 }
@@ -119,6 +123,11 @@ async function apply({ manifests, program }: Plan, { client, cluster, namespace,
   // The policies of components need their CRDs.
   kubectl(cluster, ['wait', '--for=condition=Established'], objects.filter(isCrd));
   applyAll(objects.filter((each) => !isFirst(each)));
+}
+
+async function warnOfOverrides({ client, namespace: ownNamespace, say }: Run): Promise<void> {
+  const { store, errors } = await loadPolicies({ client, namespace: addOnNamespace, ownNamespace }, true);
+  if (errors.length === 0) for (const warning of overrideWarnings(store)) say(warning);
 }
 
 /** `kubectl apply` leaves a label that was set by hand. */

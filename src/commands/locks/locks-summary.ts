@@ -6,7 +6,12 @@ import {
   emptyProtectionCounts,
   type ProtectionState,
 } from '../../features/protection/protection.ts';
-import { addOnLocksCommand, addOnNamespace, kubeSystemWebhookWarning } from '../../policy/add-ons.ts';
+import {
+  addOnLocksCommand,
+  addOnNamespace,
+  addOnsManual,
+  kubeSystemWebhookWarning,
+} from '../../policy/add-ons.ts';
 import { countWithNoun, uncapitalised } from '../../text/print/words.ts';
 import { lockoutProblem } from '../../inspect/cluster/causes.ts';
 import {
@@ -36,7 +41,15 @@ export function addOnAdvice(
   );
   const fact = `${locks} excluded, like all of ${addOnNamespace}.`;
   if (namespace === null) return [`${fact} \`${addOnLocksCommand}\` prints a policy.`];
-  return [fact, kubeSystemWebhookWarning, 'This policy covers no other lock:', '', policy.trimEnd()];
+  const component = `The component add-ons also covers add-ons that come later (${addOnsManual}).`;
+  return [
+    fact,
+    kubeSystemWebhookWarning,
+    component,
+    'This policy covers no other lock:',
+    '',
+    policy.trimEnd(),
+  ];
 }
 
 export function locksHeadline(listing: LockListing): string {

@@ -29,6 +29,7 @@ import {
 import { lockRowsOf, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
 import { unreadDataOf, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
 import { unmatchedPoliciesIn, type UnmatchedPolicy } from '../../inspect/cluster/unmatched-policies.ts';
+import { addOnOffer } from './add-on-offer.ts';
 
 /** The JSON of `lockwarden status`. Times look like `2026-01-02T03:04:05Z`, by the API server's clock. Null means not known. */
 export interface ClusterStatus {
@@ -94,6 +95,7 @@ export interface StatusReport extends ClusterStatus {
   /** For the text output and the exit code. The JSON omits it. */
   readonly summary: Pick<ClusterAssessment, 'headline' | 'tone' | 'next' | 'causes'> & {
     readonly unread: readonly string[];
+    readonly addOnOffer: readonly string[];
   };
 }
 
@@ -160,7 +162,14 @@ export function clusterStatusOf(
         .map(({ lock, message }) => ({ lock, message })),
     },
     limits: limits.map(describeUnreadData),
-    summary: { headline, tone, next, causes, unread: unreadDataLines(limits) },
+    summary: {
+      headline,
+      tone,
+      next,
+      causes,
+      unread: unreadDataLines(limits),
+      addOnOffer: verdict.isCertain && verdict.addOns.length > 0 ? addOnOffer(snapshot, rows) : [],
+    },
   };
 }
 

@@ -86,6 +86,7 @@ function topicsOf(status: StatusReport): readonly Topic[] {
       'red',
     ],
     locks,
+    ['Add-ons', summary.addOnOffer],
     ['Exposed', exposureLines(status), 'yellow'],
     problems,
     ['Abandoned', firstOf(status.locks.abandoned.map(({ lock, message }) => `${lock}: ${message}`))],

@@ -11,7 +11,12 @@ const anchors = ['Mutating', 'Validating'].flatMap((type) =>
 const crds = ['clusterlockpolicies', 'lockfences', 'lockpolicies'].map(
   (plural) => `CustomResourceDefinition/${plural}.lockwarden.dev`,
 );
-const remains = [...anchors, ...crds, 'ClusterLockPolicy/control-plane-guard'].sort();
+const remains = [
+  ...anchors,
+  ...crds,
+  'ClusterLockPolicy/add-ons',
+  'ClusterLockPolicy/control-plane-guard',
+].sort();
 const copied = {
   'app.kubernetes.io/name': 'lockwarden',
   'app.kubernetes.io/part-of': 'lockwarden',

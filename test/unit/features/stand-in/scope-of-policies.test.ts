@@ -12,6 +12,8 @@ import {
 } from '../../../../src/features/stand-in/scope.ts';
 import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-policies.ts';
 import type { ViolationReason } from '../../../../src/core/reasons.ts';
+import { addOnPolicy } from '../../../../src/policy/add-ons.ts';
+import { PolicyStore } from '../../../../src/policy/store.ts';
 import type { LockPolicySpec } from '../../../../src/policy/api.ts';
 import type { Policy } from '../../../../src/policy/policy.ts';
 import { cluster, lock, ownNamespace, storeWith, team } from '../../policy/policies.ts';
@@ -33,6 +35,23 @@ describe('the scope of the stand-in', () => {
     const forOwn = cluster('p', { ...deny, match: { namespaces: [ownNamespace] } });
     for (const scope of [scopeWith(), scopeWith(cluster('p', deny)), scopeWith(forOwn)])
       expect(scope).toEqual({ unguarded, others: defaults, classes, leftOut: [] });
+  });
+
+  it.each([
+    ['Audit', []],
+    ['Warn', []],
+    ['Deny', ['autoscaler', 'kube-scheduler']],
+  ] as const)('follows the default %s under the components for kube-system', (enforcement, covered) => {
+    const store = new PolicyStore(ownNamespace, enforcement);
+    store.put(cluster('add-ons', addOnPolicy.spec));
+    const names = ['kube-scheduler', 'cloud-controller-manager'];
+    store.put(cluster('guard', { match: { namespaces: ['kube-system'], names } }));
+    const scope = standInScopeOf(store, ownNamespace);
+    const isCovered = (name: string) =>
+      standInSettingsFor(scope, { ...lock, namespace: 'kube-system', name }) !== null;
+    expect(['autoscaler', 'kube-scheduler', 'aws-cloud-controller-manager', 'k3s'].filter(isCovered)).toEqual(
+      covered,
+    );
   });
 
   it('does not depend on the order of policies', () => {
