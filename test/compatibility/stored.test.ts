@@ -1,11 +1,14 @@
 /** Objects that earlier releases stored are still read correctly. test/fixtures/stored/record.ts recorded them. */
 import { basename } from 'node:path';
+import { gunzipSync } from 'node:zlib';
 
 import { describe, expect, it } from 'vitest';
 
 import { splitBundle } from '../../src/certificates/bundle.ts';
 import { parseCaSecret } from '../../src/certificates/read-authority.ts';
 import { trustAnchorsOf } from '../../src/certificates/verify.ts';
+import { holdsPart, programLabels } from '../../src/commands/install/program.ts';
+import { keptSource } from '../../src/commands/install/source.ts';
 import { hasSuspensionCheck, suspensionRbacRule } from '../../src/webhook/registration/suspension.ts';
 import {
   incidentAnnotation,
@@ -241,5 +244,20 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
     store.put({ ref: { ...ref, name: 'of-the-cluster' }, generation: 1, spec: {} });
     expect(store.standsFor(testNamespace)).toBe('kube-system');
     expect(store.policiesFor(testNamespace).map((each) => each.ref)).toEqual([ref]);
+  });
+
+  if (format < 10) return;
+
+  it('a Secret with a part of the program, which has the labels by which unused ones are found', () => {
+    const stored = object('Secret-of-program');
+    const key = textAt(stored, 'metadata', 'name');
+    const content = gunzipSync(Buffer.from(textAt(stored, 'data', key), 'base64'));
+    expect(holdsPart(stored, { key, name: key, content })).toBe(true);
+    expect(objectAt(stored, 'metadata', 'labels')).toMatchObject(programLabels);
+  });
+
+  it('the Deployment, which runs that program on the default image of Node', () => {
+    const shipped = { image: 'registry.example/lockwarden:1', isPublished: true };
+    expect(keptSource(object('Deployment-lockwarden'), shipped)).toEqual({ kind: 'program', image: null });
   });
 });

@@ -12,7 +12,7 @@ import { findKind } from '../../tools/kind/kind-program.ts';
 import { stateFolder } from '../../tools/kind/state.ts';
 import { Applier } from '../integration/support/manifests.ts';
 import { runLockwarden } from '../integration/support/serve-process.ts';
-import { buildRelease, lastRelease } from '../support/releases.ts';
+import { buildRelease, checkOutRelease, lastRelease } from '../support/releases.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates, holderOf } from './support/electors.ts';
 import { uninstall } from './support/lifecycle.ts';
@@ -35,8 +35,9 @@ let cluster: KindCluster;
 
 async function loadLastRelease(): Promise<void> {
   const env = { ...process.env, ...cluster.state.env };
-  const { folder, program } = await buildRelease(lastRelease);
-  await cp(folder, last.checkout, { recursive: true });
+  const { program } = await buildRelease(lastRelease);
+  await rm(last.checkout, { recursive: true, force: true });
+  await checkOutRelease(lastRelease, last.checkout);
   await cp(dirname(program), join(last.checkout, programFolder, 'bin'), { recursive: true });
   // The present image supplies Node, so that nothing has to be pulled.
   const args = buildArguments({ PROGRAM: 'prebuilt', BASE: images.lockwarden, BUILDER: images.lockwarden });
@@ -57,6 +58,12 @@ async function kustomize({ checkout, tag }: Version): Promise<string> {
   return cluster.kubectl('apply', '-k', folder);
 }
 
+/** The version's own command stores its program in Secrets. The image only supplies Node. */
+function installProgram({ checkout, tag }: Version): Promise<string> {
+  const args = [join(checkout, 'bin/lockwarden.js'), 'install', `--node-image=${repository}:${tag}`];
+  return run(process.execPath, args, { ...process.env, ...cluster.state.env });
+}
+
 function release(command: string, ...args: readonly string[]): Promise<string> {
   return helm(command, 'lockwarden', ...args, '-n', ownNamespace, `--kubeconfig=${cluster.state.kubeconfig}`);
 }
@@ -74,13 +81,9 @@ const tools = [
   },
   {
     name: 'lockwarden install',
-    install: () => kustomize(last),
-    upgrade: async () => {
-      const flags = [`--node-image=${images.lockwarden}`, `--kubeconfig=${cluster.state.kubeconfig}`];
-      const installed = await runLockwarden(['install', ...flags]);
-      expect(installed, installed.stderr).toMatchObject({ code: 0 });
-    },
-    rollBack: () => kustomize(last),
+    install: () => installProgram(last),
+    upgrade: () => installProgram(present),
+    rollBack: () => installProgram(last),
   },
   {
     name: 'Helm',

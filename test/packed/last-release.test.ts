@@ -123,7 +123,7 @@ describe.skipIf(!isInHistory(lastRelease))(`compared with ${lastRelease.name}`, 
     const examples = join(release.folder, 'docs/examples');
     const paths = [
       join(folder, 'program.mts'),
-      ...(await readdir(examples)).map((name) => join(examples, name)),
+      ...(await readdir(examples)).filter((name) => name.endsWith('.ts')).map((name) => join(examples, name)),
     ];
     const program = ts.createProgram(paths, {
       strict: true,

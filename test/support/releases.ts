@@ -1,6 +1,6 @@
 /** Earlier releases, and their programs, which are built from the repository's own history. */
 import { spawnSync } from 'node:child_process';
-import { readFile, rm, symlink } from 'node:fs/promises';
+import { mkdir, readFile, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { ensureCacheEntry } from '../../src/commands/start/sandbox/cache-entry.ts';
@@ -15,15 +15,16 @@ export interface Release {
   /**
    * The version of its stored format. Version 2 adds LockFences, `deadHolder`, and the enforcement label of lockwarden's namespace.
    * Version 3 adds suspensions, and the Events and log lines of incidents. Version 4 adds the summary, version 5 the bypasses,
-   * version 6 the failing tasks, version 7 the CAs that each replica needs, version 8 the marks of tests, and version 9 their namespaces.
+   * version 6 the failing tasks, version 7 the CAs that each replica needs, version 8 the marks of tests, version 9 their namespaces,
+   * and version 10 the Secrets with the program.
    */
-  readonly format: 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9;
+  readonly format: 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10;
 }
 
 export const lastRelease: Release = {
-  name: 'df65d006',
-  commit: 'df65d00682c111689010c0021abe070aca4ede48',
-  format: 9,
+  name: '9cd75512',
+  commit: '9cd75512b0f057d447b870917de08242d74cf968',
+  format: 10,
 };
 
 /** The releases from which an upgrade must work, oldest first. A rollback must work to the last one. */
@@ -36,6 +37,7 @@ export const releases: readonly Release[] = [
   { name: 'bff09ab3', commit: 'bff09ab3ed3afacea3206171c89bbaa410ca1382', format: 6 },
   { name: '64b93ffd', commit: '64b93ffd3fbdc90c251a387ffc800b5f5af03573', format: 7 },
   { name: 'a5f0ad41', commit: 'a5f0ad417f38f373d25d89d2daf866bdf4a67070', format: 8 },
+  { name: 'df65d006', commit: 'df65d00682c111689010c0021abe070aca4ede48', format: 9 },
   lastRelease,
 ];
 
@@ -79,6 +81,14 @@ export async function buildRelease({ commit }: Release): Promise<BuiltRelease> {
     program: join(folder, program),
     manifests: await readFile(join(folder, manifests), 'utf8'),
   };
+}
+
+/** Makes a checkout of a release, with the packages that its `install` needs to bundle the program. Resolves to the path of its command. */
+export async function checkOutRelease({ commit }: Release, folder: string): Promise<string> {
+  await mkdir(folder, { recursive: true });
+  await extract(commit, folder);
+  await installPackages(folder);
+  return join(folder, 'bin/lockwarden.js');
 }
 
 async function extract(commit: string, folder: string): Promise<void> {
