@@ -59,8 +59,11 @@ function ageOf(
   const writtenMs = writtenAt(after) - writtenAt(state);
   // Without managedFields, only the clients' renewTime dates the writes. It may make the lease seem older than the watch observed, but
   // never younger.
-  if (start === null || after?.stamps.count === 0)
-    return writtenMs >= seenMs - agreeMs ? Math.max(writtenMs, seenMs) : seenMs + arrival.waitedMs;
+  const claimedMs = writtenMs >= seenMs - agreeMs ? Math.max(writtenMs, seenMs) : seenMs + arrival.waitedMs;
+  if (start === null) return claimedMs;
+  // A write that removes the stamps was made before its event arrived, whatever the clients' clocks say.
+  if (after?.stamps.count === 0)
+    return Math.min(claimedMs, Math.max(seenMs + arrival.waitedMs, arrival.serverMs - start));
   // A lease from a list was renewed some time before the list arrived, so its age is also measured from its stamp.
   if (stamp === null)
     return stampedAt === null ? Math.max(seenMs, arrival.serverMs - arrival.waitedMs - start) : seenMs;
