@@ -60,6 +60,22 @@ describe('TestTryAcquireOrRenewLeases', () => {
   });
 });
 
+describe('a slow answer', () => {
+  it('proves no expiry if the lease was live when the read was sent', () => {
+    const driver = new Driver(leaseWith(held('bing', 3))).lead().pass(2_000).stall(1_500).serveAll();
+    expect(driver.operations).toEqual(['get', 'get']);
+    expect(driver.pass(2_000).serveAll().phase).toBe('leading');
+  });
+
+  it('starts the wait for another holder only when it arrives', () => {
+    const driver = new Driver(leaseWith(held('bing', 3)))
+      .dispatch({ type: 'started' })
+      .stall(1_500)
+      .serveAll();
+    expect(driver.pass(2_000).serveAll().operations).toEqual(['get', 'get']);
+  });
+});
+
 describe('TestTryCoordinatedRenew', () => {
   // Coordinated elections are out of scope, but their fields are preserved.
   const coordinated = { strategy: 'OldestEmulationVersion', preferredHolder: 'other' };

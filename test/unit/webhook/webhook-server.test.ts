@@ -2,8 +2,10 @@ import { connect } from 'node:tls';
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 
+import { releasersGroup } from '../../../src/core/holder/identity.ts';
+import { createHttpsListener } from '../../../src/webhook/replica/platform.ts';
 import { createWebhookServer } from '../../../src/webhook/webhook-server.ts';
-import { leaseReviewBody } from '../../support/admission-review.ts';
+import { leaseReviewBody, parsedLeaseRequest } from '../../support/admission-review.ts';
 import { issueServingCertificate } from '../../support/serving-certificate.ts';
 import { startFakeApiServer } from '../kube-client/support/fake-api-server.ts';
 import { ManualTime } from '../kube-client/support/manual-time.ts';
@@ -44,6 +46,33 @@ describe('the webhook server', () => {
     expect(answers.map(({ status }) => status)).toEqual([200]);
     expect(reported).toEqual([1]);
   });
+
+  it.each([
+    ['lockwarden', 'Wait', false],
+    ['lockwarden', 'Record', false],
+    ['lockwarden', 'Release', true],
+    ['lockwarden', 'ReleaseSilent', true],
+    ['jane', 'Release', false],
+  ])(
+    'counts %s among the releasers of a lock whose policy says %s: %s',
+    async (username, action, expected) => {
+      const server = await startFakeApiServer();
+      onTestFinished(() => server.close());
+      const context = testContext(server.client);
+      context.identity.username = 'lockwarden';
+      const store = new PolicyStore('own');
+      const ref = { kind: 'LockPolicy', namespace: 'apps', name: 'p' } as const;
+      store.put({ ref, generation: 1, spec: { deadHolder: { action } } });
+      const createListener = vi.fn(createHttpsListener);
+      createWebhookServer(context, store, { report: () => undefined }, createListener);
+      const checked = vi.spyOn(context.memories, 'factsFor');
+
+      const [{ judge }] = createListener.mock.calls[0]!;
+      const object = { ...(parsedLeaseRequest.oldObject as object), spec: { holderIdentity: '' } };
+      await judge({ ...parsedLeaseRequest, object, userInfo: { username, groups: [], extra: {} } });
+      expect(checked.mock.calls[0]?.[0].requester.groups).toEqual(expected ? [releasersGroup] : []);
+    },
+  );
 
   it('answers even if the report fails', async () => {
     const logger = new RecordingLogger();

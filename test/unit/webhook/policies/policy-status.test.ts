@@ -116,6 +116,20 @@ describe('the status writer', () => {
     expect(statusWritten()).toMatchObject({ rejections: 44, locksMatched: 1 });
   });
 
+  it.each([true, false])('keeps rejections that are counted during a write (leader: %s)', async (leads) => {
+    leadership.leads = leads;
+    policies.countRejection(name);
+    vi.spyOn(server.client, 'request').mockImplementationOnce(() => {
+      policies.countRejection(name);
+      policies.countRejection(name);
+      return Promise.resolve({ body: {} } as never);
+    });
+    await writer.refresh();
+    observe({ rejections: 1 }, '8');
+    await writer.refresh();
+    expect(statusWritten()).toMatchObject({ rejections: 3 });
+  });
+
   it.each([
     ['was stored', 41],
     ['was lost', 40],
