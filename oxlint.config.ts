@@ -107,7 +107,7 @@ export default defineConfig({
         'src/features/read-api/{handler,rejection-stream}.ts',
         'src/kube-client/{client,deadline,login/exec-plugin,login/oidc,login/stored-login}.ts',
         'src/runtime/{ports,until}.ts',
-        'src/webhook/https/{app,body,health,https}.ts',
+        'src/webhook/https/{app,body,delivery,health,https}.ts',
         'src/webhook/log/sink.ts',
       ],
       rules: {

@@ -10,6 +10,8 @@ export const requestLimits = {
   bodyTimeoutMs: 5_000,
   // LIMIT: a decision may wait up to 800 ms in all for other replicas and for a pod lookup.
   judgeTimeoutMs: 1_000,
+  // LIMIT: the timeout in the webhook configuration. A later answer may find its caller gone.
+  callerTimeoutMs: 2_000,
   // LIMIT: for all bodies that are being read or checked: three of the largest reviews, or four thousand typical ones. Further requests get
   // 503 at once.
   bytesInFlightMax: 64 * 1024 * 1024,
