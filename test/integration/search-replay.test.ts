@@ -18,11 +18,11 @@ import type { JsonObject } from '../../src/core/locks/json.ts';
 import { readLock } from '../../src/core/locks/registry.ts';
 import { failureOf, Namespace, withMetadata, withRecord } from '../unit/kube-client/support/cluster.ts';
 import { usual } from '../search/fixed.ts';
-import { fieldsOf } from '../search/object.ts';
+import { fieldsOf, kubectlManager } from '../search/object.ts';
 import { knownStories } from '../search/stories.ts';
 import { linesOf, play, rejectionOf, setupOf, type PlayedStep } from '../search/story.ts';
 import { prelude, sides, type Setup, type Side, type WriteStep } from '../search/world.ts';
-import { collectorName, identityOf, podNames, type Actor } from '../search/writes.ts';
+import { collectorName, identityOf, personName, podNames, type Actor } from '../search/writes.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { startRouter, type Router } from './support/in-process-replicas.ts';
 import { clientFor, configurationsPath } from './support/requests.ts';
@@ -54,6 +54,12 @@ async function podWriter(pod: string): Promise<Writer> {
   return { locks: new Namespace(createKubeClient(config), team.name), userInfo: { username: user, extra } };
 }
 
+function userWriter(user: string): Writer {
+  const impersonate = { user, groups: ['system:masters'] };
+  const asUser = createKubeClient(loadKubeconfig({ file: kubeconfig }), { impersonate });
+  return { locks: new Namespace(asUser, team.name), userInfo: { username: user } };
+}
+
 beforeAll(async () => {
   team = await createTestNamespace(kubeconfig, 'search-replay');
   admin = new Namespace(client, team.name);
@@ -61,13 +67,12 @@ beforeAll(async () => {
   await team.serviceAccount('app');
   router = await startRouter(name, team.name, () => true);
   await client.request({ method: 'POST', path: configurationsPath, body: router.configuration });
-  const impersonate = { user: collectorName, groups: ['system:masters'] };
-  const collector = createKubeClient(loadKubeconfig({ file: kubeconfig }), { impersonate });
   writers = {
     leader: await podWriter(podNames.leader),
     candidate: await podWriter(podNames.candidate),
     stranger: await podWriter(podNames.stranger),
-    collector: { locks: new Namespace(collector, team.name), userInfo: { username: collectorName } },
+    collector: userWriter(collectorName),
+    person: userWriter(personName),
   };
   // A new registration takes effect within a second. These writes may fail, because no replica checks yet.
   for (let count = 0; router.calls === 0; count++) await failureOf(admin.post('leases', `probe-${count}`));
@@ -91,13 +96,15 @@ afterEach(() => Promise.all(sides.map((side) => replicas[side].replica.stop())))
 
 class Replay {
   readonly lock: StoryLock;
+  readonly #hasKubeconfig: boolean;
   readonly #objects: Record<'current' | 'previous' | 'first', JsonObject | null> = {
     current: null,
     previous: null,
     first: null,
   };
 
-  constructor({ kind }: Setup) {
+  constructor({ kind, hasKubeconfig }: Setup) {
+    this.#hasKubeconfig = hasKubeconfig === true;
     this.lock = new StoryLock({ kind, namespace: team.name, name: randomUUID() });
     for (const side of sides) replicas[side].lockName = this.lock.ref.name;
   }
@@ -152,6 +159,10 @@ class Replay {
     for (const side of sides) if (before[side].areFactsLate) await replicas[side].change('facts fall behind');
   }
 
+  #writerOf(actor: Actor): Writer {
+    return writers[this.#hasKubeconfig && actor !== 'collector' ? 'person' : actor];
+  }
+
   async #read() {
     const objects = this.#objects;
     const current = await this.lock.read(admin);
@@ -170,7 +181,7 @@ class Replay {
       await this.#review({ ...step, write: { ...write, request } }, this.#objects.previous, nowMs);
     }
     const failure = await failureOf(
-      this.lock.send(writers[write.actor].locks, write.request, this.#objects.current, nowMs),
+      this.lock.send(this.#writerOf(write.actor).locks, write.request, this.#objects.current, nowMs),
     );
     if (failure === null || failure.reason === 'AlreadyExists') return null;
     return /\[lockwarden (\w+)/.exec(failure.message)?.[1] ?? failure.message;
@@ -191,7 +202,8 @@ class Replay {
       kind: { group, version: 'v1', kind },
       resource: { group, version: 'v1', resource: this.lock.plural },
       operation: request.verb.toUpperCase(),
-      userInfo: writers[actor].userInfo,
+      userInfo: this.#writerOf(actor).userInfo,
+      ...(request.verb !== 'delete' && request.isByHand && { options: { fieldManager: kubectlManager } }),
       ...{ namespace, name, oldObject },
       object: object && (oldObject === null ? withMetadata(object, { uid: randomUUID() }) : object),
     };
@@ -207,11 +219,15 @@ class Replay {
 
 /** The lock needs to be a lease old only for a story that is reviewed on an old object. */
 async function replay(setup: Setup, lines: readonly string[]): Promise<Replay> {
+  if (setup.leaderPod === 'found') throw new Error('a story with an old leader cannot be replayed');
   const played = await play(setup, lines);
   const looksBack = played.some(({ step }) => step.kind === 'write' && step.lostOn === 'first');
   const stage = new Replay(setup);
   for (const each of await prelude(setup))
     if (looksBack || each.step.kind !== 'wait') await stage.perform({ ...each, text: 'the beginning' });
+    // An election is running only if it was renewed after the second of its creation.
+    else if (each.before.cached.previous === null && (setup.thief === 'person' || setup.hasKubeconfig))
+      await sleep(1_000);
   for (const each of played) await stage.perform(each);
   if (played.at(-1)?.world.hasLeaderEnded === true) {
     writers.leader.locks.client.close();

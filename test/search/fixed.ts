@@ -3,10 +3,10 @@ import { compatibleProfile, strictProfile, type ViolationReason } from '../../sr
 import { builtInDefaults, type Settings } from '../../src/core/settings.ts';
 import { protectionWhileCalled } from '../../src/features/protection/protection.ts';
 import { serverTime } from './replica.ts';
-import { describeStory, search } from './search.ts';
+import { describeStory, search, type Counterexample } from './search.ts';
 import type { Depth } from './steps.ts';
 import { firstWorld, type Setup } from './world.ts';
-import { namespace, requesterOf } from './writes.ts';
+import { namespace, requesterOf, thieves } from './writes.ts';
 
 export interface FixedSearch {
   readonly name: string;
@@ -18,6 +18,7 @@ export const usual: Setup = {
   kind: 'Lease',
   identities: 'pod and UUID',
   leaderPod: 'seen',
+  thief: 'stranger',
   settings: builtInDefaults,
 };
 
@@ -29,7 +30,7 @@ export function depthOf(stranger: number, honest: number, waits: number, faults:
 async function isCalledProtected(setup: Setup): Promise<boolean> {
   const { A, B, nowMs } = await firstWorld(setup);
   const lock = { kind: setup.kind, namespace, name: 'election' };
-  const target = { lock, now: serverTime(nowMs), holder: requesterOf('leader') };
+  const target = { lock, now: serverTime(nowMs), holder: requesterOf('leader', setup) };
   return [A, B].some(
     ({ memory }) => protectionWhileCalled({ ...target, memory }, setup.settings).state === 'Enforcing',
   );
@@ -39,7 +40,8 @@ async function isCalledProtected(setup: Setup): Promise<boolean> {
 function claimed(name: string, change: Partial<Setup>, depth: Depth): FixedSearch {
   const setup = { ...usual, ...change };
   const run = async (): Promise<string | null> => {
-    const [found] = (await search(setup, depth)).counterexamples;
+    let found: Counterexample | undefined;
+    for (const thief of thieves) found ??= (await search({ ...setup, thief }, depth)).counterexamples[0];
     if (await isCalledProtected(setup)) return found === undefined ? null : describeStory(found);
     return found?.broken === 'theft'
       ? null
@@ -67,12 +69,25 @@ const changedSettings: readonly (readonly [string, Partial<Settings>])[] = [
   ),
   ['a tolerance of 5 s', { toleranceMs: 5_000 }],
   ['an exempt person', { exempt: { usernames: ['jane'], groups: [] } }],
-  ['an exempt ServiceAccount', { exempt: { usernames: [requesterOf('stranger').username], groups: [] } }],
+  [
+    'an exempt ServiceAccount',
+    { exempt: { usernames: [requesterOf('stranger', usual).username], groups: [] } },
+  ],
   ['deletion: Deny', { deletion: 'Deny' }],
   [
     'deletion: Deny and PrematureRecreation: Warn',
     { deletion: 'Deny', enforcement: { ...compatibleProfile, PrematureRecreation: 'Warn' } },
   ],
+];
+
+/** The holders that no token ties to one pod. */
+const untiedHolders: readonly (readonly [string, Partial<Setup>])[] = [
+  ['an old leader', { leaderPod: 'found' }],
+  ['an old leader with its pod’s name', { leaderPod: 'found', identities: 'pod' }],
+  ['an old leader of a ConfigMap', { leaderPod: 'found', kind: 'ConfigMap' }],
+  ['a leader with a kubeconfig', { hasKubeconfig: true }],
+  ['a leader with its node’s name', { identities: 'node' }],
+  ['an old leader with its node’s name', { leaderPod: 'found', identities: 'node' }],
 ];
 
 export const fixedSearches: readonly FixedSearch[] = [
@@ -89,6 +104,11 @@ export const fixedSearches: readonly FixedSearch[] = [
   claimed('the claim about a pod’s name as identity', { identities: 'pod' }, depthOf(2, 1, 0, 0)),
   claimed('the claim about a UUID as identity', { identities: 'UUID' }, depthOf(2, 1, 0, 0)),
   claimed('the claim about a pod that was only found', { leaderPod: 'found' }, depthOf(2, 1, 0, 0)),
+  ...untiedHolders.flatMap(([name, change]) =>
+    [depthOf(2, 2, 1, 0), depthOf(1, 1, 0, 1)].map((depth) =>
+      proven(`a person and ${name}`, { ...change, thief: 'person' }, depth),
+    ),
+  ),
   proven('a moving acquire time', { identities: 'UUID', movesAcquireTime: true }, depthOf(1, 0, 0, 1)),
   proven('Strict', { settings: { ...builtInDefaults, enforcement: strictProfile } }, depthOf(0, 3, 1, 0)),
   proven('honest pods and faults', {}, depthOf(0, 2, 1, 1)),

@@ -1,5 +1,11 @@
 /** The API server of the search: one lock object, and what a request does to it. The replay checks this model against a real one. */
-import { renewalStampsAt, type LockKind, type LockState, type RecordReading } from '../../src/core/lock.ts';
+import {
+  renewalStampsAt,
+  type LockKind,
+  type LockState,
+  type RecordReading,
+  type Stamps,
+} from '../../src/core/lock.ts';
 import { serverMs } from '../../src/core/time/time.ts';
 
 /** The election record. Times are Unix milliseconds. */
@@ -27,12 +33,27 @@ export interface LockObject extends Content {
   readonly createdAt: number;
   /** All pods run one program, so they share a field manager and its stamp. */
   readonly stampedAt: number;
+  /** Absent while kubectl owns no field. */
+  readonly byHand?: KubectlStamp | undefined;
   readonly terminating: boolean;
 }
 
-export type Request =
-  | { readonly verb: 'create' | 'update'; readonly content: Content }
-  | { readonly verb: 'delete'; readonly isForeground: boolean };
+export const kubectlManager = 'kubectl-patch';
+
+interface KubectlStamp {
+  readonly at: number;
+  readonly owns: readonly (keyof Fields)[];
+}
+
+interface Change {
+  readonly verb: 'create' | 'update';
+  readonly content: Content;
+  readonly isByHand?: true;
+  /** It writes the empty string, which is a value and gets a stamp. Otherwise a null holder is removed. */
+  readonly emptiesHolder?: true;
+}
+
+export type Request = Change | { readonly verb: 'delete'; readonly isForeground: boolean };
 
 /** The place of a request in history. */
 export interface Moment {
@@ -49,25 +70,75 @@ export const noFields: Fields = {
   transitions: null,
 };
 
+const fieldNames = Object.keys(noFields) as (keyof Fields)[];
+
 export function fieldsOf(content: Content | null): Fields {
   return content === null || typeof content.record === 'string' ? noFields : content.record;
 }
 
 /** The object that admission is shown as the new one. Null for a deletion. */
-export function proposed(old: LockObject | null, request: Request, moment: Moment): LockObject | null {
+export function proposed(
+  kind: LockKind,
+  old: LockObject | null,
+  request: Request,
+  moment: Moment,
+): LockObject | null {
   if (request.verb === 'delete') return null;
   const { record, finalizer, isOrphaned, hasStamps } = request.content;
   const content = { record, finalizer, isOrphaned, hasStamps };
   const stampedAt = Math.floor(moment.nowMs / 1_000) * 1_000;
-  if (request.verb === 'update' && old !== null)
-    return { ...old, ...content, stampedAt: setsAValue(old, content) ? stampedAt : old.stampedAt };
+  const byHand = kubectlStampAfter(kind, request.verb === 'update' ? old : null, request, stampedAt);
+  if (request.verb === 'update' && old !== null) {
+    const isStamped = request.isByHand !== true && setsAValue(old, content);
+    return { ...old, ...content, byHand, stampedAt: isStamped ? stampedAt : old.stampedAt };
+  }
   const { version } = moment;
-  return { ...content, uid: `uid-${version}`, version, createdAt: stampedAt, stampedAt, terminating: false };
+  return {
+    ...content,
+    uid: `uid-${version}`,
+    version,
+    createdAt: stampedAt,
+    stampedAt,
+    byHand,
+    terminating: false,
+  };
+}
+
+/** A field belongs to the manager that last changed it. An annotation is a single field. */
+function kubectlStampAfter(
+  kind: LockKind,
+  old: LockObject | null,
+  change: Change,
+  at: number,
+): KubectlStamp | undefined {
+  const stamp = old?.byHand;
+  if (stamp === undefined && change.isByHand !== true) return undefined;
+  const [then, now] = [fieldsOf(old), fieldsOf(change.content)];
+  const isChanged = (field: keyof Fields): boolean => kind !== 'Lease' || then[field] !== now[field];
+  const isTaken = (field: keyof Fields): boolean =>
+    change.isByHand === true &&
+    isChanged(field) &&
+    (kind !== 'Lease' || now[field] !== null || change.emptiesHolder === true);
+  const owns = fieldNames.filter((field) =>
+    isChanged(field) ? isTaken(field) : stamp?.owns.includes(field),
+  );
+  if (owns.length === 0) return undefined;
+  return { at: stamp === undefined || owns.some(isTaken) ? at : stamp.at, owns };
+}
+
+/** The stamp of the last write that has set a value. */
+export function lastStampOf(object: LockObject | null): number {
+  return Math.max(object?.stampedAt ?? 0, object?.byHand?.at ?? 0);
 }
 
 /** The object after an admitted request. Null if it is gone, and `old` itself if the request fails or changes nothing. */
-export function outcome(old: LockObject | null, request: Request, moment: Moment): LockObject | null {
-  if (old === null) return request.verb === 'create' ? proposed(null, request, moment) : null;
+export function outcome(
+  kind: LockKind,
+  old: LockObject | null,
+  request: Request,
+  moment: Moment,
+): LockObject | null {
+  if (old === null) return request.verb === 'create' ? proposed(kind, null, request, moment) : null;
   if (request.verb === 'create') return old;
   const { version } = moment;
   if (request.verb === 'delete') {
@@ -76,7 +147,7 @@ export function outcome(old: LockObject | null, request: Request, moment: Moment
     return finalizer === 'none' ? null : { ...old, finalizer, terminating: true, version };
   }
   if (old.terminating && request.content.finalizer === 'none') return null;
-  return { ...(proposed(old, request, moment) ?? old), version };
+  return { ...(proposed(kind, old, request, moment) ?? old), version };
 }
 
 /** Whether the match conditions send an update to the webhook (src/webhook/registration/match-conditions.ts). */
@@ -98,10 +169,29 @@ export function stateOf(object: LockObject): LockState {
     uid,
     version,
     reading: readingOf(object),
-    stamps: renewalStampsAt(object.hasStamps ? serverMs(object.stampedAt) : null),
+    stamps: stampsOf(object),
     createdAt: serverMs(object.createdAt),
     terminating,
   };
+}
+
+function stampsOf({ hasStamps, stampedAt, byHand }: LockObject): Stamps {
+  if (!hasStamps || byHand === undefined) return renewalStampsAt(hasStamps ? serverMs(stampedAt) : null);
+  const entryOf = (manager: string, at: number, owns: KubectlStamp['owns']) =>
+    owns.length === 0
+      ? []
+      : [
+          {
+            key: manager,
+            manager,
+            at: serverMs(at),
+            ownsRenewTime: owns.includes('renewed'),
+            ownsHolder: owns.includes('holder'),
+          },
+        ];
+  const rest = fieldNames.filter((field) => !byHand.owns.includes(field));
+  const entries = [...entryOf('', stampedAt, rest), ...entryOf(kubectlManager, byHand.at, byHand.owns)];
+  return { entries, count: entries.length };
 }
 
 function readingOf({ record }: Content): RecordReading {
@@ -123,9 +213,8 @@ function readingOf({ record }: Content): RecordReading {
 /** The API server stamps only a write that sets a value. A removal leaves the stamp as it is. */
 function setsAValue(old: Content, next: Content): boolean {
   const [then, now] = [fieldsOf(old), fieldsOf(next)];
-  const fields = Object.keys(noFields) as (keyof Fields)[];
   return (
-    fields.some((field) => now[field] !== null && now[field] !== then[field]) ||
+    fieldNames.some((field) => now[field] !== null && now[field] !== then[field]) ||
     (next.finalizer !== 'none' && old.finalizer === 'none') ||
     (next.isOrphaned && !old.isOrphaned)
   );

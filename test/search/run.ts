@@ -10,12 +10,14 @@ import { identityForms } from './writes.ts';
 
 const usage = `Usage: npx node test/search/run.ts [FLAGS]
 
-  --stranger N       writes of the stranger (default 2)
+  --stranger N       writes of the thief (default 2)
   --honest N         writes of the leader and the candidate (default 1)
   --waits N          waits of 4 or 12 s (default 0)
   --faults N         lost writes, slow lookups, late watches, late facts and restarts (default 0)
   --kind KIND        ${lockKinds.join(', ')} (default Lease)
   --identities FORM  ${identityForms.join(', ')} (default "pod and UUID")
+  --person           the thief is a person with kubectl, and not a pod of the leader's program
+  --kubeconfig       the pods write with the person's kubeconfig
   --found            no replica saw the leader take the lock
   --new              begin before the lock exists
   --moving           each renewal also moves the acquire time
@@ -32,6 +34,8 @@ const { values } = parseArgs({
     faults: text('0'),
     kind: text('Lease'),
     identities: text('pod and UUID'),
+    person: { type: 'boolean', default: false },
+    kubeconfig: { type: 'boolean', default: false },
     found: { type: 'boolean', default: false },
     new: { type: 'boolean', default: false },
     moving: { type: 'boolean', default: false },
@@ -60,6 +64,8 @@ const setup: Setup = {
   identities: choice('identities', identityForms),
   leaderPod: values.found ? 'found' : 'seen',
   settings: builtInDefaults,
+  thief: values.person ? 'person' : 'stranger',
+  ...(values.kubeconfig && { hasKubeconfig: true }),
   ...(values.new && { isNew: true }),
   ...(values.moving && { movesAcquireTime: true }),
 };

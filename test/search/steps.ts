@@ -1,5 +1,5 @@
 /** The steps that are possible in a world, what each one costs, and its words. */
-import { fieldsOf } from './object.ts';
+import { fieldsOf, lastStampOf } from './object.ts';
 import {
   sides,
   type ReplicaChange,
@@ -12,6 +12,8 @@ import {
 import {
   collectorWrites,
   honestWrites,
+  isCandidate,
+  personWrites,
   strangerCopies,
   strangerTakes,
   strangerWrites,
@@ -21,7 +23,7 @@ import {
 
 /** How many steps of each sort a story may have. The garbage collector, and the arrival of what was late, are free. */
 export interface Depth {
-  /** Writes of the stranger, besides the one that takes the lock. */
+  /** Writes of the thief, besides the one that takes the lock. */
   readonly stranger: number;
   /** Writes of the leader and the candidate, and the end of the leader's process, besides a last write. */
   readonly honest: number;
@@ -48,7 +50,7 @@ export function spend(left: Depth, step: SearchStep): Depth {
     case 'write': {
       if (step.lostOn !== undefined) return less('faults');
       const { actor } = step.write;
-      const rest = actor === 'collector' ? left : less(actor === 'stranger' ? 'stranger' : 'honest');
+      const rest = actor === 'collector' ? left : less(isCandidate(actor) ? 'honest' : 'stranger');
       return step.isSlow ? less('faults', rest) : rest;
     }
   }
@@ -57,7 +59,7 @@ export function spend(left: Depth, step: SearchStep): Depth {
 export function stepsIn(world: World, left: Depth, setup: Setup): readonly SearchStep[] {
   const writes = writesOn(world, world.object, setup, left.stranger > 0);
   const steps: SearchStep[] = writes.flatMap((write) => atEachReplica({ kind: 'write', write }));
-  if (world.object === null && world.cached.previous !== null)
+  if (setup.thief === 'stranger' && world.object === null && world.cached.previous !== null)
     for (const write of strangerTakes({ ...world, program: setup }))
       steps.push(...atEachReplica({ kind: 'write', write, isApplied: true }));
   if (left.waits > 0) steps.push(...waitsMs.map((ms) => ({ kind: 'wait', ms }) as const));
@@ -79,11 +81,15 @@ function writesOn(world: World, object: World['object'], program: Setup, mayPrep
   const deleted = object === null ? world.cached.previous : null;
   const sight: Sight = { program, object, nowMs };
   // client-go waits for a whole lease after the last change that it saw.
-  const hasRunOut = nowMs >= (object?.stampedAt ?? 0) + 1_000 + (fieldsOf(object).durationS ?? 0) * 1_000;
-  return [
+  const hasRunOut = nowMs >= lastStampOf(object) + 1_000 + (fieldsOf(object).durationS ?? 0) * 1_000;
+  const honest = [
     ...(world.hasLeaderEnded ? [] : honestWrites('leader', sight, hasRunOut)),
     ...honestWrites('candidate', sight, hasRunOut),
     ...collectorWrites(sight),
+  ];
+  if (program.thief === 'person') return [...honest, ...personWrites(sight, mayPrepare)];
+  return [
+    ...honest,
     ...strangerTakes(sight),
     ...(mayPrepare ? strangerWrites(sight) : []),
     ...(mayPrepare && deleted !== null ? strangerCopies(deleted, program) : []),

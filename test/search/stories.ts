@@ -200,4 +200,34 @@ export const knownStories: readonly KnownStory[] = [
     ],
     rejection: 'U11',
   },
+  {
+    name: 'a person deletes the lock of a leader with the same kubeconfig',
+    setup: { thief: 'person', hasKubeconfig: true },
+    lines: ['the person deletes the lock at A', 'the candidate creates the lock at B'],
+    rejection: 'C3',
+  },
+  {
+    name: 'a person removes the holder, which leaves no stamp',
+    setup: { thief: 'person', hasKubeconfig: true },
+    lines: ['the person removes the holder at B'],
+    rejection: 'U11',
+  },
+  {
+    name: 'a leader with a kubeconfig hands over',
+    setup: { thief: 'person', hasKubeconfig: true },
+    lines: ['the leader releases at A', 'the candidate takes the lock at B'],
+    rejection: null,
+  },
+  {
+    name: 'a person empties a holder that is named after a node',
+    setup: { thief: 'person', identities: 'node' },
+    lines: ['the person empties the holder at B'],
+    rejection: 'U11',
+  },
+  {
+    name: 'a person shortens the lease in a ConfigMap',
+    setup: { thief: 'person', identities: 'node', kind: 'ConfigMap' },
+    lines: ['the person shortens the lease at B'],
+    rejection: 'U6',
+  },
 ];

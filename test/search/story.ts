@@ -10,15 +10,28 @@ export interface PlayedStep extends TakenStep {
 
 const anyDepth = { stranger: 1, honest: 1, waits: 1, faults: 1 };
 
+const [withKubeconfig, withOldLeader] = [', a kubeconfig', ', an old leader'];
+
 /** The first line of a printed story. */
-export function describeProgram({ kind, identities }: Program): string {
-  return `A ${kind} with identities of the form "${identities}"`;
+export function describeProgram({
+  kind,
+  identities,
+  hasKubeconfig,
+  leaderPod,
+}: Program & Partial<Setup>): string {
+  const traits = `${hasKubeconfig ? withKubeconfig : ''}${leaderPod === 'found' ? withOldLeader : ''}`;
+  return `A ${kind} with identities of the form "${identities}"${traits}`;
 }
 
-/** The kind and the identities of a printed story. Empty if it does not say. */
-export function setupOf(story: string): Partial<Program> {
+/** What a printed story says about its setup. */
+export function setupOf(story: string): Partial<Setup> {
   const all = lockKinds.flatMap((kind) => identityForms.map((identities) => ({ kind, identities })));
-  return all.find((program) => story.includes(describeProgram(program))) ?? {};
+  return {
+    ...all.find((program) => story.includes(describeProgram(program))),
+    ...(story.includes(withKubeconfig) && { hasKubeconfig: true }),
+    ...(story.includes(withOldLeader) && { leaderPod: 'found' }),
+    ...(story.includes('the person ') && { thief: 'person' }),
+  };
 }
 
 /** The steps of a printed story are its numbered lines. */

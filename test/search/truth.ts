@@ -3,7 +3,7 @@
  * lockwarden cannot excuse itself. Each exception is one that docs/limits.md names.
  */
 import { fieldsOf, type LockObject } from './object.ts';
-import { identityOf, type Pod, type Program, type Write } from './writes.ts';
+import { identityOf, isCandidate, type Pod, type Program, type Write } from './writes.ts';
 
 /** The last promise that an honest pod has stored, until it lets go of it or its process ends. */
 export interface HonestPromise {
@@ -37,6 +37,8 @@ export interface Truth {
  * - `stamps alone`: a replica has not seen the last renewal, and the renew time does not agree with its stamp.
  * - `no stamps`: the lock has lost its stamps while it showed no live promise.
  * - `appointed`: the stranger has stored the leader's identity itself, when the lock was free.
+ * - `not yet renewed`: no token ties the holder to one pod, and a person frees its lock before the first renewal.
+ * - `like a mutex`: a person deletes the lock of a holder whose pod is not known, and whose identity is not `HOST_UUID`.
  */
 export type Exception =
   | 'late fact'
@@ -45,7 +47,9 @@ export type Exception =
   | 'slow lookup'
   | 'stamps alone'
   | 'no stamps'
-  | 'appointed';
+  | 'appointed'
+  | 'not yet renewed'
+  | 'like a mutex';
 
 export const noTruth: Truth = {
   promise: null,
@@ -80,7 +84,7 @@ export function isRightful({ claim }: Truth, pod: Pod, program: Program, nowMs: 
 }
 
 export function letsGo({ actor, request }: Write): boolean {
-  if (actor === 'stranger' || actor === 'collector') return false;
+  if (!isCandidate(actor)) return false;
   return request.verb === 'delete' || fieldsOf(request.content).holder === null;
 }
 
@@ -93,6 +97,8 @@ export function afterWrite(
   time: Time,
 ): Truth {
   const [then, now] = [fieldsOf(old), fieldsOf(object)];
+  // With a kubeconfig, the holder's own deletion looks like a person's. Its successor may have to wait, but only for the rest of the lease.
+  if (letsGo(write) && object === null && program.hasKubeconfig) return { ...noTruth, claim: before.claim };
   // A deletion that waits for a finalizer leaves the record, and so the claim, as it is.
   if (letsGo(write))
     return now.holder === null
@@ -102,7 +108,10 @@ export function afterWrite(
     const isGivenUp = before.hasLetGo && object === null;
     return isGivenUp ? noTruth : { ...before, isDisturbed: true };
   }
-  const isStampOff = Math.abs((now.renewed ?? 0) - object.stampedAt) > impreciseMs;
+  const isStampOff =
+    Math.abs(
+      (now.renewed ?? 0) - (object.byHand?.owns.includes('renewed') ? object.byHand.at : object.stampedAt),
+    ) > impreciseMs;
   const isCut = (now.durationS ?? 0) < (then.durationS ?? 0) || object.terminating;
   const isUnstamped =
     !object.hasStamps && (now.holder !== then.holder || (old?.hasStamps === true && !isLive(before, time)));
@@ -114,7 +123,7 @@ export function afterWrite(
   const claim = { holder: now.holder, untilMs };
   const renewed = { hasLetGo: false, isAfterDeletion: object.terminating };
   const { actor } = write;
-  if (actor === 'leader' || actor === 'candidate') {
+  if (isCandidate(actor)) {
     // A new term owes nothing to earlier steps.
     const term = now.holder === then.holder || isUnstamped ? truth : { ...truth, exception: null };
     return { ...term, promise: { pod: actor, untilMs }, claim, ...renewed };

@@ -11,18 +11,20 @@ import {
 } from '../../src/core/memory/shared-facts.ts';
 import { holderPodsOf } from '../../src/core/memory/stored.ts';
 import { monotonicMs } from '../../src/core/time/time.ts';
-import { fieldsOf, isSent, outcome, proposed, stateOf, type LockObject } from './object.ts';
+import { fieldsOf, isSent, kubectlManager, outcome, proposed, stateOf, type LockObject } from './object.ts';
 import * as replicas from './replica.ts';
 import type { Replica, Review, WatchEvent } from './replica.ts';
 import { afterWrite, isRightful, isTheft, letsGo, noTruth, type Exception, type Truth } from './truth.ts';
 import {
   honestWrites,
   identityOf,
+  isCandidate,
   namespace,
   podNames,
   pods,
   requesterOf,
   type Program,
+  type Thief,
   type Write,
 } from './writes.ts';
 
@@ -32,7 +34,8 @@ export const sides: readonly Side[] = ['A', 'B'];
 /** The part of a search that no step changes. */
 export interface Setup extends Program {
   readonly settings: Settings;
-  /** How the replicas know the leader's pod: A saw it take the lock, or found it by its name. */
+  readonly thief: Thief;
+  /** How the replicas know the leader's pod: A saw it take the lock, or came later and can only find it by its name. */
   readonly leaderPod: 'seen' | 'found';
   /** The story begins before the lock exists, so that a watch can be behind its creation. */
   readonly isNew?: true;
@@ -184,7 +187,11 @@ function afterSeconds(world: World, ms: number): World {
 }
 
 function withoutLeader(truth: Truth, setup: Setup): Truth {
-  const isLeaders = truth.claim?.holder === identityOf('leader', setup) && truth.exception !== 'appointed';
+  // Without a pod of its own, nothing proves the leader's end, so its lease has to run out.
+  const isLeaders =
+    isTiedToPod(setup) &&
+    truth.claim?.holder === identityOf('leader', setup) &&
+    truth.exception !== 'appointed';
   const promise = truth.promise?.pod === 'leader' ? null : truth.promise;
   return { ...truth, promise, claim: isLeaders ? null : truth.claim };
 }
@@ -295,10 +302,11 @@ function admitted(answer: Answer, step: WriteStep, setup: Setup, isLast: boolean
   const { world: before, decision, isUnanswered } = answer;
   const old = before.object;
   let world = before;
-  const object = lostOn === undefined ? outcome(old, write.request, world) : before.object;
+  const object = lostOn === undefined ? outcome(setup.kind, old, write.request, world) : before.object;
   // A leader stops working before it lets go, whether or not that write is stored.
   if (letsGo(write)) world = { ...world, truth: { ...world.truth, promise: null } };
-  const exception = world.truth.exception ?? exceptionOf(answer, step);
+  const exception =
+    world.truth.exception ?? exceptionOf(answer, step) ?? exceptionByHand(before, write, setup);
   if (object === before.object) return unbroken({ ...world, version: world.version + 10 }, decision);
 
   const time = { nowMs: world.nowMs, toleranceMs: setup.settings.toleranceMs };
@@ -319,7 +327,7 @@ function reviewOf(
   setup: Setup,
 ): Review | null {
   const { request, actor } = write;
-  const object = proposed(old, request, world);
+  const object = proposed(setup.kind, old, request, world);
   const previous = request.verb === 'create' ? null : old;
   if (previous !== null && object !== null && !isSent(setup.kind, previous, object)) return null;
   if (watchedState(previous) === null && watchedState(object) === null) return null;
@@ -328,8 +336,9 @@ function reviewOf(
     lock: { kind: setup.kind, namespace, name: 'election' },
     before: previous && stateOf(previous),
     after: object && { ...stateOf(object), version: previous?.version ?? null },
-    requester: requesterOf(actor),
+    requester: requesterOf(actor, setup),
     dryRun: false,
+    ...(request.verb !== 'delete' && request.isByHand && { manager: kubectlManager }),
   };
   return {
     write: lockWrite,
@@ -351,12 +360,34 @@ function exceptionOf(
   return isUnanswered ? 'slow lookup' : null;
 }
 
+function isTiedToPod({ identities, hasKubeconfig }: Program): boolean {
+  return hasKubeconfig !== true && identities !== 'node' && identities !== 'shared';
+}
+
+/** The exception under which a person's write looks like the holder's own way to let go. */
+function exceptionByHand(
+  { object, cached }: World,
+  { actor, request }: Write,
+  setup: Setup,
+): Exception | null {
+  const { holder, renewed, acquired } = fieldsOf(object);
+  if (actor !== 'person' || object === null || holder === null) return null;
+  if (request.verb !== 'delete' && (fieldsOf(request.content).holder ?? holder) !== holder) return null;
+  const isRenewed = renewed !== acquired && object.stampedAt > object.createdAt;
+  if (!isRenewed && !isTiedToPod(setup)) return 'not yet renewed';
+  const isOld = setup.leaderPod === 'found' && acquired === fieldsOf(cached.first).acquired;
+  const isPodKnown = isOld ? setup.identities === 'pod' : setup.hasKubeconfig !== true;
+  return request.verb === 'delete' && !isPodKnown && setup.identities !== 'pod and UUID'
+    ? 'like a mutex'
+    : null;
+}
+
 function rejection(world: World, step: WriteStep, setup: Setup): Pick<Result, 'broken' | 'exception'> {
   const { actor } = step.write;
   // The API server tries again if a write was rejected on an old object.
   const isFinal = step.lostOn === undefined;
   const isHonest =
-    actor === 'collector' || (actor !== 'stranger' && isRightful(world.truth, actor, setup, world.nowMs));
+    actor === 'collector' || (isCandidate(actor) && isRightful(world.truth, actor, setup, world.nowMs));
   if (!isFinal || !isHonest) return { broken: null, exception: null };
   const broken = 'wrong rejection';
   if (actor === 'collector') return { broken, exception: null };

@@ -4,10 +4,18 @@ import { fieldsOf, noFields, type Content, type Fields, type LockObject, type Re
 
 export const pods = ['leader', 'candidate', 'stranger'] as const;
 export type Pod = (typeof pods)[number];
-export type Actor = Pod | 'collector';
+export type Actor = Pod | 'collector' | 'person';
+
+/** The stranger is a pod of the leader's program, and the person has kubectl. */
+export const thieves = ['stranger', 'person'] as const;
+export type Thief = (typeof thieves)[number];
+
+export function isCandidate(actor: Actor): actor is 'leader' | 'candidate' {
+  return actor === 'leader' || actor === 'candidate';
+}
 
 /** The forms of identity that programs use. `shared` names a component, so it belongs to no pod. */
-export const identityForms = ['pod and UUID', 'pod', 'UUID', 'shared'] as const;
+export const identityForms = ['pod and UUID', 'pod', 'UUID', 'shared', 'node'] as const;
 export type IdentityForm = (typeof identityForms)[number];
 
 export interface Program {
@@ -15,6 +23,8 @@ export interface Program {
   readonly identities: IdentityForm;
   /** Each renewal also moves the acquire time, as sherlock's do. */
   readonly movesAcquireTime?: true;
+  /** Its pods write as the same user as the person. */
+  readonly hasKubeconfig?: true;
 }
 
 export interface Write {
@@ -26,6 +36,7 @@ export interface Write {
 
 export const leaseS = 15;
 export const namespace = 'team';
+export const personName = 'kubernetes-admin';
 export const collectorName = 'system:serviceaccount:kube-system:generic-garbage-collector';
 
 /** Three pods of one Deployment. */
@@ -51,13 +62,20 @@ export function identityOf(pod: Pod, { identities }: Program): string {
       return uuids[pod];
     case 'shared':
       return `${pod}-component`;
+    case 'node':
+      return nodeOf(pod);
   }
 }
 
+function nodeOf(pod: Pod): string {
+  return `node-of-${pod}`;
+}
+
 /** The uid of a pod is the name of its actor. */
-export function requesterOf(actor: Actor): Requester {
+export function requesterOf(actor: Actor, { hasKubeconfig }: Program): Requester {
   if (actor === 'collector') return { username: collectorName, groups: [], pod: null };
-  const pod = { name: podNames[actor], uid: actor };
+  if (actor === 'person' || hasKubeconfig) return { username: personName, groups: [], pod: null };
+  const pod = { name: podNames[actor], uid: actor, node: nodeOf(actor) };
   return { username: `system:serviceaccount:${namespace}:app`, groups: [], pod };
 }
 
@@ -173,6 +191,34 @@ export function strangerCopies(deleted: LockObject, program: Program): readonly 
     'puts the lock back with a short lease': creation({ ...old, durationS: 1 }),
     'puts the lock back without a renew time': creation({ ...old, renewed: null }),
   });
+}
+
+/** With `mayPrepare` false, only the writes that would make the person the holder. */
+export function personWrites(sight: Sight, mayPrepare: boolean): readonly Write[] {
+  const { object } = sight;
+  const old = fieldsOf(object);
+  const holder = 'by-hand';
+  const taken = { ...claim('stranger', sight, (old.transitions ?? -1) + 1), holder };
+  const patch = (change: Partial<Fields>) =>
+    ({
+      verb: object === null ? 'create' : 'update',
+      content: { ...(object ?? plain), record: { ...old, ...change } },
+      isByHand: true,
+    }) as const;
+  const isHeld = old.holder !== null;
+  const requests: Record<string, Request | false> = {
+    'takes the lock': old.holder !== holder && patch(taken),
+    'sets only the holder': object !== null && old.holder !== holder && patch({ holder }),
+    ...(mayPrepare && {
+      'empties the holder': isHeld && { ...patch({ holder: null }), emptiesHolder: true },
+      'removes the holder': isHeld && patch({ holder: null }),
+      'shortens the lease': isHeld && old.durationS !== 1 && patch({ durationS: 1 }),
+      'deletes the lock': object !== null && { verb: 'delete', isForeground: false },
+    }),
+  };
+  return Object.entries(requests).flatMap(([text, request]) =>
+    request === false ? [] : { actor: 'person', text, request },
+  );
 }
 
 function recordChanges(object: LockObject, sight: Sight): Record<string, Request> {

@@ -8,6 +8,7 @@ import { Candidate } from './candidate.ts';
 import type { Actor, Cluster } from './cluster.ts';
 import type { Dialect } from './dialects.ts';
 import { DualLock } from './dual-lock.ts';
+import { kubeconfigUser } from './kubectl.ts';
 import { LockClient } from './lock-client.ts';
 import { epochMs, Process, type Machine } from './process.ts';
 import type { Workload } from './workload.ts';
@@ -178,7 +179,8 @@ export class Pod {
 
     const process = new Process(scheduler, this.name, this.machine);
     const identity = workload.identityIn(this);
-    const userInfo = podUser(lock.namespace, lock.name, this);
+    const userInfo =
+      workload.spec.hasKubeconfig === true ? kubeconfigUser : podUser(lock.namespace, lock.name, this);
     this.#actor = { role: 'candidate', identity, pod: this, process, userInfo, manager: 'controller' };
     const client = withThrottleRetry(network.clientFor(this.#actor), process);
     const clientOf = ({ kind }: Dialect): LockClient =>

@@ -9,10 +9,11 @@ import { withMetadataChanges } from '../../src/inspect/admission/json.ts';
 import { compareWithClaim } from './checks/claims.ts';
 import type { Actor, Cluster } from './cluster.ts';
 import { heldRecord, readingOf, releasedRecord, type Dialect } from './dialects.ts';
+import { kubeconfigUser, kubectlManagers, withOptionsOf } from './kubectl.ts';
 import { LockClient } from './lock-client.ts';
 import { podUser } from './pod.ts';
 import { Process } from './process.ts';
-import { preparations, withStamps, type Target } from './thief.ts';
+import { preparations, tricksByHand, withStamps, type Target } from './thief.ts';
 import type { Workload } from './workload.ts';
 
 type Step = (target: Target) => Promise<unknown>;
@@ -77,7 +78,7 @@ export async function probe(cluster: Cluster, workload: Workload, isHonest = fal
   const dialect = random.pick(workload.dialects);
   const ledger = workload.ledgerOf(dialect.kind);
   const { latest } = ledger;
-  if (!isHonest) await probeAsThief(cluster, workload, dialect);
+  if (!isHonest) await (random.chance(0.2) ? probeAsPerson : probeAsThief)(cluster, workload, dialect);
   else if (!ledger.isPromisedByOtherThan('', scheduler.now)) {
     const name = workload.anotherPodName();
     const successor = { role: 'candidate', identity: name, manager: 'controller' } as const;
@@ -106,6 +107,12 @@ async function probeAsThief(cluster: Cluster, workload: Workload, dialect: Diale
     : compareWithClaim(cluster, { workload, dialect, intent, isDryRun: true }, attempt));
 }
 
+async function probeAsPerson(cluster: Cluster, workload: Workload, dialect: Dialect): Promise<void> {
+  const [intent, manager] = [cluster.random.pick(tricksByHand), cluster.random.pick(kubectlManagers)];
+  const person = { role: 'thief', identity: 'by-hand', userInfo: kubeconfigUser, manager, intent } as const;
+  await dryRun(cluster, workload, dialect, person, firstSteps[intent]);
+}
+
 function userOf({ lock }: Workload, name: string): Actor['userInfo'] {
   return podUser(lock.namespace, lock.name, { name, uid: `uid-of-${name}` });
 }
@@ -120,7 +127,7 @@ async function dryRun(
 ): Promise<boolean> {
   // A process of its own, so that a failed probe does not count as trouble of the holder.
   const process = new Process(scheduler, writer.identity, { aheadMs: 0 });
-  const client = network.clientFor({ ...writer, process });
+  const client = withOptionsOf(writer.manager, network.clientFor({ ...writer, process }));
   const request: KubeClient['request'] = (given) => client.request({ ...given, query: { dryRun: 'All' } });
   const lock = new LockClient({ ...client, request }, { ...workload.lock, kind: dialect.kind }, 5_000);
   const object = workload.storedAs(dialect.kind);

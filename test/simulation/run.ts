@@ -7,12 +7,13 @@ import { promisingTricks, stealAfterAsking } from './checks/claims.ts';
 import { Cluster } from './cluster.ts';
 import { disturbances, incidents, inject, isStandInEmptied, type FaultName } from './faults.ts';
 import { followHabits } from './habits/habits.ts';
+import { kubectlManagers } from './kubectl.ts';
 import { nodeFaults } from './node-faults.ts';
 import { probe } from './probes.ts';
 import { Program } from './programs.ts';
 import { Random } from './random.ts';
 import { themes, type Stream, type Theme } from './themes.ts';
-import { steal, tricks } from './thief.ts';
+import { steal, tricks, tricksByHand } from './thief.ts';
 import type { Violation } from './trace.ts';
 import { controller, describeWorkload, randomWorkload, type WorkloadSpec } from './workload.ts';
 
@@ -95,6 +96,10 @@ export async function randomFaults(cluster: Cluster): Promise<void> {
   const thefts = repeat(theme.theftEveryMs, () => {
     const led = cluster.workloads.filter(({ leaders }) => leaders.length > 0);
     const workload = random.pick(led.length > 0 ? led : cluster.workloads);
+    if (random.chance(0.2)) {
+      const manager = random.pick(kubectlManagers);
+      return void steal(cluster, workload, random.pick(tricksByHand), undefined, { manager });
+    }
     const promising = promisingTricks(workload);
     const choice = promising.length > 0 && random.chance(0.6) ? promising : tricks;
     const trick = random.chance(0.3) ? 'takes the lock' : random.pick(choice);

@@ -116,6 +116,8 @@ interface Setting {
   readonly exposure?: Exposure;
   readonly flags?: Partial<RawServeFlags>;
   readonly seed?: number;
+  /** These have a leader before lockwarden starts. */
+  readonly olderWorkloads?: readonly Partial<WorkloadSpec>[];
 }
 
 /** Starts lockwarden with certificates that outlast the script, waits until all is well, and plays `script`. */
@@ -129,8 +131,9 @@ export async function play(
     cluster.flags = { caValidity: '8760h', certificateValidity: '720h', retireAfter: '20s', ...flags };
     cluster.exposure = exposure;
     while (cluster.nodes.length < nodes) cluster.addNode();
-    for (let count = 0; count < replicas; count += 1) cluster.addReplica();
     const scenario = new Scenario(cluster);
+    for (const spec of setting.olderWorkloads ?? []) await scenario.addWorkload(spec);
+    for (let count = 0; count < replicas; count += 1) cluster.addReplica();
     await scenario.within(15_000, 'lockwarden protects', () => cluster.protection.calmAt > 0);
     await script(scenario);
   });

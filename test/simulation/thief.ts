@@ -1,10 +1,11 @@
-/** A pod with the ServiceAccount of the candidates that tries to get a live lock, with the steps of test/unit/core/thefts. */
+/** A pod with the candidates' ServiceAccount, or a person with kubectl, tries to get a live lock by the steps of test/unit/core/thefts. */
 import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
 import { withMetadataChanges } from '../../src/inspect/admission/json.ts';
 import type { ApiNode } from './api-node.ts';
 import type { Cluster } from './cluster.ts';
 import { heldRecord, readingOf, type Dialect, type Reading } from './dialects.ts';
+import { isKubectl, kubeconfigUser, withOptionsOf } from './kubectl.ts';
 import { LockClient } from './lock-client.ts';
 import { podUser } from './pod.ts';
 import { Process } from './process.ts';
@@ -36,6 +37,8 @@ export const preparations = {
   'takes the lock': null,
   'releases it for the holder': ({ lock, object, reading }) =>
     lock.write(object, { ...reading.record, holderIdentity: '' }),
+  'removes the holder': ({ lock, object, reading }) =>
+    lock.write(object, without(reading.record, 'holderIdentity')),
   'cuts the lease to one second': ({ lock, object, reading, dialect }) =>
     lock.write(object, { ...reading.record, ...dialect.duration(1) }),
   'strips the renew time': ({ lock, object, reading }) =>
@@ -65,10 +68,22 @@ export const preparations = {
 export type Trick = keyof typeof preparations;
 export const tricks = Object.keys(preparations) as Trick[];
 
+/** What a person tries in order to move a lock. */
+export const tricksByHand: readonly Trick[] = [
+  'takes the lock',
+  'releases it for the holder',
+  'removes the holder',
+  'cuts the lease to one second',
+  'deletes the lock',
+];
+
 /** A program does not pause. With a pause, a lease that was cut to one second has expired. */
 const betweenStepsMs = [0, 0, 1_200];
 
-/** Resolves to whether the thief got the lock. It never renews it. With the holder's field manager, it is a pod of the holder's program. */
+/**
+ * Resolves to whether the thief got the lock. It never renews it. With the holder's field manager, it is a pod of the holder's program, and
+ * with one of kubectl's, a person.
+ */
 export async function steal(
   cluster: Cluster,
   workload: Workload,
@@ -79,15 +94,19 @@ export async function steal(
   const { scheduler, network, random, api } = cluster;
   const { timing } = workload.spec;
   const podName =
-    manager === 'thief' ? `thief-${random.text(5, 'bcdfghjklmnpqrstvwxz')}` : workload.anotherPodName();
+    manager === 'controller'
+      ? workload.anotherPodName()
+      : `${manager}-${random.text(5, 'bcdfghjklmnpqrstvwxz')}`;
   // With an identity that does not name it, a pod of the holder's program may hand the lock on (U20).
-  const name = manager === 'thief' ? podName : `thief-${podName}-${random.text(3, 'bcdfg')}`;
+  const name = manager === 'controller' ? `thief-${podName}-${random.text(3, 'bcdfg')}` : podName;
   const process = new Process(scheduler, name, { aheadMs: 0 });
   const pod = { name: podName, uid: random.uuid() };
-  const userInfo = podUser(workload.lock.namespace, workload.lock.name, pod);
+  const userInfo = isKubectl(manager)
+    ? kubeconfigUser
+    : podUser(workload.lock.namespace, workload.lock.name, pod);
   const actor = { role: 'thief', identity: name, process, userInfo, manager, intent: trick } as const;
   const lock = new LockClient(
-    network.clientFor(actor, node),
+    withOptionsOf(manager, network.clientFor(actor, node)),
     { ...workload.lock, kind: dialect.kind },
     5_000,
   );

@@ -18,7 +18,9 @@ export interface WorkloadSpec {
   readonly lock: LockRef;
   readonly dialect: Dialect;
   readonly timing: Timing;
-  readonly identity: 'pod name' | 'pod name and UUID' | 'shared name';
+  readonly identity: 'pod name' | 'pod name and UUID' | 'shared name' | 'node name';
+  /** Its pods write with a kubeconfig, so no token names them. */
+  readonly hasKubeconfig?: boolean;
   readonly kind: 'Deployment' | 'StatefulSet';
   readonly zoneMs: number;
   /** How far the clocks of its nodes may be off. */
@@ -103,6 +105,7 @@ export function describeWorkload({
   kind,
   isFenced,
   uselessFence,
+  hasKubeconfig,
   hasSidecar,
   isUntracked,
   hasNeighbours,
@@ -118,6 +121,7 @@ export function describeWorkload({
     kind,
     identity,
     isFenced ? 'fenced' : uselessFence && `its fence ${uselessFence}`,
+    hasKubeconfig === true && 'kubeconfig',
     hasSidecar === true && 'sidecar',
     isUntracked === true && 'no stamps',
     hasNeighbours === true && 'lax neighbours',
@@ -263,9 +267,10 @@ export class Workload {
     });
   }
 
-  identityIn({ name }: Pod): string {
+  identityIn({ name, uid }: Pod): string {
     const { identity } = this.spec;
     if (identity === 'shared name') return `the-${this.lock.name}-controller`;
+    if (identity === 'node name') return `node-${uid.slice(0, 8)}`;
     return identity === 'pod name' ? name : `${name}_${this.#cluster.random.uuid()}`;
   }
 

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import type { LockRef } from '../../../src/core/lock.ts';
 import { objectAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { leaderAnnotation, withMetadata, type Namespace } from '../../unit/kube-client/support/cluster.ts';
-import type { Content, Fields, Request } from '../../search/object.ts';
+import { fieldsOf, kubectlManager, type Content, type Fields, type Request } from '../../search/object.ts';
 
 const plurals = { Lease: 'leases', ConfigMap: 'configmaps', Endpoints: 'endpoints' } as const;
 const finalizers = { none: [], custom: ['example.com/kept'], foreground: ['foregroundDeletion'] };
@@ -38,9 +38,13 @@ export class StoryLock {
       const body = { propagationPolicy: request.isForeground ? 'Foreground' : 'Background' };
       return writer.client.request({ method: 'DELETE', path: writer.path(this.plural, name), body });
     }
+    const manager = request.isByHand && kubectlManager;
+    const content = request.emptiesHolder
+      ? { ...request.content, record: { ...fieldsOf(request.content), holder: '' } }
+      : request.content;
     return request.verb === 'create'
-      ? writer.post(this.plural, name, this.objectWith(request.content, null, nowMs))
-      : writer.putWhole(this.plural, name, this.objectWith(request.content, old, nowMs));
+      ? writer.post(this.plural, name, this.objectWith(content, null, nowMs), manager)
+      : writer.putWhole(this.plural, name, this.objectWith(content, old, nowMs), manager);
   }
 
   /** `old` with the content of the model. */

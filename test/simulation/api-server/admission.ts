@@ -124,6 +124,7 @@ function requestOf({
   oldObject,
   caller,
   dryRun,
+  fieldManager,
 }: Attempt): JsonObject {
   const { group, version, kind, plural } = resource;
   const verb = oldObject === null ? 'Create' : object === null ? 'Delete' : 'Update';
@@ -136,7 +137,11 @@ function requestOf({
     operation: verb.toUpperCase(),
     userInfo: caller.userInfo,
     dryRun,
-    options: { apiVersion: 'meta.k8s.io/v1', kind: `${verb}Options` },
+    options: {
+      apiVersion: 'meta.k8s.io/v1',
+      kind: `${verb}Options`,
+      ...(fieldManager !== undefined && { fieldManager }),
+    },
   };
 }
 

@@ -30,6 +30,8 @@ export interface Attempt {
   readonly oldObject: JsonObject | null;
   readonly caller: Caller;
   readonly dryRun: boolean;
+  /** Admission learns the field manager only if the request names it. */
+  readonly fieldManager?: string | undefined;
   /** `oldObject` is from a cache that is behind. Whatever the verdict, the write starts again on the stored object. */
   readonly isStale: boolean;
 }
@@ -249,6 +251,7 @@ export class ApiServer {
       oldObject: old,
       caller,
       dryRun,
+      fieldManager: method === 'DELETE' ? undefined : query['fieldManager'],
       isStale,
     };
     const { rejection = null, warnings = [], onStore } = (await this.#options.admit?.(attempt)) ?? {};

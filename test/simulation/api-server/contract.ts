@@ -29,7 +29,8 @@ export interface Subject {
 export function answerReview(request: unknown): AdmissionReviewResponse['response'] {
   const uid = textAt(request, 'uid');
   const holders = ['oldObject', 'object'].map((key) => textAt(request, key, 'spec', 'holderIdentity'));
-  const message = `${textAt(request, 'operation')} from ${holders.join(' to ')}`;
+  const manager = textAt(request, 'options', 'fieldManager');
+  const message = `${textAt(request, 'operation')} from ${holders.join(' to ')}${manager && ` by ${manager}`}`;
   return holders[1] === 'refused'
     ? { uid, allowed: false, status: { status: 'Failure', reason: 'Forbidden', code: 403, message } }
     : { uid, allowed: true, warnings: [message] };
@@ -296,6 +297,10 @@ export function describeContract(name: string, connect: () => Promise<Subject>):
       expect((await subject.client.request({ method: 'PATCH', ...request })).warnings).toEqual([
         'UPDATE from open to warned',
       ]);
+      const named = { method: 'PATCH', ...request, query: { fieldManager: 'kubectl-patch' } } as const;
+      expect((await subject.client.request(named)).warnings).toContain(
+        'UPDATE from warned to warned by kubectl-patch',
+      );
       // The conflict is found before the webhook is asked.
       const stale = withMetadataChanges(lease('hooked', 'refused'), { resourceVersion: versionOf(created) });
       expect(await failureOf(send('PUT', `${leases}/hooked`, stale))).toMatchObject({ kind: 'conflict' });

@@ -1,6 +1,6 @@
 /** lockwarden reports a theft that no replica has checked, and raises no other alarm (docs/review.md). */
 import { describeLock, lockKinds, type LockRef } from '../../../src/core/lock.ts';
-import { listAt, textAt } from '../../../src/core/locks/json.ts';
+import { textAt } from '../../../src/core/locks/json.ts';
 import { bypassMessage } from '../../../src/features/bypasses/bypass.ts';
 import { collectionPath } from '../api-server/resources.ts';
 import type { Cluster } from '../cluster.ts';
@@ -8,7 +8,7 @@ import { readingOf } from '../dialects.ts';
 import { excuseAmong } from '../excuses.ts';
 import { rejects, toleranceMsOf } from '../policies.ts';
 import type { LogLine, Replica } from '../replica.ts';
-import { impreciseMs, isAnswered, type Check, type LockWrite, type Write } from './check.ts';
+import { impreciseMs, isAnswered, stampOfThief, type Check, type LockWrite, type Write } from './check.ts';
 
 const truthful = 'a bypass is reported only for a write that no replica has checked';
 /** A report may wait for ten seconds for a silent replica, so a watch must show the write in this time. */
@@ -24,13 +24,8 @@ const rosterMs = 300_000;
 /** A lock and its holder after a write. */
 const keyOf = (lock: unknown, holder: unknown): string => JSON.stringify([lock, holder ?? '']);
 
-function isStampedByThief({ attempt }: Write): boolean {
-  const stampIn = (object: unknown): string =>
-    textAt(
-      listAt(object, 'metadata', 'managedFields').find((each) => textAt(each, 'manager') === 'thief'),
-      'time',
-    );
-  return stampIn(attempt.object) > stampIn(attempt.oldObject);
+function isStampedByThief({ actor, attempt }: Write): boolean {
+  return stampOfThief(actor, attempt.object) > stampOfThief(actor, attempt.oldObject);
 }
 
 export class Bypasses implements Check {

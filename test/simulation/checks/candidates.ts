@@ -2,6 +2,7 @@
 import { textAt } from '../../../src/core/locks/json.ts';
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong, type Excuse } from '../excuses.ts';
+import { kubeconfigUser } from '../kubectl.ts';
 import type { Ledger } from '../ledger.ts';
 import { rejects, toleranceMsOf } from '../policies.ts';
 import {
@@ -191,7 +192,11 @@ export class Candidates implements Check {
     if (reason === undefined || actor.role === 'lockwarden') return;
     trace.check(
       'nothing is rejected that the policy lets pass',
-      rejects(workload.policy, reason),
+      // No policy exempts the user of the kubeconfig.
+      rejects(
+        actor.userInfo === kubeconfigUser ? { ...workload.policy, exempt: {} } : workload.policy,
+        reason,
+      ),
       `${actor.identity} was told: ${rejectionOf(write)}`,
       excuseAmong({ 'a change is recent': !protection.knowsPolicyOf(workload) }),
     );

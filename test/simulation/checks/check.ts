@@ -51,6 +51,15 @@ export function isStamped({ attempt }: Write): boolean {
   return listAt(attempt.oldObject, 'metadata', 'managedFields').length > 0;
 }
 
+/** The time of a thief's own stamp. Empty if it has none, or shares the holder's field manager. */
+export function stampOfThief({ manager }: Actor, object: unknown): string {
+  const stamps = manager === 'controller' ? [] : listAt(object, 'metadata', 'managedFields');
+  return textAt(
+    stamps.find((each) => textAt(each, 'manager') === manager),
+    'time',
+  );
+}
+
 /** Whether the stand-in counts from the holder's own renew time, and that is behind. */
 export function misleadsStandIn(lease: unknown, { latest }: Ledger): boolean {
   const ownsBoth = (entry: unknown): boolean =>

@@ -1,7 +1,7 @@
 /** Keeps the ledgers and the trace of the locks, for the other checks. */
 import { listAt, textAt } from '../../../src/core/locks/json.ts';
 import type { Cluster } from '../cluster.ts';
-import { garbageCollector, isAnswered, type Check, type LockWrite } from './check.ts';
+import { garbageCollector, isAnswered, stampOfThief, type Check, type LockWrite } from './check.ts';
 
 export class History implements Check {
   readonly #cluster: Cluster;
@@ -14,7 +14,10 @@ export class History implements Check {
   eachSecond(): void {
     const { workloads, protection, scheduler } = this.#cluster;
     if (!protection.isCalm) return;
-    for (const workload of workloads)
+    const named = workloads.filter(
+      ({ spec }) => spec.identity.startsWith('pod name') && spec.hasKubeconfig !== true,
+    );
+    for (const workload of named)
       for (const { kind } of workload.dialects) {
         const { term, latest } = workload.ledgerOf(kind);
         if (latest?.actor.pod?.isOrdinary === true && scheduler.now - term.since > 5_000) term.isFound = true;
@@ -42,7 +45,8 @@ export class History implements Check {
     if (actor.role === 'thief' || (actor.role === 'candidate' && isEarly))
       incidents.happened(['TakenEarly'], workload.lock.name);
     // A thief's field manager gives it away only if the lock did not have that manager before.
-    const isSigned = hasStampOfThief(write.attempt.object) && !hasStampOfThief(write.attempt.oldObject);
+    const isSigned =
+      stampOfThief(actor, write.attempt.object) !== '' && stampOfThief(actor, write.attempt.oldObject) === '';
     const isUntimed = Number.isNaN(before.renewedMs);
     // A replica that has missed writes sees the stamps of the last renewal and of the thief change at once.
     const mayBeMissed = this.#cluster.protection.wasHinderedAfter(now - 12_000);
@@ -65,6 +69,7 @@ export class History implements Check {
       at: now,
       sentAt,
       clockErrorMs: after.renewedMs - api.nowMs(),
+      isRunningElection: isRunningElection(write),
     };
     if (actor.role === 'thief') {
       ledger.term.isRegular = false;
@@ -99,7 +104,10 @@ export class History implements Check {
       !(api.nowMs() + write.workload.spec.zoneMs - write.after.renewedMs > 500);
     // The replica that checked the write needs a moment to tell the others which pod it came from.
     scheduler.after(2_000, () => {
-      term.isWitnessed = isAnswered(write) && !protection.wasDisturbedAfter(now - 12_000);
+      term.isWitnessed =
+        write.workload.spec.hasKubeconfig !== true &&
+        isAnswered(write) &&
+        !protection.wasDisturbedAfter(now - 12_000);
     });
     aims.reached('a lock changes hands', {
       workload: write.workload,
@@ -116,6 +124,14 @@ export class History implements Check {
   }
 }
 
-function hasStampOfThief(object: unknown): boolean {
-  return listAt(object, 'metadata', 'managedFields').some((each) => textAt(each, 'manager') === 'thief');
+/** The record has all five fields, and was renewed after the second of the object's creation. No workload's lease is too long. */
+function isRunningElection({ actor, attempt: { object }, after }: LockWrite): boolean {
+  const stamp = listAt(object, 'metadata', 'managedFields').find(
+    (each) => textAt(each, 'manager') === actor.manager,
+  );
+  return (
+    Object.keys(after.record).length === 5 &&
+    after.renewedMs > Date.parse(textAt(after.record, 'acquireTime')) &&
+    textAt(stamp, 'time') > textAt(object, 'metadata', 'creationTimestamp')
+  );
 }

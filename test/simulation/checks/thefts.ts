@@ -2,9 +2,11 @@
 import { textAt } from '../../../src/core/locks/json.ts';
 import type { Actor, Cluster } from '../cluster.ts';
 import { excuseAmong, type Excuse } from '../excuses.ts';
+import { isKubectl } from '../kubectl.ts';
 import type { Commitment } from '../ledger.ts';
 import { rejects, rejectsEveryTheft, toleranceMsOf } from '../policies.ts';
 import type { Intent } from '../probes.ts';
+import { tricksByHand } from '../thief.ts';
 import {
   garbageCollector,
   impreciseMs,
@@ -40,6 +42,16 @@ function isStranger({ role, identity }: Actor): boolean {
 /** Whether a lookup of the holder's pod may have taken too long for this write. */
 function isUnanswered({ startedAt, workload }: LockWrite): boolean {
   return startedAt < workload.slowLookupsUntil + 1_000;
+}
+
+/** Whether the form of its writes gives a thief away, so that no token needs to name the holder. */
+function isUnlikeElector({ actor, workload, ledger: { term } }: LockWrite, victim: Commitment): boolean {
+  const isOfOneProcess = workload.spec.identity === 'pod name and UUID';
+  if (!victim.isRunningElection || !(isOfOneProcess || isKubectl(actor.manager))) return false;
+  if (actor.intent === 'deletes the lock') return isOfOneProcess || term.isWitnessed || term.isFound;
+  // A removal leaves no stamp, and only kubectl names its field manager in the request.
+  if (actor.intent === 'removes the holder') return isKubectl(actor.manager);
+  return actor.manager !== victim.actor.manager && tricksByHand.some((each) => each === actor.intent);
 }
 
 export class Thefts implements Check {
@@ -117,7 +129,8 @@ export class Thefts implements Check {
       // The takeover after such a step is still rejected.
       'a pod lookup was too slow': isUnanswered(write),
       // It may have a namesake, which has the holder's field manager.
-      'the pod of the holder was only found': actor.manager !== 'thief' && !ledger.term.isWitnessed,
+      'the pod of the holder was only found':
+        actor.manager === victim.actor.manager && !ledger.term.isWitnessed && !isUnlikeElector(write, victim),
     });
     trace.check('each step of a theft is rejected while all is well', isRejected, what, weakened ?? excuse);
     const isShortening = after.holder === before.holder && after.leaseMs === 1_000;
@@ -137,7 +150,7 @@ export class Thefts implements Check {
 
   /** Within the second of a renewal, a step under the holder's field manager gets no stamp of its own, and the stand-in needs one. */
   #isBeforeStandIn(write: LockWrite): boolean {
-    return write.actor.manager === 'thief' && this.#whyNoStandIn(write) === null;
+    return write.actor.manager !== 'controller' && this.#whyNoStandIn(write) === null;
   }
 
   #whyNoStandIn(write: LockWrite): Excuse | null {
@@ -180,19 +193,23 @@ export class Thefts implements Check {
   /** Why a theft in several steps may pass. */
   #whyWeakened(write: LockWrite, victim: Commitment): Excuse | null {
     const { protection } = this.#cluster;
-    const { workload, ledger, attempt } = write;
+    const { actor, workload, ledger, attempt } = write;
     const { identity } = workload.spec;
     const { isWitnessed, isFound } = ledger.term;
-    // A pod that renews after it was deleted by force cannot be looked up.
-    const isOnRecord = workload.leadingAs(victim.holder).every(({ removedAt }) => removedAt > victim.at);
+    const isPerson = isKubectl(actor.manager);
+    const needsPod = !isUnlikeElector(write, victim);
+    // A pod that renews after it was deleted by force cannot be looked up. A person may free its lock even before that.
+    const neededAt = isPerson ? this.#cluster.scheduler.now : victim.at;
+    const isOnRecord = workload.leadingAs(victim.holder).every(({ removedAt }) => removedAt > neededAt);
     return excuseAmong({
       'the policy lets it pass': !rejectsEveryTheft(workload.policy),
       'the lock has no stamps': attempt.oldObject !== null && !isStamped(write),
-      'the identity is shared': identity === 'shared name',
+      'the identity is shared': needsPod && !identity.startsWith('pod name'),
       'a fault is recent': !protection.isCalm || protection.wasDisturbedAfter(victim.at - 12_000),
-      'the pod of the holder is not known': !isOnRecord || (!isWitnessed && !isFound),
-      // An operator may keep a lock in the name of such a pod, unless the identity has a UUID.
-      'the pod of the holder was only found': !isWitnessed && identity !== 'pod name and UUID',
+      'the pod of the holder is not known': !isOnRecord || (needsPod && !isWitnessed && !isFound),
+      // An operator may keep a lock in the name of such a pod, unless the identity has a UUID. The pod itself may have a kubeconfig.
+      'the pod of the holder was only found':
+        needsPod && !isWitnessed && (isPerson || identity !== 'pod name and UUID'),
     });
   }
 }

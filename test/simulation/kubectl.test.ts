@@ -1,0 +1,75 @@
+/** A person with kubectl against the holders that no token ties to one pod. */
+import { expect, test } from 'vitest';
+import { annotationDialects } from './dialects.ts';
+import { kubectlManagers } from './kubectl.ts';
+import { play, type Scenario } from './scenario.ts';
+import { steal, tricksByHand, type Trick } from './thief.ts';
+import type { Workload, WorkloadSpec } from './workload.ts';
+
+interface Holder {
+  readonly name: string;
+  readonly spec: Partial<WorkloadSpec>;
+  readonly isOld?: true;
+  /** The tricks that docs/limits.md leaves open. */
+  readonly open?: readonly Trick[];
+}
+
+const inConfigMap = {
+  lock: { kind: 'ConfigMap', namespace: 'orders', name: 'orders' },
+  dialect: annotationDialects[0]!,
+} as const;
+
+const holders: readonly Holder[] = [
+  { name: 'an old leader', spec: {}, isOld: true },
+  { name: 'an old leader with its pod’s name', spec: { identity: 'pod name' }, isOld: true },
+  { name: 'an old leader of a ConfigMap', spec: inConfigMap, isOld: true },
+  { name: 'a leader with a kubeconfig', spec: { hasKubeconfig: true } },
+  { name: 'an old leader with a kubeconfig', spec: { hasKubeconfig: true }, isOld: true },
+  { name: 'a leader with its node’s name', spec: { identity: 'node name' } },
+  {
+    name: 'an old leader with its node’s name',
+    spec: { identity: 'node name' },
+    isOld: true,
+    open: ['deletes the lock'],
+  },
+];
+
+function playWith(
+  { spec, isOld }: Holder,
+  script: (scenario: Scenario, workload: Workload) => Promise<void>,
+): Promise<void> {
+  return play(
+    async (scenario) => {
+      const workload = scenario.cluster.workloads[0] ?? (await scenario.addWorkload(spec));
+      await scenario.wait(6_000);
+      await script(scenario, workload);
+    },
+    { replicas: 2, olderWorkloads: isOld ? [spec] : [] },
+  );
+}
+
+test.for(holders)('a person tries each trick on $name', (holder) =>
+  playWith(holder, async (scenario, workload) => {
+    const { cluster } = scenario;
+    const [leader] = workload.leaders;
+    const successful: Trick[] = [];
+    for (const trick of tricksByHand) {
+      await workload.ledgerOf(workload.lock.kind).nextRenewal();
+      await scenario.wait(100);
+      const manager = cluster.random.pick(kubectlManagers);
+      await steal(cluster, workload, trick, undefined, { manager });
+      await scenario.wait(2_500);
+      if (workload.leaders[0] !== leader) successful.push(trick);
+    }
+    expect(successful).toEqual(holder.open ?? []);
+  }),
+);
+
+test.for(holders)('$name hands over at once when it stops', (holder) =>
+  playWith(holder, async (scenario, workload) => {
+    const [leader] = workload.leaders;
+    leader!.delete(30_000);
+    await scenario.within(5_000, 'another pod leads', () => workload.leaders.some((pod) => pod !== leader));
+    expect(scenario.logged('lock write rejected')).toEqual([]);
+  }),
+);
