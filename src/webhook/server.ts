@@ -157,8 +157,10 @@ function addTasks(
   const servers: ReloadableTlsServer[] = [webhook];
   const forCertificates = { ...context, servers, events, leadership, roster, issuer: platform.issuer };
   const certificates = lead(add('background', new ReplicaCertificates(forCertificates)));
-  const webhookWriter = lead(add('background', new WebhookWriter({ ...context, store, certificates })));
   const heartbeat = config.standIn ? new HeartbeatRenewer(context) : null;
+  const webhookWriter = lead(
+    add('background', new WebhookWriter({ ...context, store, certificates, heartbeat })),
+  );
 
   let started: HeartbeatRenewer | null = null;
   const removals: ((hurry: AbortSignal) => Promise<void>)[] = [];

@@ -41,6 +41,9 @@ const slowLookupMs = 1_000;
 
 const otherRejection = failure(403, 'Forbidden', 'admission webhook "rules.example.com" denied the request');
 
+/** SOURCE: test/kind/firewall.test.ts, where a takeover is not stored if its client leaves during admission. */
+const clientHasLeft = failure(504, 'Timeout', 'request did not complete within requested timeout');
+
 export class Cluster {
   readonly seed: number;
   readonly scheduler = new Scheduler();
@@ -185,6 +188,7 @@ export class Cluster {
 
   async #admit(attempt: Attempt, node: ApiNode): Promise<Admitted> {
     const check = this.invariants.before(attempt, node);
+    const givesUpAt = this.scheduler.now + (attempt.timeoutMs ?? Infinity);
     const verdict = await admit(attempt, node.configuration, {
       cache: node.api.cache,
       call: (webhook, review) => this.service.call(node, webhook, review),
@@ -192,6 +196,7 @@ export class Cluster {
     // Nobody learns of this verdict.
     if (attempt.isStale) return verdict;
     const onStore = check(verdict);
+    if (this.scheduler.now > givesUpAt) return { rejection: clientHasLeft, warnings: [] };
     const isRejected =
       verdict.rejection === null && verdict.calls.length > 0 && this.#isRejectedByOther(attempt);
     return isRejected ? { rejection: otherRejection, warnings: [] } : { ...verdict, onStore };

@@ -51,6 +51,15 @@ export const clientGoTiming: Timing = {
 /** One renewal in two thirds of the lease. A write that waits for a webhook which hangs gets through between two renewals. */
 export const slowTiming: Timing = { ...clientGoTiming, renewMs: 10_000, deadlineMs: 4_000, retryMs: 1_000 };
 
+/** Its requests end after one second, before the API server has given up on a webhook that hangs. */
+export const hastyTiming: Timing = {
+  leaseMs: 6_000,
+  deadlineMs: 2_000,
+  retryMs: 1_000,
+  renewMs: 1_000,
+  jitter: 0,
+};
+
 const timings: readonly Timing[] = [
   clientGoTiming,
   clientGoTiming,

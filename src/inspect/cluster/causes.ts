@@ -114,6 +114,9 @@ function limiting(
 const failureRemedy =
   'Remove the cause that `lockwarden status` shows under "Failing". lockwarden then recovers by itself.';
 
+const firewallRemedy =
+  'Check that firewalls and NetworkPolicies let the API servers reach the webhook’s port (docs/install.md#managed-clusters). Protection then returns by itself.';
+
 function logCommand({ ownNamespace }: ClusterSnapshot): string {
   return `kubectl -n ${ownNamespace} logs -l app.kubernetes.io/name=lockwarden --tail=50`;
 }
@@ -235,7 +238,7 @@ function wordsFor(
           : 'Thefts pass';
       return no(
         `lockwarden does not answer${isEnforcementKnown(snapshot) ? `. ${rest}` : ''}`,
-        `Look at its pods and their logs: ${pods}`,
+        own.obstacle?.isCutOff ? firewallRemedy : `Look at its pods and their logs: ${pods}`,
       );
     }
   }

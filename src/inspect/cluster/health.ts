@@ -6,6 +6,7 @@ import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { formatTimeSpan } from '../../core/time/span.ts';
 import { leaseRecordFromSpec, type LeaseRecord } from '../../election/record.ts';
 import { isAdmissionPolicy, metadataNameOf } from '../../webhook/registration/admission-paths.ts';
+import { hasWithdrawnEntries } from '../../webhook/registration/webhook-configuration.ts';
 import {
   findBlockingFailure,
   whySettingsMayBeStale,
@@ -61,6 +62,8 @@ export interface NotCalledReason {
   readonly awaited: string;
   /** Only the requests for the proof are known to fail, so API servers may be calling the webhook all the same. */
   readonly isUnprovable?: true;
+  /** The leader has withdrawn the webhook and calls still time out. */
+  readonly isCutOff?: true;
 }
 
 /**
@@ -301,15 +304,39 @@ function obstacleOf(
     const why = `${name} has no entries yet: the leader fills it in once it can serve`;
     return { kind: 'Starting', awaited: `the leader to fill in ${name}`, why };
   }
+  return withdrawalIn(objects) ?? missingProofIn(objects, failures, proof);
+}
+
+const awaitedProof = 'proof that an API server calls lockwarden';
+
+function withdrawalIn(objects: HealthObjects): NotCalledReason | null {
+  if (!hasWithdrawnEntries(foundOrNull(objects.configuration))) return null;
+  const failure = failedCallIn(objects);
+  const down = (cause: string): NotCalledReason => ({
+    kind: 'Down',
+    awaited: awaitedProof,
+    why: `so that elections go on, the webhook is withdrawn until calls arrive again: ${cause}`,
+  });
+  if (failure?.cause === 'timeout') return { ...down(describeFailedCall(failure)), isCutOff: true };
+  // The canary is withdrawn too, so a theft that passes is no sign of a damaged configuration.
+  if (failure !== null && failure.cause !== 'allowed') return down(describeFailedCall(failure));
+  return down('they have timed out, as behind a NetworkPolicy, a firewall or a security group');
+}
+
+function missingProofIn(
+  objects: HealthObjects,
+  failures: readonly ReplicaTaskFailure[],
+  proof: LastProof | null,
+): NotCalledReason {
+  const { heartbeat } = objects;
   const failedCall = failedCallIn(objects);
   const isUnread = heartbeat.kind === 'unread' && failedCall === null;
   const kind = isUnread ? 'Unread' : heartbeat.kind === 'found' && proof === null ? 'Starting' : 'Down';
-  const awaited = 'proof that an API server calls lockwarden';
   const isBlocked = findBlockingFailure(failures, 'proof') !== undefined;
   if (!isBlocked || isUnread || failedCall !== null || proof?.replica === '')
-    return { kind, awaited, why: whyUnproven(objects, proof) };
+    return { kind, awaited: awaitedProof, why: whyUnproven(objects, proof) };
   const why = 'requests for lockwarden’s own Leases fail, so nothing can prove that API servers call it';
-  return { kind, awaited, why, isUnprovable: true };
+  return { kind, awaited: awaitedProof, why, isUnprovable: true };
 }
 
 function whyUnproven(objects: HealthObjects, proof: LastProof | null): string {

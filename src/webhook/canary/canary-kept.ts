@@ -4,11 +4,13 @@ import type { MonotonicClock } from '../../runtime/ports.ts';
 import { retryOnConflict } from '../../kube-client/retry-on-conflict.ts';
 import { canaryIdentities } from '../../core/names/canary.ts';
 import type { CanaryTakeoverResult, CanaryLeaseClient, CanaryReading } from './canary-lease.ts';
+import type { CanaryCheckFailure } from './canary-outcome.ts';
 import type { CanaryAttempt } from './canary-path.ts';
 
 interface Options {
   readonly config: { readonly canaryFailsOpen: boolean };
   readonly clock: MonotonicClock;
+  readonly webhookWriter?: { readonly isWithdrawn: boolean };
 }
 
 interface AttemptOptions {
@@ -50,14 +52,14 @@ export class CachedCanaryLease {
     { asksSuspension, mayRenew }: AttemptOptions,
     signal: AbortSignal,
   ): Promise<CanaryTakeoverResult> {
-    const { config, clock } = this.#options;
+    const { clock } = this.#options;
     const reading = this.#remembered() ?? this.#remember(await lease.ensureLive(signal));
     const thief = asksSuspension ? canaryIdentities.unlessSuspended : canaryIdentities.routine;
     const attempted = await lease.trySteal(reading, thief, signal);
     const { outcome } = attempted;
     if (outcome === 'proven') return { ...attempted, isUnsuspended: asksSuspension };
     if (outcome.cause === 'allowed') {
-      const failure = config.canaryFailsOpen ? await lease.withCause(outcome, signal) : outcome;
+      const failure = await this.#explain(outcome, lease, signal);
       // The theft passed without the webhook's warning. lockwarden may just have been suspended, or a proxy may drop warnings. An identity
       // that the webhook rejects outright works in both cases.
       return failure === outcome
@@ -75,6 +77,18 @@ export class CachedCanaryLease {
     const renewed = await lease.renew(await lease.ensureLive(signal), signal);
     this.#renewedAt = clock.monotonicMs();
     return lease.trySteal(this.#remember(renewed), canaryIdentities.routine, signal);
+  }
+
+  /** Returns `allowed` itself if nothing explains why the theft has passed. */
+  async #explain(
+    allowed: CanaryCheckFailure,
+    lease: CanaryLeaseClient,
+    signal: AbortSignal,
+  ): Promise<CanaryCheckFailure> {
+    const { config, webhookWriter } = this.#options;
+    const isWithdrawn = webhookWriter?.isWithdrawn === true;
+    const failure = config.canaryFailsOpen || isWithdrawn ? await lease.withCause(allowed, signal) : allowed;
+    return isWithdrawn && failure === allowed ? { ...allowed, cause: 'withdrawn' } : failure;
   }
 
   #remember(reading: CanaryReading): CanaryReading {

@@ -22,6 +22,8 @@ export const canaryRemedies = {
     'the API server finds nobody listening at the registered address; look at the Service, its port and its endpoints, or at the registered URL',
   timeout:
     'the API server gets no answer in time; look for a NetworkPolicy, a firewall or a security group between the API servers and lockwarden’s port',
+  withdrawn:
+    'the leader has withdrawn the webhook because calls timed out, and puts it back within seconds once they arrive; if this lasts, look at the leader’s log',
   callFailed: 'the API server could not call lockwarden',
   judgedWrongly: 'the attempt was answered otherwise than lockwarden must',
   unreachable: 'the API server does not answer lockwarden, so nothing can be proven',
@@ -99,6 +101,23 @@ export function webhookCallFailureOf(error: unknown): CanaryCheckFailure | null 
   if (!(error instanceof KubeError)) throw error;
   return canaryNotCalled.test(error.message) ? canaryFailureOf(error) : null;
 }
+
+/** What each outcome shows about the way from an API server to the replicas. A doubt counts as `reached`, which keeps protection on. */
+export const reachByOutcome = {
+  proven: 'reached',
+  allowed: 'reached',
+  withdrawn: 'reached',
+  judgedWrongly: 'reached',
+  untrusted: 'reached',
+  noClientCertificate: 'reached',
+  timeout: 'timedOut',
+  noService: 'failed',
+  noEndpoints: 'failed',
+  refused: 'failed',
+  callFailed: 'failed',
+  unreachable: null,
+  notPossible: null,
+} as const;
 
 /** If the attempt could not even be made, the webhook may still work. */
 export function isWebhookFault({ cause }: CanaryCheckFailure): boolean {

@@ -11,7 +11,7 @@ import { skipsCanaryWhileSuspended } from '../registration/webhook-configuration
 import type { HeartbeatRenewer } from '../heartbeat/heartbeat.ts';
 import { heartbeatLeaseName } from '../heartbeat/heartbeat-record.ts';
 import { worseServerReport, type ApiServerReport } from '../heartbeat/server-report.ts';
-import { isWebhookFault } from './canary-outcome.ts';
+import { isWebhookFault, reachByOutcome } from './canary-outcome.ts';
 import {
   ProbeConnection,
   isFailedWebhookCall,
@@ -49,12 +49,13 @@ interface Options extends PickDependencies<
   | 'failures'
   | 'memories'
   | 'metrics'
+  | 'reachability'
   | 'readiness'
   | 'serverTime'
   | 'sync',
   'canaryFailsOpen' | 'election' | 'namespace' | 'standIn'
 > {
-  readonly webhookWriter: Pick<WebhookWriter, 'recheck' | 'registered' | 'configuration'>;
+  readonly webhookWriter: Pick<WebhookWriter, 'recheck' | 'registered' | 'configuration' | 'isWithdrawn'>;
   readonly heartbeat: Pick<
     HeartbeatRenewer,
     'proven' | 'failed' | 'surveyed' | 'isInDoubt' | 'report'
@@ -271,6 +272,7 @@ export class ApiServerProber {
     const isTimeKnown = !hasUnconfirmedSkew(this.#view);
     if (date !== null && isTimeKnown) serverTime.sampled(date);
     if (outcome === 'met') return;
+    this.#noteReach(outcome);
     // A watch on a hanging connection looks healthy for minutes, so probes reveal an outage sooner.
     if (date !== null) failures.worked('PolicyWatch');
     else if (at - this.#view.provenAt > proofValidMs)
@@ -285,12 +287,17 @@ export class ApiServerProber {
     }
     if (this.#view.latest === answer) this.#provenSince = Infinity;
     if (isFailedWebhookCall(outcome)) heartbeat?.failed(sentAt);
-    if (this.#view.latest === answer && ['allowed', 'untrusted'].includes(outcome.cause))
+    if (this.#view.latest === answer && ['allowed', 'untrusted', 'withdrawn'].includes(outcome.cause))
       webhookWriter.recheck();
     // Each watch has its own connection, so any of them may lead to the hanging server.
     const othersWork = this.#provenSince < sentAt && this.#view.provenAt > sentAt;
     if (outcome.isStalled === true && othersWork && !(typeof before === 'object' && before.isStalled))
       this.#moveWatches(`the API server ${addressOrNameOf(answer)} does not answer`);
+  }
+
+  #noteReach(outcome: Exclude<CanaryProbeResult['outcome'], 'met'>): void {
+    const reach = reachByOutcome[outcome === 'proven' ? outcome : outcome.cause];
+    if (reach !== null) this.#options.reachability[reach]();
   }
 
   #apply(sample: ProbeStateEvent): void {

@@ -14,6 +14,7 @@ import { LockMemories, locksMaxForHeap } from '../judge/lock-memories.ts';
 import { Readiness } from '../https/readiness.ts';
 import { TaskFailureTracker } from './failures.ts';
 import { InitialSync } from './initial-sync.ts';
+import { Reachability } from './reachability.ts';
 import { ApiServerTimeEstimator } from './server-time.ts';
 
 export interface ReplicaDependencies {
@@ -42,6 +43,7 @@ export interface ReplicaDependencies {
   readonly memories: LockMemories;
   readonly serverTime: ApiServerTimeEstimator;
   readonly load: Load;
+  readonly reachability: Reachability;
   readonly sleep: Sleep;
 }
 
@@ -73,6 +75,7 @@ export function createReplicaDependencies(
   const locksMax = locksMaxForHeap(heapBytesMax());
   const memories = new LockMemories({ isNodeLease, locksMax });
   const serverTime = new ApiServerTimeEstimator(environment.client, memories, environment.clock);
+  const reachability = new Reachability(environment.clock);
   return {
     ...environment,
     config,
@@ -86,8 +89,21 @@ export function createReplicaDependencies(
     sync: new InitialSync(readiness, sleep),
     memories,
     serverTime,
-    load,
+    load: reportingArrivals(load, reachability),
+    reachability,
     sleep,
+  };
+}
+
+function reportingArrivals(load: Load, reachability: Reachability): Load {
+  return {
+    arrived: () => {
+      reachability.reached();
+      load.arrived();
+    },
+    get isBehind() {
+      return load.isBehind;
+    },
   };
 }
 

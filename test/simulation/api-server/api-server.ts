@@ -34,6 +34,8 @@ export interface Attempt {
   readonly fieldManager?: string | undefined;
   /** `oldObject` is from a cache that is behind. Whatever the verdict, the write starts again on the stored object. */
   readonly isStale: boolean;
+  /** How long the client waits. */
+  readonly timeoutMs?: number | undefined;
 }
 
 export interface Admitted {
@@ -253,6 +255,7 @@ export class ApiServer {
       dryRun,
       fieldManager: method === 'DELETE' ? undefined : query['fieldManager'],
       isStale,
+      timeoutMs: request.timeoutMs,
     };
     const { rejection = null, warnings = [], onStore } = (await this.#options.admit?.(attempt)) ?? {};
     if (isStale) return null;

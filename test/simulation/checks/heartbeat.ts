@@ -37,9 +37,9 @@ export class Heartbeat implements Check {
     const { trace, protection, invariants, scheduler, replicas } = this.#cluster;
     const { holder, renewedMs } = readingOf(attempt.object);
     if (attempt.name !== heartbeatLeaseName || attempt.oldObject === null || protection.wasEverOff) return;
-    // A report about the API servers changes only an annotation.
+    // A report about the API servers changes only an annotation. Before the first renewal, both times are NaN.
     const before = readingOf(attempt.oldObject);
-    if (holder === before.holder && renewedMs === before.renewedMs) return;
+    if (holder === before.holder && Object.is(renewedMs, before.renewedMs)) return;
     if (holder === '') {
       const hasFinding =
         readAwakeUntilMs(attempt.object, node.api.nowMs()) > 0 ||

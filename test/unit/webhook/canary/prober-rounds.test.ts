@@ -13,7 +13,12 @@ async function start() {
   const [servers, reconnect] = [new ApiServers(), vi.fn()];
   servers.list(a, b);
   const context = testContext({ ...servers.client, reconnect }, {}, servers.time);
-  const webhookWriter = { recheck: vi.fn(), registered: Promise.resolve(undefined), configuration: null };
+  const webhookWriter = {
+    recheck: vi.fn(),
+    registered: Promise.resolve(undefined),
+    configuration: null,
+    isWithdrawn: false,
+  };
   const config = { ...context.config, standIn: true };
   const prober = new ApiServerProber({ ...context, config, webhookWriter, heartbeat: null });
   const tick = async (count: number): Promise<void> => {

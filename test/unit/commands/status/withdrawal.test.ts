@@ -1,0 +1,53 @@
+/** What `status` says while the leader has withdrawn the webhook. */
+import { expect, test } from 'vitest';
+import { clusterStatusOf } from '../../../../src/commands/status/report.ts';
+import { statusTable } from '../../../../src/commands/status/table.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
+import type { HealthObjects } from '../../../../src/inspect/cluster/health-objects.ts';
+import { LockHistoryStore } from '../../../../src/inspect/locks/lock-store.ts';
+import { desiredWebhookConfiguration } from '../../../../src/webhook/registration/webhook-configuration.ts';
+import { t0 } from '../../inspect/support/leases.ts';
+import { found, missing, snapshotWith } from '../../inspect/support/snapshots.ts';
+
+const calls = { renewals: 'skip', unguarded: [], special: [] } as const;
+const configuration = found(
+  desiredWebhookConfiguration({
+    address: { kind: 'url', url: 'https://localhost' },
+    caBundle: '',
+    ownNamespace: 'lockwarden-system',
+    leases: calls,
+    records: calls,
+    notLocks: [],
+    isWithdrawn: true,
+  }),
+);
+
+function statusWith(objects: Partial<HealthObjects>): string {
+  const locks = new LockHistoryStore();
+  locks.addClockSample({ sentAt: monotonicMs(0), receivedAt: monotonicMs(0), dateMs: t0 });
+  const snapshot = snapshotWith({ locks, objects: { configuration, ...objects } });
+  return statusTable(clusterStatusOf(snapshot, { secret: missing, lease: missing }), false, 100).replaceAll(
+    /\s+/g,
+    ' ',
+  );
+}
+
+test.for([null, 'proven', { cause: 'allowed', detail: '' }, { cause: 'timeout', detail: '' }] as const)(
+  'it names the firewall and claims no protection, in spite of a live heartbeat and the canary %j',
+  (canary) => {
+    const text = statusWith({ canary });
+    expect(text).toMatch(/^Not protected: .* is withdrawn .* a firewall/);
+    expect(text).not.toMatch(/ValidatingWebhookConfiguration|repeat the command/);
+  },
+);
+
+test('a first installation behind a closed port is not just starting', () => {
+  const text = statusWith({ canary: { cause: 'timeout', detail: '' }, heartbeat: found({ spec: {} }) });
+  expect(text).toMatch(/^Not protected: lockwarden does not answer.* Check that firewalls/);
+});
+
+test('it names another cause once calls fail for that', () => {
+  const text = statusWith({ canary: { cause: 'noEndpoints', detail: '' } });
+  expect(text).toMatch(/the Service has no endpoints.* Look at its pods/);
+  expect(text).not.toContain('firewall');
+});
