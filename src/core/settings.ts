@@ -8,14 +8,14 @@ import {
 } from './reasons.ts';
 import type { CelWrite } from './rules/view.ts';
 
-/** A CEL expression that a write must satisfy, compiled to a pure function. `holds` returns null if evaluation fails. */
+/** A CEL expression that a write must satisfy, compiled to a pure function. `holds` returns null if it fails, and tells `onFailure` why. */
 export interface CompiledPolicyCondition {
   readonly name: string;
   readonly policy?: string;
   /** A lower-case phrase for the violation message. */
   readonly message: string;
   readonly readsRequester?: boolean;
-  readonly holds: (view: CelWrite) => boolean | null;
+  readonly holds: (view: CelWrite, onFailure?: (why: string) => void) => boolean | null;
 }
 
 export interface AllowedCandidates {

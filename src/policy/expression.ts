@@ -3,59 +3,89 @@
  * and loop nesting, so an accepted expression cannot fail on an absent field. expression-cost.ts limits their run time.
  */
 import { Environment, type ASTNode } from '@marcbachmann/cel-js';
+import { truncateText } from '../core/message.ts';
 import type { CelWrite } from '../core/rules/view.ts';
+import type { CompiledPolicyCondition } from '../core/settings.ts';
 import { CelCostMeter, celStepsMax } from './expression-cost.ts';
+import { allowMixedNumbers } from './expression-numbers.ts';
 import { matchesPattern } from './pattern.ts';
+
+type Holds = CompiledPolicyCondition['holds'];
 
 /** `why` is in lower case. */
 type CompiledExpression =
-  | { readonly ok: true; readonly holds: (view: CelWrite) => boolean | null }
+  | { readonly ok: true; readonly holds: Holds }
   | { readonly ok: false; readonly why: string };
 
 /** LIMIT: three times as many as the longest expression that lockwarden ships. */
 const nodesMax = 300;
 /** LIMIT: two nested loops over lists of 64 items take about 4,000 iterations; three would take 260,000. */
 const nestedLoopsMax = 2;
+/** LIMIT: the error may quote a long value, and a warning should stay short. */
+const failureLengthMax = 100;
 
-const record = { held: 'bool', holder: 'string', leaseDurationSeconds: 'double', transitions: 'int' };
+/** The type of `leaseDurationSeconds`. */
+type DurationType = 'double' | 'int';
 
-const environment = new Environment({
-  unlistedVariablesAreDyn: false,
-  limits: {
-    maxAstNodes: nodesMax,
-    maxDepth: 32,
-    maxListElements: 64,
-    maxMapEntries: 64,
-    maxCallArguments: 8,
-  },
-})
-  .registerVariable('operation', 'string')
-  .registerVariable('transition', 'string')
-  .registerVariable({ name: 'lock', schema: { kind: 'string', namespace: 'string', name: 'string' } })
-  .registerVariable({ name: 'before', schema: record })
-  .registerVariable({ name: 'after', schema: record })
-  .registerVariable({
-    name: 'lease',
-    schema: { state: 'string', elapsedSeconds: 'double', remainingSeconds: 'double' },
+interface Dialect {
+  readonly environment: Environment;
+  readonly meter: CelCostMeter;
+  readonly durationType: DurationType;
+}
+
+function createDialect(durationType: DurationType): Dialect {
+  const record = { held: 'bool', holder: 'string', leaseDurationSeconds: durationType, transitions: 'int' };
+  const environment = new Environment({
+    unlistedVariablesAreDyn: false,
+    limits: {
+      maxAstNodes: nodesMax,
+      maxDepth: 32,
+      maxListElements: 64,
+      maxMapEntries: 64,
+      maxCallArguments: 8,
+    },
   })
-  .registerVariable({
-    name: 'requester',
-    schema: { username: 'string', groups: 'list<string>', serviceAccount: 'string', pod: 'string' },
-  })
-  .registerFunction('like(string, string): bool', (text: string, pattern: string) =>
-    matchesPattern(pattern, text),
-  );
+    .registerVariable('operation', 'string')
+    .registerVariable('transition', 'string')
+    .registerVariable({ name: 'lock', schema: { kind: 'string', namespace: 'string', name: 'string' } })
+    .registerVariable({ name: 'before', schema: record })
+    .registerVariable({ name: 'after', schema: record })
+    .registerVariable({
+      name: 'lease',
+      schema: { state: 'string', elapsedSeconds: 'double', remainingSeconds: 'double' },
+    })
+    .registerVariable({
+      name: 'requester',
+      schema: { username: 'string', groups: 'list<string>', serviceAccount: 'string', pod: 'string' },
+    })
+    .registerFunction('like(string, string): bool', (text: string, pattern: string) =>
+      matchesPattern(pattern, text),
+    );
+  if (durationType === 'int') allowMixedNumbers(environment);
+  return { environment, meter: new CelCostMeter(environment), durationType };
+}
 
-const meter = new CelCostMeter(environment);
+const dialects: Partial<Record<DurationType, Dialect>> = {};
+
 /**
  * All expressions for one write share a budget, so that a tenant gains no CPU time by adding policies. Each may use half of what is left,
  * so that a costly one does not make the later ones fail.
  */
 const stepsLeft = new WeakMap<CelWrite, number>();
 
+/**
+ * A Lease's duration is an `int` in Kubernetes, but that of an annotation can have a fraction. So it is a `double` if the expression allows
+ * that, and otherwise an `int`.
+ */
 export function compileExpression(expression: string): CompiledExpression {
+  const exact = compileWith('double', expression);
+  return exact.ok ? exact : compileWith('int', expression);
+}
+
+function compileWith(durationType: DurationType, expression: string): CompiledExpression {
+  const dialect = (dialects[durationType] ??= createDialect(durationType));
   try {
-    const parsed = environment.parse(expression);
+    const parsed = dialect.environment.parse(expression);
     // First, because type-checking a complex expression is costly too.
     const rejected = rejection(parsed.ast, 0);
     if (rejected !== null) return { ok: false, why: rejected };
@@ -63,30 +93,41 @@ export function compileExpression(expression: string): CompiledExpression {
     if (!checked.valid) return { ok: false, why: firstLine(checked.error) };
     if (checked.type !== 'bool')
       return { ok: false, why: `it is of type ${checked.type ?? 'unknown'}, not bool` };
-    return { ok: true, holds: (view) => evaluate(parsed, view) };
+    return { ok: true, holds: evaluatorOf(parsed, dialect) };
   } catch (error) {
     return { ok: false, why: firstLine(error) };
   }
 }
 
-function evaluate(parsed: (context: Record<string, unknown>) => unknown, view: CelWrite): boolean | null {
-  const half = (stepsLeft.get(view) ?? 2 * celStepsMax) / 2;
-  const budget = { steps: half };
-  try {
-    const value = meter.within(budget, () =>
-      parsed({ ...view, before: typed(view.before), after: typed(view.after) }),
-    );
-    return typeof value === 'boolean' ? value : null;
-  } catch {
-    return null;
-  } finally {
-    stepsLeft.set(view, half + Math.max(0, budget.steps));
-  }
+function evaluatorOf(
+  parsed: (context: Record<string, unknown>) => unknown,
+  { meter, durationType }: Dialect,
+): Holds {
+  return (view, onFailure) => {
+    const half = (stepsLeft.get(view) ?? 2 * celStepsMax) / 2;
+    const budget = { steps: half };
+    try {
+      const value = meter.within(budget, () =>
+        parsed({ ...view, before: typed(view.before, durationType), after: typed(view.after, durationType) }),
+      );
+      return typeof value === 'boolean' ? value : null;
+    } catch (error) {
+      onFailure?.(truncateText(firstLine(error), failureLengthMax));
+      return null;
+    } finally {
+      stepsLeft.set(view, half + Math.max(0, budget.steps));
+    }
+  };
 }
 
-/** The CEL library treats a JavaScript number as a double. */
-function typed(view: CelWrite['before']): object {
-  return { ...view, transitions: BigInt(Math.trunc(view.transitions)) };
+/** The CEL library treats a JavaScript number as a double. A duration is rounded up, so that a fraction cannot slip under a maximum. */
+function typed(view: CelWrite['before'], durationType: DurationType): object {
+  const seconds = view.leaseDurationSeconds;
+  return {
+    ...view,
+    leaseDurationSeconds: durationType === 'int' ? BigInt(Math.ceil(seconds)) : seconds,
+    transitions: BigInt(Math.trunc(view.transitions)),
+  };
 }
 
 const loops: readonly string[] = ['all', 'exists', 'exists_one', 'map', 'filter'];

@@ -106,7 +106,7 @@ function truthOf(node: ASTNode, write: Examples): boolean | null {
   const isDecided = write.decisive.some((names) => names.every((name) => read.includes(name)));
   if (!isDecided && read.some((name) => write.unknown.test(name))) return null;
   const compiled = compileExpression(serialize(node));
-  return compiled.ok ? agreed(write.examples.map(compiled.holds)) : null;
+  return compiled.ok ? agreed(write.examples.map((each) => compiled.holds(each))) : null;
 }
 
 function agreed([first = null, ...others]: readonly (boolean | null)[]): boolean | null {

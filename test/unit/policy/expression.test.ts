@@ -37,6 +37,8 @@ describe('an expression', () => {
     ['holder == "x"', 'Unknown variable: holder'],
     ['lease.elapsedSeconds', 'it is of type double, not bool'],
     ['lock.name + 1 == "x"', 'no such overload: string + int'],
+    ['after.leaseDurationSeconds == "15"', 'no such overload'],
+    ['after.leaseDurationSeconds == 15 && after.hold', 'No such key: hold'],
     ['transition ==', 'Unexpected'],
     ['lock.name.matches("^(a+)+$")', '`matches` is not offered'],
     [`${'('.repeat(200)}true${')'.repeat(200)}`, 'maxDepth'],
@@ -47,6 +49,59 @@ describe('an expression', () => {
     ],
   ])('%s is rejected when it is read', (expression, why) => expect(evaluate(expression)).toContain(why));
 
+  it.each([
+    'D == 15',
+    'D == 15.0',
+    '16 != D',
+    'D in [15, 30]',
+    'D in [15.0]',
+    '!(D in [30])',
+    'D * 2 <= 60',
+    'D % 5 == 0',
+    'D / 2 == 7',
+    'D / 2.0 == 7.5',
+    'D / (D + D) == 0.5',
+    'D == 30 || D == 15.0',
+    'D == 15 && D * 1.5 == 22.5 && D in [15.0]',
+    '[15, 30].exists(d, d == D)',
+    '(after.held ? D : 0) == 15',
+    'lease.remainingSeconds == 0',
+    'lease.remainingSeconds in [0]',
+    'lease.elapsedSeconds - D * 1 == 1.5',
+    'lease.elapsedSeconds / 2 == 8.25',
+    'D == 15 && dyn(D) == 15.0 && dyn(D) in [15] && dyn(D) + 1 == 16 && !(D in [1].filter(x, x > 1))',
+  ])('takes the numbers in %s, where D is the duration', (form) =>
+    expect(evaluate(form.replaceAll('D', 'after.leaseDurationSeconds'))).toBe(true),
+  );
+
+  it.each(['== 1.5', '< 2', '== 2'])('finds a duration of 1.5 s to be %s', (rest) => {
+    const compiled = compileExpression(`after.leaseDurationSeconds ${rest}`);
+    const after = { ...view.after, leaseDurationSeconds: 1.5 };
+    expect(compiled.ok && compiled.holds({ ...view, after })).toBe(true);
+  });
+
+  it.each([
+    '[1].sum() == 1',
+    '[1].isSorted()',
+    '"a".find("a") == "a"',
+    'isURL("a")',
+    'isIP("a")',
+    'isCIDR("a")',
+    'isQuantity("a")',
+    'isSemver("a")',
+    'sets.contains([1], [1])',
+    'format.dns1123Label() != null',
+    'authorizer != null',
+    'after.?holder.hasValue()',
+    '[1].all(i, v, v > i)',
+    '"a".charAt(0) == "a"',
+    '"a".replace("a", "b") == "b"',
+    '"a".format([]) == "a"',
+    'strings.quote("a") == "a"',
+  ])('lacks the library of %s, as the reference says', (expression) =>
+    expect(compileExpression(expression).ok).toBe(false),
+  );
+
   it('that fails when it runs says so', () =>
     expect(evaluate('1 / size(requester.groups.filter(g, g == "c")) == 1')).toBeNull());
 
@@ -56,6 +111,7 @@ describe('an expression', () => {
 
   it.each([
     ['loops over long lists', doubled(ones, 'a+a', 6, 'a.all(x,a.all(y,x==y))')],
+    ['whole durations', doubled(ones, 'a+a', 6, 'a.all(x,a.all(y,after.leaseDurationSeconds==15))')],
     ['a long string', doubled('"a"', 'a+a+a+a', 10, 'size(a)>0')],
     ['nested lists', doubled(ones, '[a,a,a,a]', 10, 'a==a')],
     ['nested maps', doubled(ones, '{"a":a,"b":a,"c":a}', 10, 'a==a')],
