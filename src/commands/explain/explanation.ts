@@ -7,7 +7,9 @@ import { deadHolderReportsOf, type DurationlessLock } from '../../core/locks/dur
 import { releaseCommandLine } from '../../core/message.ts';
 import { isHeldOnPurpose, tenancyOf, type HolderProcessState } from '../../core/holder/process.ts';
 import { compatibleProfile, type Enforcement, type ViolationReason } from '../../core/reasons.ts';
-import { overrideSettings, floorAndOwnSettings, type Settings } from '../../core/settings.ts';
+import { ruleContextOf } from '../../core/rules/context.ts';
+import { celWriteOf } from '../../core/rules/view.ts';
+import { overrideSettings, type Settings } from '../../core/settings.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import type { Interval } from '../../core/time/time.ts';
 import type { FailoverForecast } from '../../features/failover/outlook.ts';
@@ -24,7 +26,7 @@ import type { EffectivePolicy } from '../../policy/effective.ts';
 import { describeRequiredSetting, actualEnforcementOf } from '../../features/lint/needs.ts';
 import { fieldNames } from '../../policy/fields.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
-import { fieldValuesOf, noRequirements, requirementsOf, showField } from '../../policy/values.ts';
+import { fieldValuesOf, noRequirements, showField } from '../../policy/values.ts';
 import { hasCamelLabel } from '../../inspect/locks/client-form.ts';
 import { camelPolicyYaml } from '../../inspect/locks/exception.ts';
 import type { LockFinding } from '../../inspect/locks/finding-codes.ts';
@@ -34,6 +36,7 @@ import type { LockWithHolderProcess } from '../../inspect/cluster/one-lock.ts';
 import type { HolderPod } from '../../inspect/cluster/pods/pod-index.ts';
 import { durationlessHoldersOf, type DurationlessHolders } from '../../inspect/cluster/rows/lock-rows.ts';
 import { datedByWrite } from './misdated.ts';
+import { candidateRequirementsOf, type CandidateRequirements } from './requirements.ts';
 
 export interface ExplainedValue {
   readonly name: string;
@@ -54,13 +57,11 @@ export interface ExplainedRule {
  * The result of a takeover now, by a candidate that meets the policy's requirements. `Free`: the lock has no holder, and the write gets no
  * warning or rejection.
  */
-interface ExplainedTakeover {
+interface ExplainedTakeover extends CandidateRequirements {
   readonly outcome: 'Allow' | 'Warn' | 'Deny' | 'Free';
   readonly messages: readonly string[];
   /** The reason code of each message that a rule causes. */
   readonly reasons: readonly ViolationReason[];
-  /** What policies require of a candidate, such as its ServiceAccount. It must meet all. */
-  readonly onlyIf: readonly string[];
   /** Set if the holder's lease has expired. */
   readonly hasExpired?: true;
   /** Set if the renew time is wrong. The result is then that of a replica which saw the write. */
@@ -329,7 +330,7 @@ function takeoverOf(subject: ExplanationInputs, configured: Settings): Explained
     outcome: outcome === 'Deny' ? outcome : warns ? 'Warn' : isFree ? 'Free' : outcome,
     messages: told.map(({ message }) => message),
     reasons: told.map(({ reason }) => reason),
-    onlyIf: [...new Set(floorAndOwnSettings(settings).flatMap(requirementsOf))],
+    ...candidateRequirementsOf(settings, celWriteOf(ruleContextOf(write, facts, settings))),
     ...(expiry.verdict === 'expired' && { hasExpired: true }),
     ...(dated !== null && { countsFromWrite: true }),
   };

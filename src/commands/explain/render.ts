@@ -87,6 +87,7 @@ export function renderExplanation(
     '',
     ...holderSentences(explanation),
     ...(explanation.takeover === null ? [] : [takeoverSentence(explanation, explanation.takeover)]),
+    ...failureSentences(explanation),
     ...outageSentences(explanation),
     ...outlookSentences(explanation),
     ...policySentences(explanation),
@@ -308,6 +309,14 @@ function holderSentence({ lock, holder, pod, unreadable }: LockExplanation): str
   return `It is held by ${quoteUntrustedText(holder)}${isNews ? `, in the pod ${pod.namespace}/${pod.name}` : ''}.`;
 }
 
+function failureSentences({ takeover }: LockExplanation): readonly string[] {
+  if (takeover?.failing === undefined) return [];
+  return [
+    'An expression does not stop a write for which it fails:',
+    ...takeover.failing.map((failure) => `  ${failure}`),
+  ];
+}
+
 const misdatedSentence =
   'Its lease counts from the write, and not from the renew time in it. A replica that did not see that renewal lets a takeover pass.';
 
@@ -334,7 +343,7 @@ function takeoverSentence(
   if (outcome === 'Allow') return `${what} now would pass${why}.${unless}`;
   if (unreadable !== null)
     return `lockwarden lets anybody replace it, but a client that cannot read it may not try.${unless}`;
-  return requirements === ''
+  return requirements === '' && takeover.failing === undefined
     ? 'There is nothing to take over: anybody may acquire it.'
     : `There is nothing to take over.${unless}`;
 }
