@@ -53,6 +53,10 @@ const runs = `## Which files are read
 
 Given a folder, \`lockwarden test\` runs every \`*.locktest.yaml\` below it, except in hidden folders and \`node_modules\`.
 
+From the files and folders in \`policies\`, a suite takes policies, fences, and those labels of Namespaces that its policies select by.
+
+Kustomizations are not rendered. A suite is invalid if one may change what it reads, for example with a patch or another namespace. Save the output of \`kubectl kustomize FOLDER\`, and name that file instead. This concerns the kustomizations in the suite's folders, and the nearest one beside or above each of its files. Overlays elsewhere and remote resources are not looked at. If a folder has other policies than its kustomization lists, you get a warning.
+
 ## Runs in a cluster
 
 With \`--cluster\`, each test runs in new namespaces called \`locktest-…\`, which stand for those that the suite names. The run fills them with ServiceAccounts, pods that never start, and copies of the suite's policies that cover only these namespaces. If your cluster demands labels on namespaces, give them in \`namespaces[].labels\`.

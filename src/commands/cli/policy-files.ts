@@ -39,8 +39,13 @@ function isOfInterest(file: SourceFile): boolean {
   if (policyPattern.test(file.text)) return true;
   if (!/\bkind["']?\s*:\s*["']?(?:N|(?:Cluster)?Lock)/i.test(file.text)) return false;
   const read = readManifests(file);
-  if ('faults' in read) return /^kind: *["']?Nam/im.test(file.text) && !file.text.includes('{{');
+  if ('faults' in read) return plainlyHasNamespace(file);
   return read.manifests.some(({ value }) => kindPattern.test(textAt(value, 'kind')));
+}
+
+/** For a file with syntax errors. A template of Helm does not count. */
+export function plainlyHasNamespace({ text }: SourceFile): boolean {
+  return /^kind: *["']?Nam/im.test(text) && !text.includes('{{');
 }
 
 /** Policy tests are left to `lockwarden test`. */

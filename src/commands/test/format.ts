@@ -114,7 +114,7 @@ const expectation = z
     'give `allow`, `deny`, `warn`, `audit`, `{ deny: REASON }`, `{ warn: REASON }` or `{ audit: REASON }`',
   )
   .describe(
-    'The expected result; required for all actions except crash and freeze. allow: without a warning or a record. deny, warn, audit: for any reason of lockwarden. On a cluster, a client cannot see records, so a write that is only recorded counts as allowed.',
+    'The expected result; required for all actions except crash and freeze. allow: without a warning or a record. deny, warn, audit: for any reason of lockwarden. On a cluster, a client cannot see records, so they are checked offline.',
   )
   .transform((given) => {
     if (typeof given === 'string') return expected(given, 'any');
@@ -149,7 +149,7 @@ const step = z.strictObject({
   patch: anyObject
     .optional()
     .describe(
-      'For the action patch: a JSON merge patch. `$(now)`, `$(now-1h)` or `$(now+20s)` in a string is a time on the actor’s clock.',
+      'For the action patch: a JSON merge patch of the whole object. With `expect: allow`, a field that the object cannot have is an error. `$(now)`, `$(now-1h)` or `$(now+20s)` in a string is a time on the actor’s clock.',
     ),
   expect: expectation.optional(),
 });
@@ -191,9 +191,14 @@ export const suiteSchema = z.strictObject({
     .array(z.union([text, inlinePolicy]))
     .optional()
     .describe(
-      'The policies under test: inline, or as paths of files or folders, relative to this file. Files may also contain LockFences. A LockPolicy without a namespace covers the locks without a namespace. Default: only the built-in defaults.',
+      'The policies under test: inline, or as paths of files or folders, relative to this file. Files may also contain LockFences and Namespaces. A LockPolicy without a namespace covers the locks without a namespace. Default: only the built-in defaults.',
     ),
-  namespaces: z.array(namespace).optional().describe('Namespaces with labels. Others need not be listed.'),
+  namespaces: z
+    .array(namespace)
+    .optional()
+    .describe(
+      'Namespaces with labels, which override those in the files of `policies`. Others need not be listed.',
+    ),
   lock: lock.optional().describe('The default lock of all tests.'),
   actors: actors.describe('The actors. If suite and test list none, every name in a step is an actor.'),
   tests: z.array(test).min(1).describe('The tests.'),

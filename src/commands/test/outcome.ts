@@ -25,6 +25,8 @@ export interface StepOutcome extends StepVerdict {
   /** The rejection or first warning, or why the step could not be carried out. */
   readonly message?: string;
   readonly skippedWebhook?: boolean;
+  /** Why lockwarden could not check the write, as when an expression failed. */
+  readonly failure?: string;
 }
 
 export interface WriteResponse {
@@ -33,6 +35,8 @@ export interface WriteResponse {
   readonly warnings?: readonly string[];
   /** The reasons in the audit annotations. Only offline tests have them: a real client cannot see them. */
   readonly audited?: readonly string[];
+  /** The message of a `CouldNotJudge`, even if the client does not get it. Only offline tests have it. */
+  readonly failure?: string | undefined;
   /** No webhook matched the write. Only offline tests can know this. */
   readonly skippedWebhook?: boolean;
 }
@@ -49,6 +53,16 @@ const reasonSuffix = /\[(?:lockwarden \w+ )?(\w+)(?:, [^\]]*)?\]$/;
 const prefix = /^.*denied the request: /s;
 
 export function stepOutcomeOf(answer: WriteResponse): StepOutcome {
+  const failure =
+    answer.failure ?? answer.warnings?.find((each) => reasonsIn(each).includes('CouldNotJudge'));
+  return { ...verdictOf(answer), ...(failure !== undefined && { failure }) };
+}
+
+export function messagesOf({ message, failure }: StepOutcome): readonly string[] {
+  return [...new Set([message, failure])].filter((each) => each !== undefined);
+}
+
+function verdictOf(answer: WriteResponse): StepOutcome {
   const { status, message = '', warnings = [], audited = [], skippedWebhook = false } = answer;
   if (status === 403 && reasonsIn(message).length > 0)
     return { kind: 'deny', reasons: reasonsIn(message), message: message.replace(prefix, '') };
@@ -67,7 +81,7 @@ function reasonsIn(message: string): StepVerdict['reasons'] {
   return stepReasons.filter((reason) => reason === name);
 }
 
-/** @param seesAudit if false, an allowed write meets the expectation `audit` */
+/** @param seesAudit if false, an allowed write meets the expectation `audit`, which live/rehearsal.ts has checked */
 export function meetsExpectation(
   actual: StepOutcome,
   expected: ExpectedStepVerdict,

@@ -16,16 +16,20 @@ import {
   type FieldPath,
   type YamlDocument,
 } from '../../text/input/yaml.ts';
+import { addNamespace } from '../../features/lint/lint.ts';
 import { isPolicy, readPolicy } from '../../features/lint/read-policy.ts';
 import { textAt, type JsonObject } from '../../core/locks/json.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
-import type { Labels } from '../../policy/selector.ts';
+import { namespaceNameLabel, selectorAsRequirements, type Labels } from '../../policy/selector.ts';
 import { PolicyStore } from '../../policy/store.ts';
+import { plainlyHasNamespace } from '../cli/policy-files.ts';
 import { describeSchemaIssues } from './faults.ts';
 import { hasSuiteFileName } from './find.ts';
 import { suiteJsonSchema, suiteSchema, type SuiteFile } from './format.ts';
 import { webhooksForPolicies } from '../../inspect/admission/webhooks.ts';
 import { defaultTestNamespace, resolveTestDefaults, type Test } from './test-case.ts';
+import { isNamespace, kustomizationNames } from './kustomization.ts';
+import { differencesFromRendered, isPolicyOrFence, withRenderAdvice } from './unrendered.ts';
 
 export interface SuitePolicy {
   readonly ref: PolicyRef;
@@ -49,6 +53,8 @@ interface SuiteParseResult {
   /** Null if the suite's file or one of its policy files has errors. */
   readonly suite: Suite | null;
   readonly faults: readonly FileFault[];
+  /** Signs that the suite may not test what its author means. They do not keep it from running. */
+  readonly warnings?: readonly FileFault[];
   /** The suite's file and its policy files, for `--watch` to follow. */
   readonly files: readonly string[];
 }
@@ -94,6 +100,12 @@ class SuiteReader {
   readonly #faults: FileFault[] = [];
   readonly #policies: SuitePolicy[] = [];
   readonly #fences: LockFence[] = [];
+  readonly #warnings: FileFault[] = [];
+  /** The objects of each file that was read. */
+  readonly #manifests = new Map<string, readonly Manifest[]>();
+  readonly #kustomizations = new Set<string>();
+  /** The labels by which the policies select namespaces. */
+  readonly #labelKeys = new Set<string>();
 
   constructor(path: string, document: YamlDocument) {
     this.#path = path;
@@ -103,16 +115,20 @@ class SuiteReader {
 
   read(file: SuiteFile): SuiteParseResult {
     file.policies?.forEach((entry, index) => this.#addEntry(entry, ['policies', index]));
+    this.#checkKustomizations();
+    if (this.#manifests.size > 0 && this.#policies.length + this.#fences.length + this.#faults.length === 0)
+      this.#report(['policies'], 'there is no policy in these files');
     const tests = file.tests.map((test, index) =>
       resolveTestDefaults(file, test, {
         lineOf: (path) => this.#document.placeOf(['tests', index, ...path]).line,
         report: (path, message) => this.#report(['tests', index, ...path], message),
+        warn: (path, message) => this.#warn(['tests', index, ...path], message),
       }),
     );
     this.#checkUniqueNames(file);
-    if (this.#faults.length > 0) return failure(this.#faults, this.#files);
+    if (this.#faults.length > 0) return { ...failure(this.#faults, this.#files), warnings: this.#warnings };
 
-    const namespaces = new Map(file.namespaces?.map(({ name, labels = {} }) => [name, labels]));
+    const namespaces = this.#namespacesOf(file);
     const store = new PolicyStore(offlineOwnNamespace);
     for (const { ref, spec } of this.#policies) store.put({ ref, generation: 1, spec });
     for (const name of [...namespaces.keys(), ...tests.map(({ lock }) => lock.namespace)])
@@ -127,7 +143,40 @@ class SuiteReader {
       store,
       webhooks: webhooksForPolicies(store, offlineOwnNamespace),
     };
-    return { suite, faults: [], files: this.#files };
+    return { suite, faults: [], warnings: this.#warnings, files: this.#files };
+  }
+
+  /** From files, takes only the labels that policies select by. In a cluster, others could inject sidecars or forbid the actors' pods. */
+  #namespacesOf(file: SuiteFile): ReadonlyMap<string, Labels> {
+    const namespaces = new Map<string, Labels>();
+    for (const each of [...this.#manifests.values()].flat().filter(isNamespace))
+      addNamespace({ namespaces }, each);
+    for (const [name, labels] of namespaces)
+      namespaces.set(
+        name,
+        Object.fromEntries(Object.entries(labels).filter(([key]) => this.#labelKeys.has(key))),
+      );
+    file.namespaces?.forEach(({ name, labels = {} }, index) => {
+      for (const [key, value] of Object.entries(namespaces.get(name) ?? {}))
+        if ((labels[key] ?? value) !== value)
+          this.#warn(
+            ['namespaces', index],
+            `this overrides the label \`${key}: ${value}\` of the Namespace in the policies' files`,
+          );
+      namespaces.set(name, { ...namespaces.get(name), ...labels });
+    });
+    return namespaces;
+  }
+
+  #checkKustomizations(): void {
+    const { errors, warnings, files } = differencesFromRendered({
+      manifests: [...this.#manifests.values()].flat(),
+      named: this.#kustomizations,
+      labelKeys: [...this.#labelKeys],
+    });
+    this.#files.push(...files);
+    for (const message of errors) this.#report(['policies'], message);
+    for (const message of warnings) this.#warn(['policies'], message);
   }
 
   #checkUniqueNames({ namespaces = [], tests }: SuiteFile): void {
@@ -148,6 +197,7 @@ class SuiteReader {
     const name = resolve(dirname(this.#path), entry);
     this.#reading(name, path, () => {
       if (statSync(name).isDirectory()) this.#addFolder(name, path);
+      else if (isKustomization(name)) this.#report(path, withRenderAdvice(name, 'is not rendered'));
       else this.#addFile({ name, text: decodeText(readFileSync(name)) });
     });
   }
@@ -155,16 +205,15 @@ class SuiteReader {
   #addFolder(folder: string, path: FieldPath): void {
     // `--watch` watches the folder of each listed file. A made-up name makes it watch this one even if it is empty.
     this.#files.push(join(folder, '*'));
-    const count = (): number => this.#policies.length + this.#fences.length + this.#faults.length;
-    const before = count();
-    for (const name of [...filesBelow(folder)].filter(
-      (each) => isManifestPath(each) && !hasSuiteFileName(each),
-    ))
+    const names = [...filesBelow(folder)];
+    const faultsBefore = this.#faults.length;
+    for (const name of names.filter(isKustomization)) this.#kustomizations.add(name);
+    for (const name of names.filter((each) => isManifestPath(each) && !hasSuiteFileName(each)))
       this.#reading(name, path, () => {
         const file = { name, text: decodeText(readFileSync(name)) };
-        if (mayHavePolicies(file)) this.#addFile(file);
+        if (isOfInterest(file)) this.#addFile(file);
       });
-    if (count() === before)
+    if (this.#faults.length === faultsBefore && !names.some((name) => this.#manifests.has(name)))
       this.#report(path, `there is no policy in the folder \`${this.#relative(folder)}\``);
   }
 
@@ -183,15 +232,17 @@ class SuiteReader {
   }
 
   #addFile(file: SourceFile): void {
+    if (this.#manifests.has(file.name)) return;
     const read = readManifests(file);
     if ('faults' in read) {
       this.#faults.push(...inFile(file.name, read.faults));
       return;
     }
+    this.#manifests.set(file.name, read.manifests);
     const policies = read.manifests.filter(isPolicy);
     const found = readFences(file);
     const fences = 'fences' in found ? found.fences : [];
-    if (policies.length + fences.length === 0)
+    if (policies.length + fences.length === 0 && !read.manifests.some(isNamespace))
       this.#faults.push({ ...firstLine, file: file.name, message: 'there is no policy in it' });
     for (const { manifest, parsed } of fences) {
       if ('fence' in parsed) this.#fences.push(parsed.fence);
@@ -207,6 +258,12 @@ class SuiteReader {
     if (policy === null) return;
     const { ref, spec } = policy;
     this.#policies.push({ ref, spec });
+    for (const { key } of selectorAsRequirements(spec.match?.namespaceSelector ?? {}))
+      if (key !== namespaceNameLabel) this.#labelKeys.add(key);
+  }
+
+  #warn(path: FieldPath, message: string): void {
+    this.#warnings.push({ ...this.#document.placeOf(path), file: this.#path, message });
   }
 
   /** Skips a message that the line already has. */
@@ -218,10 +275,15 @@ class SuiteReader {
 }
 
 /** A policy folder may also hold unrelated files, whose syntax errors must not fail the suite. */
-function mayHavePolicies(file: SourceFile): boolean {
+function isOfInterest(file: SourceFile): boolean {
   const read = readManifests(file);
-  if ('faults' in read) return /lockwarden\.dev\/v|Lock(?:Policy|Fence)\b/.test(file.text);
-  return read.manifests.some((manifest) => isPolicy(manifest) || manifest.value['kind'] === 'LockFence');
+  if ('faults' in read)
+    return /lockwarden\.dev\/v|Lock(?:Policy|Fence)\b/.test(file.text) || plainlyHasNamespace(file);
+  return read.manifests.some((manifest) => isPolicyOrFence(manifest) || isNamespace(manifest));
+}
+
+function isKustomization(path: string): boolean {
+  return kustomizationNames.includes(basename(path));
 }
 
 /** `x/orders.locktest.yaml` and `orders/suite.locktest.yaml` are both called `orders`. */

@@ -9,6 +9,7 @@ import {
   type SuiteFile,
   type SuiteFileTest,
 } from './format.ts';
+import { droppedFieldsOf } from './model/typed.ts';
 import { allowedVerdict, type ExpectedStepVerdict } from './outcome.ts';
 
 export const defaultTestNamespace = 'locktest';
@@ -58,10 +59,15 @@ export interface Test extends Pick<SuiteFileTest, 'name' | 'coveredBy'> {
 interface Source {
   readonly lineOf: (path: FieldPath) => number;
   readonly report: (path: FieldPath, message: string) => void;
+  readonly warn: Source['report'];
 }
 
 /** The test's own fields override the suite's, which override the defaults. */
-export function resolveTestDefaults(suite: SuiteFile, test: SuiteFileTest, { lineOf, report }: Source): Test {
+export function resolveTestDefaults(
+  suite: SuiteFile,
+  test: SuiteFileTest,
+  { lineOf, report, warn }: Source,
+): Test {
   const lock = { ...suite.lock, ...test.lock };
   const {
     kind = 'Lease',
@@ -97,6 +103,10 @@ export function resolveTestDefaults(suite: SuiteFile, test: SuiteFileTest, { lin
   const steps = test.steps.map((step, index): TestStep => {
     const path = ['steps', index];
     for (const [field, message] of stepFaults(step, at)) report([...path, field], message);
+    // A patch that does nothing is always allowed. With any other expectation, the rest of it still has to prove something.
+    const tell = step.expect?.kind === 'allow' ? report : warn;
+    for (const dropped of droppedFieldsOf(kind, step.patch ?? {}))
+      tell([...path, 'patch', ...dropped.path], dropped.message);
     at = Math.max(at, step.at ?? 0);
     const actor = actorAt([...path, 'actor'], step.actor);
     return { ...step, line: lineOf(path), at, actor, expect: step.expect ?? allowedVerdict };

@@ -14,6 +14,7 @@ import { junitReportOf } from './report/junit.ts';
 import { treeReportOf } from './report/tree.ts';
 import { countTests, invalidSuiteResult, type SuiteResult } from './result.ts';
 import { readSuite, type Suite } from './suite.ts';
+import { describeUntestedPolicies } from './untested.ts';
 import { FileWatch } from './watch-files.ts';
 import { createTextStyler, supportsColour, type TextOutputStream } from '../../text/print/terminal.ts';
 import { printable } from '../../text/print/text.ts';
@@ -126,7 +127,10 @@ async function runOnce(settings: Settings, io: TestCommandIo, watch?: FileWatch)
   if (settings.cluster) results.push(...(await runOnCluster(suites, settings, io)));
   else for (const suite of suites) results.push(await runSuiteOffline(suite, io.clock, io.signal));
   const paint = createTextStyler(supportsColour(io.stdout, io.env));
-  io.stdout.write(reports[settings.output](results, io.clock.monotonicMs() - startedMs, paint));
+  const untested = describeUntestedPolicies(valid);
+  io.stdout.write(reports[settings.output](results, io.clock.monotonicMs() - startedMs, paint, untested));
+  if (settings.output !== 'tree')
+    for (const each of untested) io.stderr.write(`lockwarden: ${printable(each)}\n`);
   if (invalid.length > 0) return 2;
   return countTests(results).failed === 0 ? 0 : 1;
 }
@@ -146,10 +150,11 @@ async function readSuites(
       invalid.push(invalidSuiteResult(path, error.message));
     });
     if (text === undefined) continue;
-    const { suite, faults, files } = readSuite(path, text);
+    const { suite, faults, warnings = [], files } = readSuite(path, text);
     watch?.followFiles(files);
     const lines = faults.map(({ file, line, column, message }) => `${file}:${line}:${column}: ${message}`);
     for (const line of lines) io.stderr.write(`${printable(line)}\n`);
+    for (const { file, line, column, message } of warnings) warn(`${file}:${line}:${column}: ${message}`);
     if (suite === null) invalid.push(invalidSuiteResult(path, lines.join('; ')));
     else valid.push(suite);
   }

@@ -145,7 +145,7 @@ function readFiles(files: readonly SourceFile[], ownNamespace: string): Contents
   return contents;
 }
 
-function addNamespace({ namespaces }: Contents, { value }: Manifest): void {
+export function addNamespace({ namespaces }: Pick<Contents, 'namespaces'>, { value }: Manifest): void {
   const name = valueAtFieldPath(value, ['metadata', 'name']);
   const labels = Object.entries(valueAtFieldPath(value, ['metadata', 'labels']) ?? {});
   const asText = Object.fromEntries(labels.map(([key, label]) => [key, String(label)]));

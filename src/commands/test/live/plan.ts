@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 import { smallestScaleOf } from '../offline/run.ts';
 import { testResultOf } from '../result.ts';
 import type { Suite } from '../suite.ts';
-import { whyStageDiffers } from './rehearsal.ts';
+import { unseenFailureOf, whyStageDiffers } from './rehearsal.ts';
 import type { LiveTestResult, TestAttempt } from './retry.ts';
 import { stageOf, type Stage } from './stage.ts';
 
@@ -18,7 +18,7 @@ const roundSize = 16;
 
 interface Plan {
   readonly jobs: readonly Job[];
-  /** The failures of the tests that cannot pass on a stage. */
+  /** The failures of the tests that cannot pass on a stage, or must not. */
   readonly unfit: readonly LiveTestResult[];
 }
 
@@ -34,8 +34,9 @@ export async function planOf(
     await setImmediate(undefined, { signal });
     const stage = stageOf(test, suite, () => randomBytes(5).toString('hex'));
     const why = await whyStageDiffers(test, suite, stage);
-    if (why === null) jobs.push({ suite, test, stage, scale: await smallestScaleOf(test, suite, scale) });
-    else unfit.push({ ...testResultOf({ test, steps: [], why, scale: 1, tookMs: 0 }, suite), delayMs: 0 });
+    const failure = why === null ? await unseenFailureOf(test, suite) : { steps: [], why };
+    if (failure === null) jobs.push({ suite, test, stage, scale: await smallestScaleOf(test, suite, scale) });
+    else unfit.push({ ...testResultOf({ ...failure, test, scale: 1, tookMs: 0 }, suite), delayMs: 0 });
   }
   return { jobs, unfit };
 }

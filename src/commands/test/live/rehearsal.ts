@@ -1,14 +1,27 @@
-/** Plays a test offline on its stage, to find out before the first write whether it depends on the real name of a namespace. */
+/** Plays a test offline before the first write, to check what a client cannot see, and whether it needs the real name of a namespace. */
 import { PolicyStore } from '../../../policy/store.ts';
 import { testMarkPrefix } from '../../../policy/test-namespaces.ts';
 import { namespaceNameLabel } from '../../../policy/selector.ts';
 import { webhooksForPolicies } from '../../../inspect/admission/webhooks.ts';
 import { OfflineCluster } from '../offline/cluster.ts';
 import { punctual } from '../offline/run.ts';
-import { hasTestPassed, TestStepRunner } from '../play.ts';
+import { hasTestPassed, TestStepRunner, type ExecutedTestSteps } from '../play.ts';
 import { offlineOwnNamespace, type Suite } from '../suite.ts';
 import type { Test } from '../test-case.ts';
 import type { Stage } from './stage.ts';
+
+/** The offline failure of a test that a cluster could let pass, because a recorded write looks like an allowed one. Null if there is none. */
+export async function unseenFailureOf(test: Test, suite: Suite): Promise<ExecutedTestSteps | null> {
+  const { steps } = await new TestStepRunner(test, new OfflineCluster(test.lock, suite, punctual), 1).play();
+  const last = steps.at(-1);
+  if (last === undefined || last.passed) return null;
+  const isUnseen =
+    (last.outcome.kind === 'audit' && last.expect.kind === 'allow') ||
+    test.steps.slice(steps.length - 1).some(({ expect }) => expect.kind === 'audit');
+  return isUnseen
+    ? { steps, why: 'this is the offline result, because a client cannot see what is recorded' }
+    : null;
+}
 
 /** Why a test that passes offline cannot pass on its stage. Null if it can, or if it also fails offline. */
 export async function whyStageDiffers(test: Test, suite: Suite, stage: Stage): Promise<string | null> {

@@ -6,6 +6,8 @@
 import { z } from 'zod';
 import type { LockKind } from '../../../core/lock.ts';
 import { isObject, textAt, type JsonObject } from '../../../core/locks/json.ts';
+import { didYouMean } from '../../../text/input/nearest.ts';
+import type { FieldFault } from '../../../text/input/yaml.ts';
 import { filterFields } from '../../../inspect/admission/json.ts';
 
 /** By the simulated API server or a webhook. */
@@ -43,6 +45,39 @@ const leaseSpec = z.object({
 });
 
 const contents = { ConfigMap: ['data', 'binaryData', 'immutable'], Endpoints: ['subsets'] };
+
+const metadataFields =
+  `name generateName namespace selfLink uid resourceVersion generation creationTimestamp deletionTimestamp
+  deletionGracePeriodSeconds labels annotations ownerReferences finalizers managedFields`.split(/\s+/);
+
+/** The fields of a patch that an API server would drop. */
+export function droppedFieldsOf(kind: LockKind, patch: JsonObject): readonly FieldFault[] {
+  const parts = Object.entries({
+    metadata: metadataFields,
+    ...(kind === 'Lease' && { spec: Object.keys(leaseSpec.shape) }),
+  });
+  const unknownIn = (value: unknown, known: readonly string[], ...parent: string[]): FieldFault[] =>
+    Object.keys(isObject(value) ? value : {})
+      .filter((field) => !known.includes(field))
+      .map((field) => {
+        const [home] = parts.find(([, fields]) => fields.includes(field)) ?? [];
+        const hint = home === undefined ? didYouMean(field, known) : `; put it under \`${home}\``;
+        const path = [...parent, field];
+        return {
+          path,
+          message: `the kind ${kind} has no field \`${path.join('.')}\`, so the API server drops it${hint}`,
+        };
+      });
+  return [
+    ...unknownIn(patch, [
+      'apiVersion',
+      'kind',
+      'metadata',
+      ...(kind === 'Lease' ? ['spec'] : contents[kind]),
+    ]),
+    ...parts.flatMap(([part, fields]) => unknownIn(patch[part], fields, part)),
+  ];
+}
 
 /** @throws ApiRejection if the object is invalid */
 export function decodeLikeApiServer(kind: LockKind, object: JsonObject): JsonObject {

@@ -40,6 +40,6 @@ function stepReport(step: TestStep, played: StepResult | undefined): object {
     expected: describeVerdict(step.expect),
     got: played === undefined ? null : describeVerdict(played.outcome),
     passed: played?.passed ?? null,
-    message: played?.outcome.message ?? null,
+    message: played?.outcome.message ?? played?.outcome.failure ?? null,
   };
 }

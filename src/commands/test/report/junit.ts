@@ -2,7 +2,7 @@
  * Formats the results of policy tests as JUnit XML, which CI systems display.
  * SOURCE: the format is described at https://github.com/testmoapp/junitxml
  */
-import { describeVerdict } from '../outcome.ts';
+import { describeVerdict, messagesOf } from '../outcome.ts';
 import { countTests, type SuiteResult, type TestResult } from '../result.ts';
 import { formatStepTime } from './tree.ts';
 
@@ -10,9 +10,17 @@ export function junitReportOf(suites: readonly SuiteResult[], tookMs: number): s
   return [
     '<?xml version="1.0" encoding="UTF-8"?>',
     `<testsuites name="lockwarden"${totals(suites, tookMs)}>`,
-    ...suites.flatMap((suite) => [...suiteLines(suite)]),
+    ...withUniqueNames(suites).flatMap((suite) => [...suiteLines(suite)]),
     '</testsuites>\n',
   ].join('\n');
+}
+
+/** CI systems merge tests of the same class and name, so one team's success could hide the failure of another's copy. */
+function withUniqueNames(suites: readonly SuiteResult[]): readonly SuiteResult[] {
+  const byName = Map.groupBy(suites, ({ name }) => name);
+  return suites.map((suite) =>
+    byName.get(suite.name)?.length === 1 ? suite : { ...suite, name: `${suite.name} (${suite.path})` },
+  );
 }
 
 function* suiteLines(suite: SuiteResult): Generator<string> {
@@ -41,7 +49,7 @@ function* failureOf({ why, cause, steps, test }: TestResult, file: string): Gene
   if (step !== undefined) {
     const { at, actor, action, expect, outcome } = step;
     yield `${formatStepTime(at)} ${actor.name} ${action}: expected ${describeVerdict(expect)}, got ${describeVerdict(outcome)}`;
-    if (outcome.message !== undefined) yield outcome.message;
+    yield* messagesOf(outcome);
   }
   if (why !== null) yield why;
   yield `at ${file}:${(step ?? test).line}`;

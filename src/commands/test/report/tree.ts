@@ -1,7 +1,7 @@
 /** Formats the results of policy tests for the terminal, as a tree of suites, tests and steps. */
 import type { TextStyler } from '../../../text/print/terminal.ts';
 import { printable, escapeCiCommands } from '../../../text/print/text.ts';
-import { describeVerdict } from '../outcome.ts';
+import { describeVerdict, messagesOf } from '../outcome.ts';
 import type { StepResult } from '../play.ts';
 import { countTests, type SuiteResult, type TestResult } from '../result.ts';
 
@@ -9,7 +9,12 @@ const indent = ' '.repeat(11);
 /** LIMIT: leaves lockwarden's messages of at most 1,024 characters whole. */
 const textMax = 1_100;
 
-export function treeReportOf(suites: readonly SuiteResult[], tookMs: number, paint: TextStyler): string {
+export function treeReportOf(
+  suites: readonly SuiteResult[],
+  tookMs: number,
+  paint: TextStyler,
+  untested: readonly string[] = [],
+): string {
   const lines = suites.flatMap((suite) => [...suiteLines(suite, paint), '']);
   const { passed, failed } = countTests(suites);
   const counts =
@@ -22,12 +27,18 @@ export function treeReportOf(suites: readonly SuiteResult[], tookMs: number, pai
   const causes = [...new Set(tests.flatMap(({ cause }) => cause ?? []))].map((cause) =>
     escapeCiCommands(`The cluster decided the result: ${printable(cause, textMax)}.`),
   );
-  const head = [`${counts} in ${took}`, ...causes];
-  return [...head, '', ...lines.map(escapeCiCommands), `${nextStep(tests)}\n`].join('\n');
+  const head = [
+    `${counts} in ${took}`,
+    ...causes,
+    ...untested.map((each) => escapeCiCommands(`${printable(each, textMax)}.`)),
+  ];
+  return [...head, '', ...lines.map(escapeCiCommands), `${nextStep(tests, untested)}\n`].join('\n');
 }
 
-function nextStep(tests: readonly TestResult[]): string {
+function nextStep(tests: readonly TestResult[], untested: readonly string[]): string {
   const failures = tests.filter(({ passed }) => !passed);
+  if (failures.length === 0 && untested.length > 0)
+    return 'All passed, but the policies named at the top are NOT tested. Next: check their namespace and `match`, or add tests.';
   if (failures.length === 0) return 'All passed. Next: apply the policies with kubectl, if you have not yet.';
   const ofSuites = failures.filter(({ cause }) => cause === undefined).length;
   if (ofSuites === 0)
@@ -61,12 +72,13 @@ function* testLines({ test, why, steps }: TestResult, path: string, paint: TextS
     const label = `   ${labelOf(step).padEnd(width)}  `;
     if (step.passed) {
       yield paint('dim', `${label}${describeVerdict(outcome)}${noteOn(step)}`);
+      if (outcome.failure !== undefined) yield `${indent}${printable(outcome.failure, textMax)}`;
       continue;
     }
     yield `${label}${paint('red', 'not as expected')}`;
     yield paint('green', `${indent}- expected: ${describeVerdict(step.expect)}`);
     yield paint('red', `${indent}+ got:      ${describeVerdict(outcome)}`);
-    if (outcome.message !== undefined) yield `${indent}${printable(outcome.message, textMax)}`;
+    for (const message of messagesOf(outcome)) yield `${indent}${printable(message, textMax)}`;
     yield paint('dim', `${indent}at ${path}:${step.line}`);
     if (skipped > 0) yield paint('dim', `   ${skipped} more not played`);
   }
@@ -77,7 +89,7 @@ function* testLines({ test, why, steps }: TestResult, path: string, paint: TextS
 
 function noteOn({ expect, outcome }: StepResult): string {
   if (outcome.skippedWebhook === true) return ' (lockwarden is not asked)';
-  return outcome.kind === expect.kind ? '' : ' (whether it was recorded cannot be seen)';
+  return outcome.kind === expect.kind ? '' : ' (the record was checked offline)';
 }
 
 function labelOf({ at, actor, action }: StepResult): string {

@@ -1,0 +1,192 @@
+/**
+ * Finds out which objects a kustomization includes, and which of them it may change. It renders nothing: that needs kubectl and perhaps the
+ * network, and an offline test needs neither.
+ * SOURCE: https://kubectl.docs.kubernetes.io/references/kustomize/kustomization/
+ */
+import { existsSync, readFileSync, realpathSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { asText, isObject, textAt } from '../../core/locks/json.ts';
+import { decodeText } from '../../text/input/decode.ts';
+import { readManifests, valueAtFieldPath, type Manifest } from '../../text/input/manifests.ts';
+import { readYaml } from '../../text/input/yaml.ts';
+
+export const kustomizationNames = ['kustomization.yaml', 'kustomization.yml', 'Kustomization'];
+
+export interface KustomizedObject extends Manifest {
+  /** Whether a test could have another result after rendering. */
+  readonly isChanged: boolean;
+  /** It has got a prefix or suffix, which the targets of later patches may include. */
+  readonly isRenamed: boolean;
+}
+
+interface Context {
+  readonly folder: string;
+  /** The labels of Namespaces that matter. */
+  readonly labelKeys: readonly string[];
+}
+
+/** The kustomization in `folder`, or else in the nearest folder above it. */
+export function nearestKustomization(folder: string): string | undefined {
+  return (
+    kustomizationIn(folder) ??
+    (dirname(folder) === folder ? undefined : nearestKustomization(dirname(folder)))
+  );
+}
+
+function kustomizationIn(folder: string): string | undefined {
+  return kustomizationNames.map((name) => join(folder, name)).find((file) => existsSync(file));
+}
+
+/** Leaves out what is remote or cannot be read. */
+export function objectsOfKustomization(
+  root: string,
+  labelKeys: readonly string[],
+): readonly KustomizedObject[] {
+  function build(
+    file: string,
+    given: readonly KustomizedObject[],
+    parents: readonly string[],
+  ): readonly KustomizedObject[] {
+    const real = realpathSync(file);
+    if (parents.includes(real)) return given;
+    const folder = dirname(file);
+    const [kustomization] = documentsIn(textOf(file));
+    let objects = given;
+    for (const field of ['resources', 'bases', 'components'])
+      for (const entry of listAt(kustomization, field)) {
+        const path = resolve(folder, asText(entry));
+        const inner = kustomizationIn(path);
+        if (inner === undefined) objects = [...objects, ...objectsIn(path)];
+        else if (field === 'components') objects = build(inner, objects, [...parents, real]);
+        else objects = [...objects, ...build(inner, [], [...parents, real])];
+      }
+    const changes = changesOf(kustomization, { folder, labelKeys });
+    const renames = textAt(kustomization, 'namePrefix') + textAt(kustomization, 'nameSuffix') !== '';
+    return objects.map((object) => ({
+      ...object,
+      isChanged: object.isChanged || changes.some((affects) => affects(object)),
+      isRenamed: object.isRenamed || renames,
+    }));
+  }
+  return build(root, [], []);
+}
+
+type Change = (object: KustomizedObject) => boolean;
+
+function changesOf(kustomization: unknown, context: Context): readonly Change[] {
+  const all = (field: string): readonly unknown[] => listAt(kustomization, field);
+  const merges = all('patchesStrategicMerge').map((entry) => ({ patch: inlineOrFile(entry, context) }));
+  return [
+    namespaceChange(textAt(kustomization, 'namespace')),
+    labelChange([all('labels'), valueAtFieldPath(kustomization, ['commonLabels'])], context),
+    ...[...all('patches'), ...all('patchesJson6902'), ...merges].flatMap((each) =>
+      patchChanges(each, context),
+    ),
+    ...all('replacements').flatMap((each) => replacementChanges(each, context)),
+    ...all('transformers').flatMap((each) => transformerChanges(each, context)),
+  ];
+}
+
+/** A policy without a namespace is meant for any, so it is tested as it is. */
+function namespaceChange(namespace: string): Change {
+  return (object) => {
+    if (namespace === '' || object.value['kind'] === 'ClusterLockPolicy') return false;
+    return !['', namespace].includes(
+      textAt(object.value, 'metadata', isNamespace(object) ? 'name' : 'namespace'),
+    );
+  };
+}
+
+function labelChange(source: unknown, { labelKeys }: Context): Change {
+  // In the path of a JSON patch, `~1` stands for a slash.
+  const text = JSON.stringify(source).replaceAll('~1', '/');
+  return (object) => isNamespace(object) && labelKeys.some((key) => text.includes(`${key}"`));
+}
+
+function patchChanges(entry: unknown, context: Context): readonly Change[] {
+  const text = textAt(entry, 'patch') || inlineOrFile(textAt(entry, 'path') || entry, context);
+  return documentsIn(text)
+    .flat()
+    .map((patch) => {
+      const own = { kind: textAt(patch, 'kind'), name: textAt(patch, 'metadata', 'name') };
+      const target = valueAtFieldPath(entry, ['target']) ?? own;
+      const changesLabel = labelChange(patch, context);
+      return (object) => maySelect(target, object) && (!onlyAddsTags(patch) || changesLabel(object));
+    });
+}
+
+/** Whether a merge patch, or one operation of a JSON patch, concerns only annotations and single labels. */
+function onlyAddsTags(patch: unknown): boolean {
+  if (!isObject(patch)) return false;
+  if ('op' in patch) return /^\/metadata\/(?:annotations|labels\/)/.test(textAt(patch, 'path'));
+  return Object.keys(patch).every((key) => ['apiVersion', 'kind', 'metadata'].includes(key));
+}
+
+function replacementChanges(entry: unknown, context: Context): readonly Change[] {
+  const path = textAt(entry, 'path');
+  return (path === '' ? [entry] : documentsIn(inlineOrFile(path, context)).flat())
+    .flatMap((replacement) => listAt(replacement, 'targets'))
+    .map((target) => (object) => maySelect(valueAtFieldPath(target, ['select']), object));
+}
+
+/** A transformer that is not known may change anything. */
+function transformerChanges(entry: unknown, context: Context): readonly Change[] {
+  const [first = {}, ...others] = documentsIn(inlineOrFile(entry, context));
+  return [first, ...others].flatMap((transformer) => {
+    const kind = textAt(transformer, 'kind');
+    if (kind === 'PatchTransformer') return patchChanges(transformer, context);
+    if (kind === 'LabelTransformer') return labelChange(transformer, context);
+    return () => !/^(?:Annotations|ImageTag|ReplicaCount|Prefix|Suffix|PrefixSuffix)Transformer$/.test(kind);
+  });
+}
+
+/** A target's selectors and namespace are taken to match, because earlier steps may have set what they ask for. */
+function maySelect(target: unknown, { value, isRenamed }: KustomizedObject): boolean {
+  return (
+    mayMatch(textAt(target, 'kind'), textAt(value, 'kind')) &&
+    mayMatch(textAt(target, 'group'), textAt(value, 'apiVersion').split('/').at(-2) ?? '') &&
+    (isRenamed || mayMatch(textAt(target, 'name'), textAt(value, 'metadata', 'name')))
+  );
+}
+
+function mayMatch(pattern: string, text: string): boolean {
+  try {
+    return pattern === '' || new RegExp(`^(?:${pattern})$`).test(text);
+  } catch {
+    // Go has forms that JavaScript lacks.
+    return true;
+  }
+}
+
+export function isNamespace({ value }: Manifest): boolean {
+  return value['kind'] === 'Namespace';
+}
+
+function objectsIn(name: string): readonly KustomizedObject[] {
+  const read = readManifests({ name, text: textOf(name) });
+  return 'faults' in read
+    ? []
+    : read.manifests.map((each) => ({ ...each, isChanged: false, isRenamed: false }));
+}
+
+function inlineOrFile(entry: unknown, { folder }: Context): string {
+  return textOf(resolve(folder, asText(entry))) || asText(entry);
+}
+
+function textOf(file: string): string {
+  try {
+    return decodeText(readFileSync(file));
+  } catch {
+    return '';
+  }
+}
+
+function documentsIn(text: string): readonly unknown[] {
+  const yaml = readYaml(text, 'kubectl');
+  return 'faults' in yaml ? [] : yaml.documents.map(({ value }) => value);
+}
+
+function listAt(value: unknown, field: string): readonly unknown[] {
+  const list = valueAtFieldPath(value, [field]);
+  return Array.isArray(list) ? list : [];
+}
