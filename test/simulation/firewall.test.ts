@@ -122,6 +122,16 @@ test.for(Object.entries(changesOfLeader))('the next leader goes on with a withdr
   }),
 );
 
+test('the outage is logged from its start, although all replicas were stopped during it', () =>
+  play(async (scenario) => {
+    await closePort(scenario);
+    const since = new Date(renewedMs(scenario) + 10_000).toISOString();
+    inject(scenario.cluster, 'all replicas are stopped', 10_000);
+    scenario.cluster.service.isBlocked = false;
+    await scenario.wait(40_000);
+    expect(scenario.logged('switch stood watch')).toMatchObject([{ fields: { since } }]);
+  }));
+
 test('new replicas end a withdrawal if the port was opened while none ran', () =>
   play(async (scenario) => {
     await closePort(scenario);
