@@ -8,7 +8,7 @@ import type { FaultName } from './faults.ts';
 import { sidecarName } from './pod.ts';
 import { randomDeadHolder, theftReasons, type Policy } from './policies.ts';
 import type { Random } from './random.ts';
-import { clientGoTiming, slowTiming, type WorkloadSpec } from './workload.ts';
+import { clientGoTiming, hastyTiming, slowTiming, type WorkloadSpec } from './workload.ts';
 
 export interface Theme {
   readonly name: string;
@@ -184,6 +184,7 @@ export const themes: readonly Theme[] = [
   {
     name: 'outages',
     opening: { faults: ['calls of the webhook are dropped'], ms: 40_000 },
+    traits: (random) => (random.chance(0.3) ? { timing: hastyTiming } : {}),
     workloads: 5,
     streams: [
       { faults: outages, everyMs: 45_000, shortestMs: 20_000 },

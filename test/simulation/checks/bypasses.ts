@@ -2,6 +2,7 @@
 import { describeLock, lockKinds, type LockRef } from '../../../src/core/lock.ts';
 import { textAt } from '../../../src/core/locks/json.ts';
 import { bypassMessage } from '../../../src/features/bypasses/bypass.ts';
+import { hasWithdrawnEntries } from '../../../src/webhook/registration/webhook-configuration.ts';
 import { collectionPath } from '../api-server/resources.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
@@ -28,6 +29,11 @@ function isStampedByThief({ actor, attempt }: Write): boolean {
   return stampOfThief(actor, attempt.object) > stampOfThief(actor, attempt.oldObject);
 }
 
+/** Whether the API server has called the webhook, or might have but for a withdrawal. */
+function wasDue({ verdict, node }: Write): boolean {
+  return verdict.calls.length > 0 || hasWithdrawnEntries({ webhooks: node.configuration.webhooks });
+}
+
 export class Bypasses implements Check {
   readonly #cluster: Cluster;
   /** The stored writes that lockwarden should have been asked about, and was not. */
@@ -52,11 +58,11 @@ export class Bypasses implements Check {
     this.#replicas = [...replicas];
   }
 
-  /** A write for which the API server called no webhook must not raise an alarm: it is exempt, or lockwarden is suspended or turned off. */
+  /** A write for which no call was due must not raise an alarm: it is exempt, or lockwarden is suspended or turned off. */
   stored(write: Write): void {
     const { resource, namespace, name, object } = write.attempt;
     const kind = lockKinds.find((each) => each === resource.kind);
-    if (kind === undefined || write.verdict.calls.length === 0) return;
+    if (kind === undefined || !wasDue(write)) return;
     const key = keyOf(describeLock({ kind, namespace, name }), readingOf(object).holder);
     if (!isAnswered(write)) return void this.#unjudged.add(key);
     this.#cluster.trace.check(truthful, true, '');
@@ -101,12 +107,12 @@ export class Bypasses implements Check {
 
   lockStored(write: LockWrite): void {
     const { scheduler, protection, trace } = this.#cluster;
-    const { actor, attempt, before, after, ledger, workload, verdict, startedAt } = write;
+    const { actor, attempt, before, after, ledger, workload, startedAt } = write;
     const { now } = scheduler;
     const { latest } = ledger;
     const isLive = latest?.holder === before.holder && now - latest.at < before.leaseMs - impreciseMs;
     const isTheft = actor.role === 'thief' && isLive && after.holder !== before.holder;
-    if (!isTheft || verdict.calls.length === 0 || isAnswered(write)) return;
+    if (!isTheft || !wasDue(write) || isAnswered(write)) return;
     const kind = workload.dialects.find((each) => each.kind === attempt.resource.kind)!.kind;
     const lock = describeLock({ ...workload.lock, kind });
     const isRejected = rejects(workload.policy, 'PrematureTakeover');
