@@ -13,6 +13,7 @@ import { configMaps } from '../../kube-client/resources.ts';
 import { parseJson, type JsonObject } from '../../core/locks/json.ts';
 import type { TimePeriod } from './coverage.ts';
 import { identityKeys } from '../../webhook/log/identities.ts';
+import { writerKeyOf } from '../../webhook/log/writer-key.ts';
 import { summaryConfigMapName } from '../../webhook/replica/names.ts';
 
 export const summaryDataKey = 'summary.json';
@@ -109,16 +110,9 @@ export function parseSummary(configMap: ConfigMap): ActivitySummary | null {
   return summarySchema.safeParse(parseJson(configMap.data?.[summaryDataKey] ?? '')).data ?? null;
 }
 
-/** Equal if the same writer broke the same rules on the same lock, with the same outcome. */
-export function writerKeyOf(record: JsonObject): string {
-  return valuesOf(record, [...Object.keys(violationIdentity.shape), 'neverRefusedFor']);
-}
-
 /** Each replica has its own rows, so that a row is compared only with the log that has the same writes. */
 export function violationRowKeyOf(record: JsonObject): string {
-  return writerKeyOf(record) + valuesOf(record, [...identityKeys, 'instance']);
-}
-
-function valuesOf(record: JsonObject, keys: readonly string[]): string {
-  return JSON.stringify(keys.map((key) => record[key] ?? null));
+  return (
+    writerKeyOf(record) + JSON.stringify([...identityKeys, 'instance'].map((key) => record[key] ?? null))
+  );
 }

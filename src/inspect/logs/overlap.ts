@@ -3,6 +3,7 @@ import { enforcementActions } from '../../core/reasons.ts';
 import * as stored from '../../features/summary/summary.ts';
 import { mergeViolationRows } from '../../features/summary/rows.ts';
 import { identityKeys, severalIdentities } from '../../webhook/log/identities.ts';
+import { writerKeyOf } from '../../webhook/log/writer-key.ts';
 import { areLogsComplete, type ReplicaLog } from './coverage.ts';
 import { entryKey, parseLoggedViolation, type LockLogEntry, type LoggedViolation } from './entry.ts';
 
@@ -36,7 +37,7 @@ export class SummaryOverlap {
   constructor(summary: stored.ActivitySummary, fromMs: number | null) {
     this.#summary = summary;
     this.#fromMs = fromMs ?? 0;
-    for (const [key, all] of Map.groupBy(summary.violations, ({ record }) => stored.writerKeyOf(record))) {
+    for (const [key, all] of Map.groupBy(summary.violations, ({ record }) => writerKeyOf(record))) {
       const firstMs = Math.min(...all.map(({ tally }) => stored.tallyPeriodOf(tally).fromMs));
       const byKey = Map.groupBy(all, ({ record }) => stored.violationRowKeyOf(record));
       const rows = [...byKey.values()].map((same) => same.reduce(mergeViolationRows));
@@ -46,7 +47,7 @@ export class SummaryOverlap {
 
   addLogged(entry: LoggedViolation): void {
     const { record, atMs, lastMs } = entry;
-    const writer = this.#writers.get(stored.writerKeyOf(record));
+    const writer = this.#writers.get(writerKeyOf(record));
     if (!writer || record.dryRun || lastMs < Math.max(writer.firstMs, this.#fromMs)) return;
     const run = this.runThatSaved(entry);
     if (!run) return;
