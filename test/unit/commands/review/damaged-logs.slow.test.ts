@@ -32,7 +32,6 @@ it.each([
 it.each([
   ['has a comma before its end', rejection.replace(/\}$/, ',}')],
   ['has other quotes', rejection.replaceAll('"', "'")],
-  ['has its message under another key', rejection.replace('"msg"', '"message"')],
   ['has a damaged message', rejection.replace('write rejected', 'wri')],
   ['lacks its lock', rejectionLine('03:01:00', { name: undefined })],
   ['was cut by a log shipper', JSON.stringify({ log: rejection.slice(0, 200) })],
@@ -65,3 +64,6 @@ it('counts the time between the neighbouring lines as not seen', async () => {
   const gaps = [{ from: '2026-03-01T02:59:59.999Z', to: '2026-03-01T03:02:00.001Z', cause: 'Unreadable' }];
   expect(JSON.parse(out)).toMatchObject({ coverage: { complete: false, gaps } });
 });
+
+it('finds a rejection that has its message under another key', async () =>
+  expect(await gate([...before, rejection.replace('"msg"', '"message"'), ...after])).toBe(3));
