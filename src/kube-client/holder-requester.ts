@@ -20,7 +20,11 @@ export function podUserOf(found: Pod | null, { namespace, name }: PodRef): Reque
   if (account === '') return null;
   return {
     username: `system:serviceaccount:${namespace}:${account}`,
-    groups: ['system:serviceaccounts', `system:serviceaccounts:${namespace}`, 'system:authenticated'],
+    groups: serviceAccountGroups(namespace),
     pod: { name, uid: found?.metadata?.uid ?? '' },
   };
+}
+
+export function serviceAccountGroups(namespace: string): readonly string[] {
+  return ['system:serviceaccounts', `system:serviceaccounts:${namespace}`, 'system:authenticated'];
 }

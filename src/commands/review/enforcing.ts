@@ -5,7 +5,8 @@
 import { asStringList } from '../../core/locks/json.ts';
 import { lockKinds, type LockRef } from '../../core/lock.ts';
 import { compatibleProfile, type ViolationReason } from '../../core/reasons.ts';
-import type { Settings } from '../../core/settings.ts';
+import { isExempt } from '../../core/holder/identity.ts';
+import { restrictsCandidates } from '../../features/lint/lock-out.ts';
 import {
   exceptionPolicyFor,
   exceptionRefFor,
@@ -19,7 +20,9 @@ import { parsePolicy, type Policy } from '../../policy/policy.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import { resolveEffectivePolicy } from '../../policy/resolve.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import type { LoggedViolation } from '../../inspect/logs/entry.ts';
+import type { LoggedLockName, LoggedViolation } from '../../inspect/logs/entry.ts';
+import { checkRequirements, requesterOf, type EnforcedLock } from './requirements.ts';
+import { SeenClients } from './seen-clients.ts';
 
 type Violation = LoggedViolation['record'];
 
@@ -62,14 +65,21 @@ export const logPredictor: RejectionPredictor = {
   },
 };
 
-/** Goes by the present policies, without the audit-only settings of the cluster or of whole namespaces. */
+/** Goes by the present policies, without the audit-only settings of the cluster, of whole namespaces and of trials. */
 export class PolicyPredictor implements RejectionPredictor {
   readonly #store: PolicyStore;
   readonly #ownNamespace: string;
   readonly #added: readonly Policy[];
+  readonly #clients: SeenClients;
 
   /** @param added policies that do not exist yet, but that the user would apply to start enforcing */
-  constructor(store: PolicyStore, ownNamespace: string, added: readonly ExceptionPolicy[] = []) {
+  constructor(
+    store: PolicyStore,
+    ownNamespace: string,
+    added: readonly ExceptionPolicy[] = [],
+    clients = new SeenClients(),
+  ) {
+    this.#clients = clients;
     this.#store = store;
     this.#ownNamespace = ownNamespace;
     this.#added = added.flatMap((each) => policyOf(each) ?? []);
@@ -79,7 +89,7 @@ export class PolicyPredictor implements RejectionPredictor {
     const lock = lockOf(record);
     // The lock's name may be invalid, or a newer lockwarden may have logged a rule that this version does not know.
     if (lock === null || !isViolationReason(record.reason)) return logPredictor.rejectionsOf(record);
-    return rejectionsBy(this.#settingsOf(lock), record);
+    return this.#rejectionsBy(this.enforcedFor(lock), record);
   }
 
   exceptionFor(records: readonly Violation[]): ExceptionPolicy | null {
@@ -94,7 +104,7 @@ export class PolicyPredictor implements RejectionPredictor {
       const policy = policyOf(candidate);
       return (
         policy !== null &&
-        records.every((each) => rejectionsBy(this.#settingsOf(lock, policy), each).length === 0)
+        records.every((each) => this.#rejectionsBy(this.enforcedFor(lock, policy), each).length === 0)
       );
     };
     return candidates.find(works) ?? null;
@@ -105,13 +115,36 @@ export class PolicyPredictor implements RejectionPredictor {
    * an earlier policy of the same name.
    */
   #replacedBy(kind: PolicyRef['kind'], lock: LockRef): ExceptionSettings {
-    const { usernames = [], groups = [] } = this.#settingsOf(lock)?.exempt ?? {};
+    const { usernames = [], groups = [] } = this.enforcedFor(lock)?.settings.exempt ?? {};
     const exempt = { users: [...usernames], ...(groups.length > 0 && { groups: [...groups] }) };
     const rules = this.#store.get(exceptionRefFor(kind, lock))?.inForce?.spec.rules;
     return { rules, ...(usernames.length + groups.length > 0 && { exempt }) };
   }
 
-  #settingsOf(lock: LockRef, added?: Policy): Settings | null {
+  #rejectionsBy(lock: EnforcedLock | null, record: Violation): readonly ViolationReason[] {
+    if (lock === null || isExempt(requesterOf(record), lock.settings.exempt)) return [];
+    const newHolder = record.wouldBeHolder;
+    // The lease of a rejected write was never stored, so the lock does not show it.
+    const storedMs = record.enforcement === 'Deny' ? null : this.#clients.durationMsOf(record, newHolder);
+    const { met, unmet } = checkRequirements(
+      { ...record, newHolder, newDurationMs: askedDurationMs(record) ?? storedMs },
+      lock,
+    );
+    const recorded = provenReasons(record).filter(
+      (reason) => lock.settings.enforcement[reason] === 'Deny' && !met.includes(reason),
+    );
+    // The log does not say who may release locks in spite of policies.
+    const added = newHolder === null ? [] : unmet.map(({ reason }) => reason);
+    return [...new Set([...recorded, ...added])];
+  }
+
+  /** False if the namespace was deleted, or belongs to a policy test. */
+  mayElectIn(namespace: string): boolean {
+    return this.#store.hasNamespace(namespace) && this.#store.standsFor(namespace) === null;
+  }
+
+  /** Null if the lock is excluded. */
+  enforcedFor(lock: LockRef, added?: Policy): EnforcedLock | null {
     const all = [
       ...this.#store.policiesFor(lock.namespace).map(enforced),
       ...this.#added,
@@ -119,19 +152,30 @@ export class PolicyPredictor implements RejectionPredictor {
     ];
     const policies = [...new Map(all.map((policy) => [describePolicy(policy.ref), policy])).values()];
     const namespaceLabels = this.#store.labelsOf(lock.namespace);
-    return (
-      resolveEffectivePolicy({ lock, namespaceLabels, policies, ownNamespace: this.#ownNamespace })
-        ?.settings ?? null
-    );
+    const effective = resolveEffectivePolicy({
+      lock,
+      namespaceLabels,
+      policies,
+      ownNamespace: this.#ownNamespace,
+    });
+    if (effective === null) return null;
+    const covering = policies.filter(({ ref }) => effective.policies.includes(ref));
+    return { lock, settings: effective.settings, expressions: covering.flatMap(expressionsOf).join('\n') };
   }
 }
 
+function expressionsOf({ spec: { conditions = [], candidates } }: Policy): readonly string[] {
+  return [...conditions.map(({ expression }) => expression), candidates?.holderExpression ?? ''];
+}
+
 /**
- * Whether a policy turns enforcement off for all locks in its scope. A policy that names particular locks does not count: it is a
- * deliberate exception, and stays when enforcement is turned on.
+ * Whether a policy turns enforcement off for all locks in its scope, or tries out requirements with `Audit`. Any other policy that names
+ * particular locks is a deliberate exception, and stays when enforcement is turned on.
  */
-export function holdsBackEnforcement({ layer, spec }: Policy): boolean {
-  return (layer.enforcement ?? 'Deny') !== 'Deny' && (spec.match?.names?.includes('*') ?? true);
+export function holdsBackEnforcement(policy: Policy): boolean {
+  const { enforcement = 'Deny' } = policy.layer;
+  if (enforcement === 'Audit' && restrictsCandidates(policy)) return true;
+  return enforcement !== 'Deny' && (policy.spec.match?.names?.includes('*') ?? true);
 }
 
 function enforced(policy: Policy): Policy {
@@ -140,9 +184,10 @@ function enforced(policy: Policy): Policy {
     : policy;
 }
 
-function rejectionsBy(settings: Settings | null, record: Violation): readonly ViolationReason[] {
-  if (settings === null || settings.exempt.usernames.includes(record.requester)) return [];
-  return provenReasons(record).filter((reason) => settings.enforcement[reason] === 'Deny');
+/** Only the message has the lease that broke a bound. Null if it is about another rule, or has other words. */
+function askedDurationMs({ reason, detail }: Violation): number | null {
+  const seconds = /(?<![\d.])(\d+(?:\.\d)?) s is (?:more|less) than /.exec(detail)?.[1];
+  return reason === 'LeaseDurationOutOfBounds' && seconds !== undefined ? Number(seconds) * 1_000 : null;
 }
 
 /**
@@ -169,7 +214,7 @@ function writersOf(
 }
 
 /** Null if the name is invalid. Logs are untrusted, and a `*` would widen the suggested policy. */
-function lockOf(record: Violation | undefined): LockRef | null {
+export function lockOf(record: LoggedLockName | undefined): LockRef | null {
   const kind = lockKinds.find((each) => each === record?.lockKind);
   if (record === undefined || kind === undefined) return null;
   const { namespace, name } = record;

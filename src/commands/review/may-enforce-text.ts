@@ -5,15 +5,16 @@ import {
   isCoverageEnough,
   enforcingPolicyFor,
   type MayEnforceReport,
-  type HeldBackBy,
   type RejectedWrites,
 } from './may-enforce.ts';
+import { isLockPolicyName, needsOwnPolicy, type HeldBackBy } from './held-back.ts';
+import { addOnsManual } from '../../policy/add-ons.ts';
 import { shortUsername } from '../../inspect/logs/rejections.ts';
 import { isExcludedNamespace } from '../../policy/built-in.ts';
 import { Table, type Column } from '../../text/print/table.ts';
 import { printable } from '../../text/print/text.ts';
 import { createTextStyler } from '../../text/print/terminal.ts';
-import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
+import { countWithNoun, formatRfc3339Seconds, joinWords } from '../../text/print/words.ts';
 import {
   describeCoverage,
   ignoringRepeats,
@@ -31,6 +32,9 @@ interface MayEnforceLayout {
 
 /** LIMIT: a `review show` command for this many writers is enough to begin with. */
 const writersMax = 3;
+
+/** LIMIT: a line about a lock or a policy quotes names and a message, which are untrusted. */
+const lineMax = 1_024;
 
 const styles = { yes: 'green', no: 'red', 'not known': 'yellow' } as const;
 
@@ -66,9 +70,22 @@ export function renderMayEnforce(answer: MayEnforceReport, { colour, width }: Ma
       ...(answer.answer === 'yes' ? [hiddenFencesNote] : []),
     ].join('\n'),
     table.print(refused).trimEnd(),
+    findingLines(answer)
+      .map((line) => printable(line, lineMax))
+      .join('\n'),
     policiesOf(answer).trimEnd(),
     nextStep(answer),
   ]);
+}
+
+function findingLines({ lockouts, unknownHolders, leftOutPolicies }: MayEnforceReport): readonly string[] {
+  return [
+    ...lockouts.map(({ policy, message }) => `Under ${policy}, ${message}`),
+    ...(unknownHolders ?? []).map(
+      (lock) => `Not checked: the holder of ${lock}, whose user or groups are not known.`,
+    ),
+    ...leftOutPolicies.map(({ policy, why }) => `Left out: ${policy}: ${why}`),
+  ];
 }
 
 /**
@@ -76,8 +93,7 @@ export function renderMayEnforce(answer: MayEnforceReport, { colour, width }: Ma
  * rejected writer may really be a thief.
  */
 function policiesOf({ answer, namespace, heldBackBy }: MayEnforceReport): string {
-  const isDue =
-    answer === 'yes' && namespace !== null && !isExcludedNamespace(namespace) && !isEnforcing(heldBackBy);
+  const isDue = answer === 'yes' && needsOwnPolicy(namespace, heldBackBy);
   return isDue ? formatPolicyAsYaml(enforcingPolicyFor(namespace)) : '';
 }
 
@@ -88,10 +104,21 @@ export function mayEnforceHeadline({
   coverage,
   heldBackBy,
   namespaceExists,
+  lockouts,
+  unknownHolders,
+  leftOutPolicies,
 }: MayEnforceReport): string {
   const where = namespace === null ? 'this cluster' : `the namespace ${namespace}`;
-  if (answer === 'yes')
-    return `Yes: enforcing in ${where} would have rejected nobody${isFullyCovered(coverage) ? '' : ' in the time that was seen'}.`;
+  if (answer === 'yes') {
+    const when = isFullyCovered(coverage) ? '' : ' in the time that was seen';
+    const but =
+      leftOutPolicies.length === 0
+        ? ''
+        : ` This answer leaves out ${countWithNoun(leftOutPolicies.length, 'policy', 'policies')}.`;
+    return `Yes: enforcing in ${where} would have rejected nobody${when}.${but}`;
+  }
+  if (answer === 'no' && refused.length === 0)
+    return `No: enforcing in ${where} would reject clients of ${countWithNoun(lockouts.length, 'lock')}.`;
   if (answer === 'no') {
     const writers = countWithNoun(new Set(refused.map(({ requester }) => requester)).size, 'writer');
     const locks = countWithNoun(new Set(refused.map(({ lock }) => lock)).size, 'lock');
@@ -100,22 +127,20 @@ export function mayEnforceHeadline({
   if (!namespaceExists) return `Not known: ${where} does not exist.`;
   if (!isCoverageEnough(coverage)) return `Not known yet: ${where} was not watched for the whole period.`;
   if (heldBackBy === null) return 'Not known: you may not read the policies.';
+  if (unknownHolders === null) return 'Not known: the locks could not all be listed.';
+  if (unknownHolders.length > 0)
+    return `Not known yet: ${countWithNoun(unknownHolders.length, 'holder')} could not be checked.`;
   return `Not known yet: no covered lock in ${where} has changed hands.`;
 }
 
 function nextStep(answer: MayEnforceReport): string {
   const { coverage, heldBackBy, refused, namespace } = answer;
-  if (answer.answer === 'no') return writerByWriter(refused);
-  if (answer.answer === 'yes' && heldBackBy !== null) {
-    if (namespace !== null && isExcludedNamespace(namespace))
-      return 'In this namespace, enforce only locks that you name: see policies/control-plane-guard.';
-    if (isEnforcing(heldBackBy))
-      return 'Enforcement is already on. `lockwarden status` shows whether it works.';
-    return namespace === null
-      ? `To enforce, ${printable(heldBackBy.changes.join(', and '))}.`
-      : 'To enforce, apply this policy with `kubectl apply`.';
-  }
+  if (answer.answer === 'no')
+    return refused.length > 0 ? writerByWriter(refused) : 'Change the client or the policy, and ask again.';
+  if (answer.answer === 'yes' && heldBackBy !== null) return howToEnforce(answer, heldBackBy);
   if (!answer.namespaceExists) return 'Check the name after -n.';
+  if (answer.unknownHolders === null)
+    return 'To check the holders, you must be able to list Leases, ConfigMaps and Endpoints.';
   if (isCoverageEnough(coverage))
     return heldBackBy === null
       ? 'Ask somebody who may list policies and namespaces.'
@@ -129,6 +154,22 @@ function nextStep(answer: MayEnforceReport): string {
   return coverage.gaps.some(({ cause }) => cause === 'Bypassed')
     ? `First look at the writes that bypassed lockwarden, with \`lockwarden diagnose -A\`. ${later}`
     : later;
+}
+
+function howToEnforce({ namespace, leftOutPolicies }: MayEnforceReport, heldBackBy: HeldBackBy): string {
+  const { byDefault, policies, changes } = heldBackBy;
+  if (byDefault === null && policies.length === 0)
+    return leftOutPolicies.length === 0
+      ? 'Enforcement is already on. `lockwarden status` shows whether it works.'
+      : 'Everything else is enforced already. Before you enforce what was left out, read its violations with `lockwarden review --cluster`.';
+  if (namespace !== null && isExcludedNamespace(namespace))
+    return policies.length === 0
+      ? 'The policies for this namespace follow the default of the whole cluster. Ask about that with `lockwarden review --may-enforce`.'
+      : `Do not enforce all locks of this namespace. For add-ons, see ${addOnsManual}. For the control plane, see policies/control-plane-guard.`;
+  if (!needsOwnPolicy(namespace, heldBackBy)) return `To enforce, ${printable(changes.join(', and '))}.`;
+  const own = policies.filter(isLockPolicyName);
+  const edit = own.length === 0 ? '' : `, and set \`enforcement: Deny\` in ${joinWords(own)}`;
+  return `To enforce, apply this policy with \`kubectl apply\`${printable(edit)}.`;
 }
 
 function writerByWriter(refused: readonly RejectedWrites[]): string {
@@ -148,8 +189,4 @@ function showCommand({ reviewUid }: RejectedWrites): string {
 /** A value for `--since`, rounded down to its largest unit, such as `3h`. */
 function roughly(ms: number): string {
   return formatTimeSpan(Math.max(1_000, ms)).split(' ')[0] ?? '';
-}
-
-function isEnforcing(heldBack: HeldBackBy | null): boolean {
-  return heldBack?.byDefault === null && heldBack.policies.length === 0;
 }

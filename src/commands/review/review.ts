@@ -96,8 +96,10 @@ async function list(options: ListOptions, isMatch: Filter, limit: number, io: Re
   const newest = new NewestLogEntries();
   // `--fail-on` needs the enforcement of every violation, and only the newest entries are kept.
   const found = new Set<string>();
+  const ofSeveral = new Set<string>();
+  const holder = nonEmpty('--holder', options.holder);
   const note = ({ record }: LoggedViolation): void => {
-    if (!record.dryRun) found.add(record.enforcement);
+    if (!record.dryRun) (namesHolder(record, holder) ? found : ofSeveral).add(record.enforcement);
   };
   const sources = await locateLogSources(options);
   if (failOn.length > 0 && sources.namespace === sources.lockwardenNamespace)
@@ -133,6 +135,10 @@ async function list(options: ListOptions, isMatch: Filter, limit: number, io: Re
   );
 
   if (failOn.some((enforcement) => found.has(enforcement))) return exitCodeForFindings;
+  if (failOn.some((enforcement) => ofSeveral.has(enforcement)))
+    io.stderr.write(
+      `lockwarden: --fail-on leaves out the records of ${severalIdentities}, which may include this holder\n`,
+    );
   const coverage = ignoringRepeats(reading.coverage);
   const isSeen = options.since === undefined ? coverage.seen.length > 0 : isFullyCovered(coverage);
   const isDamaged = coverage.gaps.some(({ cause }) => cause === 'Unreadable');
@@ -141,6 +147,10 @@ async function list(options: ListOptions, isMatch: Filter, limit: number, io: Re
     ? 'a line that may be a rejection cannot be read; save the log again, or give a --since that begins after the gap'
     : 'ask again later, or give a shorter --since';
   throw new LockwardenError('StorageFailed', `--fail-on cannot pass for a time that was not seen: ${advice}`);
+}
+
+function namesHolder(record: LoggedViolation['record'], holder: string | null): boolean {
+  return holder === null || identityKeys.some((key) => record[key] === holder);
 }
 
 function namesLock({ record }: LockLogEntry, lock: ParsedLockArgument | null): boolean {
@@ -243,8 +253,7 @@ function createFilter(options: ReviewCommandOptions, sources: LogSourceOptions, 
     (namespace === null || record.namespace === namespace) &&
     (lock === null || (record.name === lock.name && (lock.kind === null || record.lockKind === lock.kind))) &&
     (reason === null || [record.rule, record.reason, ...record.alsoViolated].some(isReason)) &&
-    (holder === null ||
-      identityKeys.some((key) => record[key] === holder || record[key] === severalIdentities));
+    (namesHolder(record, holder) || namesHolder(record, severalIdentities));
 }
 
 /** An empty value usually comes from an unset shell variable, and would silently match nothing. */

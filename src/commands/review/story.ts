@@ -172,7 +172,9 @@ function* rule({ record }: LoggedViolation): Iterable<string> {
   const clause = textAt(clauseTexts, record.rule);
   if (clause !== '') yield `docs/semantics.md, ${record.rule}: “${clause}”`;
   if (alsoViolated.length > 0) yield `It also broke ${alsoViolated.join(', ')}.`;
-  if (detail !== '') yield `The client ${isReplayed(record) ? 'would have been' : 'was'} told: ${detail}`;
+  if (detail === '') return;
+  if (record.enforcement === 'Audit') yield `The record says: ${detail}`;
+  else yield `The client ${isReplayed(record) ? 'would have been' : 'was'} told: ${detail}`;
 }
 
 function* frequency(rejection: LoggedViolation, { rejections }: LockTimeline): Iterable<string> {

@@ -20,6 +20,8 @@ import { patience } from '../../../support/patience.ts';
 
 const longNames = { name: 'orders-controller-leader', pod: 'orders-controller-7d4b9c6f5-x2k8q' };
 const rejection = { ...longNames, wouldBeHolder: `${longNames.pod}_5c1e`, enforcement: 'Deny' } as const;
+const detail =
+  'lease/team/orders: another identity takes the lock too early; held by `a-0`; expires in at most 13 s; [lockwarden U15 PrematureTakeover, built-in defaults]';
 const until = (minutes: number) => [{ fromMs: ago(week + 60), toMs: ago(minutes) }];
 
 const states: Readonly<Record<string, Installation>> = {
@@ -30,8 +32,14 @@ const states: Readonly<Record<string, Installation>> = {
     summary: { watched: [{ fromMs: ago(200), toMs: ago(2) }], runs: [run('a', 200, 2)] },
   },
   'quiet-week': afterRollout(),
+  'long-lease': {
+    ...afterRollout(),
+    policies: { 'team/orders': { leaseDuration: { max: '60s' } } },
+    lease: 'orders',
+    written: { holder: 'a-0', durationS: 600 },
+  },
   'no-handover': afterRollout({ changes: [] }),
-  'audit-only': afterRollout({ violations: [row([4_000, 3_000, 30])] }, [violationLine(30)]),
+  'audit-only': afterRollout({ violations: [row([4_000, 3_000, 30], { detail })] }, [violationLine(30)]),
   enforcing: { ...afterRollout({}, [violationLine(1, rejection)]), isEnforcing: true },
   suspended: afterRollout({ watched: until(20), runs: [run('a', 61, 2, { isWatching: false })] }),
   down: { summary: { watched: until(90), runs: [run('a', week + 60, 90, { hasEnded: true })] } },

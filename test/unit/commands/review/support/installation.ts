@@ -19,7 +19,7 @@ import {
   type ActivitySummary,
 } from '../../../../../src/features/summary/summary.ts';
 import { kubeconfigText } from '../../../kube-client/support/fake-api-server.ts';
-import { t0 } from '../../../inspect/support/leases.ts';
+import { t0, type Written } from '../../../inspect/support/leases.ts';
 import { record } from '../../../webhook/log/support/records.ts';
 import { Cluster } from '../../../inspect/support/cluster.ts';
 import { fakeIo, sources, tempFile } from './commands.ts';
@@ -85,6 +85,9 @@ export interface Installation {
   readonly isEnforcing?: boolean;
   /** The name of a Lease in `team`. */
   readonly lease?: string;
+  readonly written?: Written;
+  /** The ServiceAccount of a pod that is named after the holder of that Lease. */
+  readonly account?: string;
   /** The spec of lockwarden's heartbeat. */
   readonly heartbeat?: object;
   readonly hasFence?: boolean;
@@ -120,12 +123,16 @@ interface Commands {
 }
 
 export async function install(installation: Installation): Promise<Commands> {
-  const { pods = {}, summary, forbidden = [] } = installation;
+  const { pods = {}, summary, forbidden = [], written = {}, account } = installation;
   const cluster = await Cluster.start();
   onTestFinished(() => cluster.server.close());
   for (const path of forbidden) cluster.forbidden.add(path);
   servePods(cluster, pods);
-  if (installation.lease !== undefined) cluster.leases('team', { [installation.lease]: {} });
+  if (installation.lease !== undefined) cluster.leases('team', { [installation.lease]: written });
+  if (account !== undefined)
+    cluster.lists.set('/api/v1/namespaces/team/pods', [
+      { metadata: { name: written.holder, namespace: 'team' }, spec: { serviceAccountName: account } },
+    ]);
   if (installation.heartbeat !== undefined)
     cluster.objects.set(objectPath(heartbeatLocation('lockwarden-system')), { spec: installation.heartbeat });
   servePolicies(cluster, installation);

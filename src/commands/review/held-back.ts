@@ -1,0 +1,98 @@
+/** Finds what keeps a cluster or a namespace from enforcing, and the policies that would stay mild afterwards. Pure. */
+import { whyNotInForce } from '../../features/policy-conditions/status.ts';
+import {
+  defaultRemedyInSource,
+  policyToEdit,
+  realPoliciesIn,
+  type LoadedPolicies,
+} from '../../inspect/cluster/policies.ts';
+import type { LogSourceOptions } from '../../inspect/logs/source.ts';
+import { enforcementLabel, isExcludedNamespace } from '../../policy/built-in.ts';
+import { describePolicy } from '../../policy/policy-ref.ts';
+import type { Policy } from '../../policy/policy.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import { joinWords } from '../../text/print/words.ts';
+import { holdsBackEnforcement } from './enforcing.ts';
+
+export type ClusterPolicies = Omit<LoadedPolicies, 'errors'>;
+
+export interface HeldBackBy {
+  /** What sets the default enforcement: a label of lockwarden's namespace, or a flag of the replicas. Null if the default is Deny. */
+  readonly byDefault: 'label' | 'flag' | null;
+  readonly policies: readonly string[];
+  /** What to change so that it lasts, as clauses. */
+  readonly changes: readonly string[];
+}
+
+export interface LeftOutPolicy {
+  readonly policy: string;
+  readonly why: string;
+}
+
+export function heldBackIn(
+  loaded: ClusterPolicies,
+  { namespace, lockwardenNamespace }: LogSourceOptions,
+): HeldBackBy {
+  const { store } = loaded;
+  const policies = policiesIn(store, namespace ?? null).filter(holdsBackEnforcement);
+  const source = store.labelsOf(lockwardenNamespace)[enforcementLabel] === undefined ? 'flag' : 'label';
+  const byDefault = store.enforcement === 'Deny' ? null : source;
+  const names = policies.map(({ ref }) => describePolicy(ref)).sort();
+  const byHand = {
+    flag: 'remove --enforcement from the replicas (the Helm value auditOnly)',
+    label: `run \`kubectl label namespace ${lockwardenNamespace} ${enforcementLabel}-\``,
+  };
+  const toEdit = joinWords(names.map((name) => policyToEdit(loaded, name)));
+  const changes = [
+    ...(names.length > 0 ? [`set \`enforcement: Deny\` in ${toEdit}`] : []),
+    ...(byDefault === null ? [] : [defaultRemedyInSource(loaded, lockwardenNamespace) ?? byHand[byDefault]]),
+  ];
+  return { byDefault, policies: names, changes };
+}
+
+/** Whether a namespace needs a new LockPolicy to enforce, because something outside it holds that back. */
+export function needsOwnPolicy(namespace: string | null, heldBack: HeldBackBy | null): namespace is string {
+  if (namespace === null || heldBack === null || isExcludedNamespace(namespace)) return false;
+  return heldBack.byDefault !== null || !heldBack.policies.every(isLockPolicyName);
+}
+
+export function isLockPolicyName(policy: string): boolean {
+  return policy.startsWith('lockpolicy/');
+}
+
+/** With `hasOwnPolicy`, the namespace's new policy overrides the enforcement of all ClusterLockPolicies. */
+export function leftOutIn(
+  store: PolicyStore,
+  namespace: string | null,
+  hasOwnPolicy: boolean,
+): readonly LeftOutPolicy[] {
+  const applying = new Set(policiesIn(store, namespace));
+  return realPoliciesIn(store)
+    .filter(({ inForce }) => inForce === null || applying.has(inForce))
+    .flatMap((stored) => {
+      const { ref, inForce } = stored;
+      const isOverridden = hasOwnPolicy && ref.kind === 'ClusterLockPolicy';
+      const why = whyNotInForce(stored) ?? (inForce === null || isOverridden ? null : whyMild(inForce));
+      return why === null ? [] : { policy: describePolicy(ref), why };
+    })
+    .sort((a, b) => (a.policy < b.policy ? -1 : 1));
+}
+
+function whyMild(policy: Policy): string | null {
+  const { enforcement = 'Deny', rules = [] } = policy.spec;
+  if (enforcement !== 'Deny' && !holdsBackEnforcement(policy))
+    return `the locks that it names stay at ${enforcement}`;
+  const mild = rules.filter((rule) => rule.enforcement !== 'Deny');
+  return mild.length === 0
+    ? null
+    : joinWords(mild.map((rule) => `${rule.reason} stays at ${rule.enforcement}`));
+}
+
+export function policiesIn(store: PolicyStore, namespace: string | null): readonly Policy[] {
+  if (namespace === null) return realPoliciesIn(store).flatMap(({ inForce }) => inForce ?? []);
+  return store
+    .policiesFor(namespace)
+    .filter(
+      ({ spec }) => !isExcludedNamespace(namespace) || spec.match?.namespaces?.includes(namespace) === true,
+    );
+}

@@ -1,0 +1,64 @@
+/** Finds the clients that enforcing would reject although no violation may be recorded, because their last write is older than a policy. Pure. */
+import { isExempt } from '../../core/holder/identity.ts';
+import { describeLock, type RecordWithRequester } from '../../core/lock.ts';
+import { quoteUntrustedText } from '../../core/message.ts';
+import { reasonDescriptions } from '../../core/reasons.ts';
+import { builtInDefaults } from '../../core/settings.ts';
+import { checkReelection, type Reelection } from '../../features/lint/lock-out.ts';
+import type { LoggedHolderChange } from '../../inspect/logs/entry.ts';
+import { shortUsername } from '../../inspect/logs/rejections.ts';
+import { lockOf, type PolicyPredictor } from './enforcing.ts';
+import { checkRequirements, mayBeExempt, readsUnknownGroups, type EnforcedLock } from './requirements.ts';
+import type { SeenClients } from './seen-clients.ts';
+
+export interface PresentHolder extends RecordWithRequester {
+  readonly enforced: EnforcedLock;
+}
+
+export interface Lockout {
+  readonly lock: string;
+  readonly policy: string;
+  readonly message: string;
+}
+
+export function reelectionOf({ enforced, record, requester }: PresentHolder): Reelection {
+  const { lock, settings } = enforced;
+  if (requester !== null && isExempt(requester, settings.exempt)) return { kind: 'allowed' };
+  const known = requester !== null && readsUnknownGroups(requester, enforced) ? null : requester;
+  // A holder that meets the requirements needs no exemption, so it does not matter whether it has one.
+  const result = checkReelection(
+    lock,
+    { record, requester: known },
+    { settings: { ...settings, exempt: builtInDefaults.exempt } },
+  );
+  return result.kind === 'refused' && mayBeExempt(requester, settings) ? { kind: 'unknown' } : result;
+}
+
+export function lockoutOfHolder(holder: PresentHolder): Lockout | null {
+  const result = reelectionOf(holder);
+  if (result.kind !== 'refused') return null;
+  return { lock: describeLock(holder.enforced.lock), policy: result.policy, message: result.why };
+}
+
+export function lockoutOfChange(
+  { record }: LoggedHolderChange,
+  enforcing: PolicyPredictor,
+  clients: SeenClients,
+): Lockout | null {
+  const ref = lockOf(record);
+  const enforced = ref && enforcing.mayElectIn(ref.namespace) ? enforcing.enforcedFor(ref) : null;
+  // The log does not say whether a user of `lockwarden release` had the permission that overrides policies.
+  if (enforced === null || record.releaseReason !== null) return null;
+  const newDurationMs = clients.durationMsOf(record, record.newHolder);
+  const [unmet] = checkRequirements({ ...record, newDurationMs }, enforced).unmet;
+  if (unmet === undefined) return null;
+  const lock = describeLock(enforced.lock);
+  const write =
+    record.newHolder === null ? 'free it again' : `take it again as ${quoteUntrustedText(record.newHolder)}`;
+  const why = `${reasonDescriptions[unmet.reason]} [${unmet.reason}]`;
+  return {
+    lock,
+    policy: unmet.policy,
+    message: `${lock}: ${shortUsername(record.requester)} could not ${write}: ${why}`,
+  };
+}

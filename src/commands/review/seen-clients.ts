@@ -1,0 +1,50 @@
+/** Collects what the logged changes of holder and the stored locks say about the clients of each lock. */
+import type { LockRecord, LockRef, Requester } from '../../core/lock.ts';
+import { loggedLockKey, type LoggedHolderChange, type LoggedLockName } from '../../inspect/logs/entry.ts';
+import { keptEntriesMax } from '../../inspect/logs/newest.ts';
+import { setInLruMap } from '../../runtime/lru.ts';
+import { requesterOf } from './requirements.ts';
+
+export class SeenClients {
+  readonly #lastByUser = new Map<string, LoggedHolderChange>();
+  readonly #takenByIdentity = new Map<string, LoggedHolderChange>();
+  readonly #durations = new Map<string, { readonly atMs: number; readonly ms: number | null }>();
+
+  /** How each user last took each lock, and last freed it. Earlier writes may come from a version that has been replaced. */
+  get lastChanges(): readonly LoggedHolderChange[] {
+    return [...this.#lastByUser.values()];
+  }
+
+  addChange(change: LoggedHolderChange): void {
+    const { record, atMs } = change;
+    const { holder, newHolder, requester, leaseDurationMs } = record;
+    keepNewest(this.#lastByUser, keyOf(record, requester, newHolder === null), change);
+    if (newHolder !== null) keepNewest(this.#takenByIdentity, keyOf(record, newHolder), change);
+    // A line has the lease of the holder that it replaces.
+    if (holder !== null) keepNewest(this.#durations, keyOf(record, holder), { atMs, ms: leaseDurationMs });
+  }
+
+  addHolder(lock: LockRef, { holder, leaseDurationMs }: LockRecord): void {
+    keepNewest(this.#durations, keyOf({ ...lock, lockKind: lock.kind }, holder), {
+      atMs: Infinity,
+      ms: leaseDurationMs,
+    });
+  }
+
+  durationMsOf(lock: LoggedLockName, identity: string | null): number | null {
+    return this.#durations.get(keyOf(lock, identity))?.ms ?? null;
+  }
+
+  requesterOf(lock: LockRef, identity: string): Requester | null {
+    const change = this.#takenByIdentity.get(keyOf({ ...lock, lockKind: lock.kind }, identity));
+    return change === undefined ? null : requesterOf(change.record);
+  }
+}
+
+function keyOf(lock: LoggedLockName, ...more: readonly unknown[]): string {
+  return JSON.stringify([loggedLockKey(lock), ...more]);
+}
+
+function keepNewest<T extends { readonly atMs: number }>(map: Map<string, T>, key: string, value: T): void {
+  if (value.atMs >= (map.get(key)?.atMs ?? 0)) setInLruMap(map, key, value, keptEntriesMax);
+}

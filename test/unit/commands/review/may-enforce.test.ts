@@ -1,0 +1,238 @@
+/** `review --may-enforce` on the records of real decisions: ask, enforce, and hold a new election. */
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import type { MayEnforceReport } from '../../../../src/commands/review/may-enforce.ts';
+import { decide } from '../../../../src/core/decide.ts';
+import type { LockWrite } from '../../../../src/core/lock.ts';
+import type { Enforcement } from '../../../../src/core/reasons.ts';
+import { addOnPolicy } from '../../../../src/policy/add-ons.ts';
+import { describePolicy } from '../../../../src/policy/policy-ref.ts';
+import { PolicyStore } from '../../../../src/policy/store.ts';
+import * as log from '../../../../src/webhook/log/record.ts';
+import { isTrial } from '../../../support/effort.ts';
+import { at, facts, lock, record, stored, t0, update } from '../../../support/locks.ts';
+import { changeLine } from '../../inspect/support/log-lines.ts';
+import { afterRollout, ago, install, row, type Installation } from './support/installation.ts';
+
+type Policies = Readonly<Record<string, object>>;
+
+/** Its pod is `ACCOUNT-0`. */
+interface Client {
+  readonly account: string;
+  readonly suffix: string;
+  readonly durationS: number;
+}
+
+const identityOf = ({ account, suffix }: Client): string => `${account}-0${suffix}`;
+const stateOf = (client: Client, renewed: number, transitions: number) =>
+  stored(record({ holder: identityOf(client), durationS: client.durationS, renewed, transitions }), renewed);
+
+function refOf(path: string) {
+  const [name = '', namespace = ''] = path.split('/').toReversed();
+  return { kind: namespace === '' ? 'ClusterLockPolicy' : 'LockPolicy', namespace, name } as const;
+}
+
+/** The client takes the lock an hour after the last renewal. */
+function elect(
+  client: Client,
+  policies: Policies,
+  byDefault: Enforcement,
+  last: Client = { ...client, account: 'gone' },
+) {
+  const store = new PolicyStore('lockwarden-system', byDefault);
+  for (const [path, spec] of Object.entries(policies))
+    expect(store.put({ ref: refOf(path), generation: 1, spec }).faults).toEqual([]);
+  const write: LockWrite = update(stateOf(last, ago(60), 0), stateOf(client, t0, 1), {
+    username: `system:serviceaccount:team:${client.account}`,
+    groups: ['system:serviceaccounts', 'system:serviceaccounts:team'],
+    pod: { name: `${client.account}-0`, uid: client.account },
+  });
+  return { write, decision: decide(write, facts({ serverNow: at(t0) }), store.effectiveFor(lock)!.settings) };
+}
+
+/** The clients have led in turn under `earlier`, and the last one still does. */
+function afterElections(clients: readonly Client[], earlier: Policies, policies: Policies): Installation {
+  const lines = clients.flatMap((client, index) => {
+    const { write, decision } = elect(client, earlier, 'Audit', clients[index - 1]);
+    const judged = { reviewUid: `review-${index}`, instance: 'a', atMs: ago(30 - index) };
+    const time = new Date(judged.atMs).toISOString();
+    const violation = log.buildRejectionRecord(write, decision, judged);
+    return [
+      ...(violation ? [{ time, ...violation, msg: log.violationLogMessages[violation.enforcement] }] : []),
+      { time, ...log.buildHolderChangeRecord(write, decision, judged), msg: log.holderChangedLogMessage },
+    ];
+  });
+  const last = clients.at(-1)!;
+  return {
+    ...afterRollout({}, lines),
+    policies,
+    lease: lock.name,
+    written: { holder: identityOf(last), durationS: last.durationS },
+  };
+}
+
+async function ask(installation: Installation, options = {}) {
+  return (await install(installation)).review({ mayEnforce: true, ...options });
+}
+
+const named = { match: { names: ['elect*'] } };
+const minute = { leaseDuration: { max: '60s' } };
+const onlyApp = { candidates: { serviceAccounts: ['team/app'] } };
+const condition = (expression: string) => ({ conditions: [{ name: 'ours', expression }] });
+const app: Client = { account: 'app', suffix: '', durationS: 600 };
+
+it('says yes exactly if every client is elected again after enforcing', { timeout: 300_000 }, async () => {
+  const maybe = (...specs: object[]) => fc.oneof(fc.constant({}), fc.constantFrom(...specs));
+  const merged = (...parts: fc.Arbitrary<object>[]) =>
+    fc.tuple(...parts).map((all) => all.reduce((a, b) => ({ ...a, ...b })));
+  const requirement = maybe(
+    minute,
+    onlyApp,
+    { leaseDuration: { min: '30s', max: '1h' } },
+    { candidates: { holder: 'PodName' } },
+    { candidates: { holderExpression: 'after.holder.startsWith("app")' } },
+    condition('after.leaseDurationSeconds < 100.0'),
+    condition('requester.pod != "job-0"'),
+    { exempt: { users: ['system:serviceaccount:team:job'] } },
+    { exempt: { groups: ['system:serviceaccounts:team'] } },
+  );
+  const relaxed = { rules: [{ reason: 'LeaseDurationOutOfBounds', enforcement: 'Audit' }] };
+  const spec = merged(
+    requirement,
+    requirement,
+    maybe(named),
+    maybe({ enforcement: 'Audit' }, { enforcement: 'Warn' }, relaxed),
+  );
+  const clientOf = (account: string) =>
+    fc.record({
+      account: fc.constant(account),
+      suffix: fc.constantFrom('', '_1f'),
+      durationS: fc.constantFrom(15, 60, 600),
+    });
+  const situation = fc.record({
+    clients: fc
+      .tuple(clientOf('app'), clientOf('job'))
+      .chain((all) => fc.shuffledSubarray(all, { minLength: 1 })),
+    earlier: fc.record({ all: spec, 'team/p': spec }),
+    present: fc.record({ all: merged(spec, maybe({ floor: { enforcement: 'Deny' } })), 'team/p': spec }),
+    namespace: fc.constantFrom(undefined, 'team'),
+  });
+  const answers = new Set<string>();
+  const property = fc.asyncProperty(situation, async ({ clients, earlier, present, namespace }) => {
+    const { out } = await ask(afterElections(clients, earlier, present), { output: 'json', namespace });
+    const { answer, heldBackBy } = JSON.parse(out) as MayEnforceReport;
+    const enforced: Record<string, object> =
+      namespace === undefined ? {} : { 'team/enforce': { enforcement: 'Deny' } };
+    for (const [path, each] of Object.entries(present)) {
+      const isAdvised =
+        heldBackBy!.policies.includes(describePolicy(refOf(path))) && path.startsWith(namespace ?? '');
+      enforced[path] = isAdvised ? { ...each, enforcement: 'Deny' } : each;
+    }
+    const byDefault = namespace === undefined ? 'Deny' : 'Audit';
+    const areElected = clients.every(
+      (client) => elect(client, enforced, byDefault).decision.outcome === 'Allow',
+    );
+    // The answer for a namespace also allows for a floor that begins to hold when the cluster enforces.
+    if (!areElected || namespace === undefined || !('floor' in present.all))
+      expect(answer).toBe(areElected ? 'yes' : 'no');
+    answers.add(answer);
+  });
+  await fc.assert(property, { numRuns: isTrial ? 1_000 : 60 });
+  expect(answers).toEqual(new Set(['yes', 'no']));
+});
+
+describe('a holder of which no log tells', () => {
+  const under = (spec: object): Installation => ({
+    ...afterRollout(),
+    policies: { 'team/p': spec },
+    lease: lock.name,
+    written: { holder: 'app-0', durationS: 600 },
+  });
+  const exempt = { exempt: { users: ['jane'] } };
+  const failing = {
+    ...condition('after.holder.split("/")[1] == ""'),
+    rules: [{ reason: 'CouldNotJudge', enforcement: 'Deny' }],
+  };
+  const forbidden = ['/apis/coordination.k8s.io/v1/leases'];
+
+  it.each<[string, Installation, RegExp]>([
+    [
+      'breaks a bound',
+      under(minute),
+      /^No:[^]*Under lockpolicy\/team\/p, .*`app-0`.*600 s is more than 60 s/,
+    ],
+    ['breaks that of a trial', under({ ...minute, ...named, enforcement: 'Audit' }), /^No:/],
+    ['makes an expression fail', under(failing), /^No:[^]*CouldNotJudge/],
+    [
+      'has been gone for long',
+      { ...under(minute), written: { durationS: 600, renewedAgoMs: 1e9, createdAgoMs: 2e9 } },
+      /^Yes/,
+    ],
+    ['has the right ServiceAccount', { ...under(onlyApp), account: 'app' }, /^Yes/],
+    ['has another', { ...under(onlyApp), account: 'job' }, /^No:[^]*CandidateNotAllowed/],
+    ['has no pod', under(onlyApp), /^Not known[^]*Not checked: the holder of lease\/team\/election/],
+    ['may be exempt', under({ ...minute, ...exempt }), /^Not known/],
+    ['needs no exemption', under({ leaseDuration: { max: '1h' }, ...exempt }), /^Yes/],
+    ['may not be read', { ...under(minute), forbidden }, /^Not known: the locks could not all be listed/],
+    ['need not be read', { ...under({}), forbidden }, /^Yes/],
+  ])('%s', async (_, installation, text) => expect((await ask(installation)).out).toMatch(text));
+});
+
+it('keeps a violation that its record says too little about, until the requirement is gone', async () => {
+  const cluster = afterRollout({ violations: [row([400], { reason: 'ConditionNotMet' })] });
+  const codeUnder = async (all: object) => (await ask({ ...cluster, policies: { all } })).code;
+  for (const expression of [
+    'after.transitions < 5',
+    'lease.elapsedSeconds < 60.0',
+    'after.leaseDurationSeconds < 60.0',
+  ])
+    expect(await codeUnder(condition(expression)), expression).toBe(3);
+  expect([await codeUnder(condition('after.holder == "b-0"')), await codeUnder({})]).toEqual([0, 0]);
+});
+
+it('ignores the former holders in a deleted namespace', async () => {
+  const codeFor = async (namespace: string) => {
+    const line = JSON.parse(
+      changeLine('11:50:00', 'a', 'b', { namespace, transition: 'takeover' }),
+    ) as object;
+    return (await ask({ ...afterRollout({}, [line]), policies: { all: onlyApp } })).code;
+  };
+  expect([await codeFor('team'), await codeFor('gone')]).toEqual([3, 0]);
+});
+
+it.each([
+  [{ ...named, enforcement: 'Audit' }, 'the locks that it names stay at Audit'],
+  [
+    { ...minute, rules: [{ reason: 'LeaseDurationOutOfBounds', enforcement: 'Warn' }] },
+    'LeaseDurationOutOfBounds stays at Warn',
+  ],
+  [{ leaseDuration: { max: 'soon' } }, ''],
+])('names the policy %j as left out', async (spec, why) => {
+  const { out } = await ask({ ...afterElections([app], {}, { 'team/p': spec }), isEnforcing: true });
+  expect(out).toMatch(/^Yes.*leaves out 1 policy/);
+  expect(out).toContain(`Left out: lockpolicy/team/p: ${why}`);
+  expect(out).not.toContain('Enforcement is already on');
+});
+
+it.each([true, false])(
+  'says to edit a trial, which no new policy overrides (enforcing: %s)',
+  async (isEnforcing) => {
+    const policies = { 'team/p': { ...named, ...onlyApp, enforcement: 'Audit' } };
+    const { out } = await ask({ ...afterElections([app], {}, policies), isEnforcing }, { namespace: 'team' });
+    expect(out).toMatch(/set `enforcement: Deny` in lockpolicy\/team\/p\.\n$/);
+    expect(out.includes('kind: LockPolicy')).toBe(!isEnforcing);
+  },
+);
+
+it.each([
+  [true, 'Enforcement is already on'],
+  [false, 'follow the default of the whole cluster'],
+])('knows the component add-ons (enforcing: %s)', async (isEnforcing, step) => {
+  const line = JSON.parse(changeLine('11:50:00', 'a', 'b', { namespace: 'kube-system' })) as object;
+  const policies = { 'add-ons': addOnPolicy.spec, elsewhere: { enforcement: 'Audit' } };
+  const { out } = await ask(
+    { ...afterRollout({}, [line]), policies, isEnforcing },
+    { namespace: 'kube-system', since: '30m' },
+  );
+  expect(out).toContain(step);
+});
