@@ -1,0 +1,117 @@
+/** The README's way from audit-only to enforcing. The test plays the Deployment's controller and the kubelet. */
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { expect, onTestFinished, test, vi } from 'vitest';
+
+import { deploymentPlace } from '../../src/commands/install/rollout.ts';
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import { getOrThrow, patch } from '../../src/kube-client/requests.ts';
+import { objectsIn } from '../../tools/render.ts';
+import { isInstalled } from '../../tools/run.ts';
+import { filesOnPage, read, root } from '../project/style/tree.ts';
+import { createTestNamespace } from '../support/identities.ts';
+import { failureOf, microTime } from '../unit/kube-client/support/cluster.ts';
+import { createCandidate, type Candidate } from './support/candidate.ts';
+import { startCluster, type Cluster } from './support/cluster.ts';
+import { patience } from './support/installation.ts';
+import { runKubelet } from './support/kubelet.ts';
+import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
+import { ReplicaSet } from './support/replica-set.ts';
+import { mergePatch, ownNamespace } from './support/requests.ts';
+import { runLockwarden } from './support/serve-process.ts';
+
+async function install({ controlPlane }: Cluster, flag: string): Promise<void> {
+  expect(read('README.md')).toContain(`lockwarden install ${flag}`);
+  const env = { ...process.env, KUBECONFIG: controlPlane.kubeconfig };
+  const running = promisify(execFile)(process.execPath, [join(root, 'bin/lockwarden.js'), 'install', flag], {
+    env,
+  });
+  onTestFinished(() => void running.child.kill());
+  await running;
+}
+
+/** Reports this and the next few generations as rolled out. */
+async function finishRollouts(client: KubeClient): Promise<void> {
+  const place = deploymentPlace(ownNamespace);
+  const replicas = (await getOrThrow(client, place)).spec!.replicas!;
+  const status = {
+    observedGeneration: 9,
+    replicas,
+    updatedReplicas: replicas,
+    readyReplicas: replicas,
+    availableReplicas: replicas,
+  };
+  await patch(client, { ...place, subresource: 'status' }, { status });
+}
+
+async function runReplica({ controlPlane, client }: Cluster): Promise<void> {
+  await vi.waitFor(() => finishRollouts(client), patience);
+  const kubeconfig = await kubeconfigOfServiceAccount(controlPlane, client);
+  const replicas = await ReplicaSet.create({ kubeconfig, client, withNamespace: false });
+  onTestFinished(() => replicas.close());
+  const state = { running: { startedAt: new Date().toISOString() } };
+  const { name, process } = (await replicas.start(1))[0]!;
+  onTestFinished(await runKubelet(client, [name], () => process.output));
+  const status = { containerStatuses: [{ name: 'lockwarden', state }] };
+  await mergePatch(client, `/api/v1/namespaces/${ownNamespace}/pods/${name}/status`, { status });
+}
+
+/** Resolves to the rejection of the next leader, or to null. */
+async function handOver(lock: string, from: Candidate, to: Candidate, leaseDurationSeconds: number) {
+  await from.locks.patch('leases', lock, 'merge', { spec: { holderIdentity: null } });
+  const now = microTime();
+  const spec = { holderIdentity: to.name, leaseDurationSeconds, acquireTime: now, renewTime: now };
+  return (await failureOf(to.locks.patch('leases', lock, 'merge', { spec })))?.message ?? null;
+}
+
+test.runIf(isInstalled('kubectl'))(
+  'the answer is no until all clients fit, and then they go on leading',
+  { timeout: 300_000 },
+  async () => {
+    const cluster = await startCluster();
+    const { controlPlane, client } = cluster;
+    onTestFinished(() => controlPlane.stop());
+    onTestFinished(() => client.close());
+    await Promise.all([install(cluster, '--audit-only'), runReplica(cluster)]);
+    const installedMs = Date.now();
+    const expectAnswer = (code: number, text: RegExp) =>
+      vi.waitFor(async () => {
+        const since = `--since=${Math.ceil((Date.now() - installedMs) / 1_000)}s`;
+        const result = await runLockwarden(['review', '--may-enforce', since], {
+          KUBECONFIG: controlPlane.kubeconfig,
+        });
+        expect(result.stdout, result.stderr).toMatch(text);
+        expect(result.code).toBe(code);
+      }, patience);
+
+    const namespace = await createTestNamespace(controlPlane.kubeconfig, 'shop');
+    await namespace.serviceAccount('app');
+    const [a, b] = [
+      await createCandidate(namespace, 'app', 'a'),
+      await createCandidate(namespace, 'app', 'b'),
+    ];
+    onTestFinished(() => [a, b].forEach((each) => each.close()));
+    expect([await a.create('orders', 60), await a.create('orders-slow', 600)]).toEqual([null, null]);
+    const { text } = filesOnPage('README.md').find(({ name }) => name === 'orders.yaml')!;
+    for (const policy of objectsIn(text.replace('namespace: default', `namespace: ${namespace.name}`)))
+      await new Applier(client).apply(policy);
+    await expectAnswer(3, /^No: .* 1 lock\.[^]*orders-slow .*600 s is more than 60 s/);
+
+    expect(await handOver('orders-slow', a, b, 60)).toBeNull();
+    await expectAnswer(0, /^Yes/);
+    await install(cluster, '--no-audit-only');
+
+    let attempts = 0;
+    await vi.waitFor(async () => {
+      const rejection = await a.create(`orders-${(attempts += 1)}`, 600);
+      expect(rejection?.message).toContain('LeaseDurationOutOfBounds');
+    }, patience);
+    expect([await handOver('orders', a, b, 60), await handOver('orders-slow', b, a, 60)]).toEqual([
+      null,
+      null,
+    ]);
+    expect((await a.take('orders'))?.message).toContain('PrematureTakeover');
+    expect(await handOver('orders-slow', a, b, 600)).toContain('LeaseDurationOutOfBounds');
+  },
+);
