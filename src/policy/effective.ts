@@ -17,7 +17,7 @@ import {
   keptEnforcement,
   floorEnforcementOf,
   limitedValue,
-  mildestAllowedEnforcement,
+  ownEnforcementOf,
   rulesSparingHolder,
   type MergedPolicyValues,
   type UnderFloor,
@@ -264,13 +264,13 @@ export class EffectivePolicyBuilder {
       const ofFloor: Origins = {};
       for (const reason of allViolationReasons) {
         const isConfigured = configuringFieldByRule.has(reason);
+        const isHeld = !isConfigured && keptEnforcement(under, reason) === team.rules[reason];
         const isImposed =
-          !isConfigured &&
+          isHeld &&
           this.#localSetterOf(reason) !== undefined &&
-          mildestAllowedEnforcement(floor, reason) === team.rules[reason];
+          ownEnforcementOf(floor, reason) === team.rules[reason];
         ofFloor[reason] = isImposed ? name : (inherited[reason] ?? name);
-        const isHeld = isImposed || keptEnforcement(under, reason) === team.rules[reason];
-        if (isHeld && !isConfigured && team.rules[reason] !== 'Audit') origins[reason] = ofFloor[reason];
+        if (isHeld && team.rules[reason] !== 'Audit') origins[reason] = ofFloor[reason];
       }
       return floorSettingsOf(under, tolerance, ofFloor) ?? [];
     });
@@ -286,8 +286,7 @@ export class EffectivePolicyBuilder {
     const floor = `floor of ${name}`;
     for (const [reason, field] of rules) {
       const policy = this.#localSetterOf(reason);
-      const [own, kept] = [mildestAllowedEnforcement(under.floor, reason), keptEnforcement(under, reason)];
-      const least = enforcementSeverity[own] > enforcementSeverity[kept] ? own : kept;
+      const least = keptEnforcement(under, reason);
       if (policy === undefined || enforcementSeverity[least] <= enforcementSeverity[under.team.rules[reason]])
         continue;
       this.#set(field, least, floor);

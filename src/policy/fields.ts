@@ -133,8 +133,9 @@ const described = {
     priority: (ms) => -ms,
     limit(inherited, own, { spec, cap }) {
       const max = parseDurationMs(spec.toleranceMax ?? '');
-      if (own <= (max ?? inherited)) return undefined;
-      return max ?? (cap('PrematureTakeover') === 'Deny' ? inherited : own);
+      const longest = Math.max(inherited, max ?? 0);
+      if (own <= longest) return undefined;
+      return max !== null || cap('PrematureTakeover') === 'Deny' ? longest : own;
     },
     relaxes: true,
   },

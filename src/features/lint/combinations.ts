@@ -33,16 +33,14 @@ function* lintAgainstOthers(
       (other.ref.name !== name || other.ref.namespace !== namespace) && policiesMayOverlap(policy, other),
   );
   const ofCluster = others.filter(({ ref }) => ref.kind === 'ClusterLockPolicy');
+  const { ownNamespace, enforcement = 'Deny' } = context;
   const reported = new Set<string>();
   for (const partners of partnersOf(policy, others, ofCluster)) {
     const policies = [...new Set([policy, ...partners, ...ofCluster])];
     const shared = new Map<string, EffectivePolicy>();
     for (const example of exampleLocksOf([policy, ...partners], context)) {
       const known = shared.size;
-      const effective = resolveEffectivePolicy(
-        { ...example, policies, ownNamespace: context.ownNamespace },
-        shared,
-      );
+      const effective = resolveEffectivePolicy({ ...example, policies, ownNamespace, enforcement }, shared);
       // A lock with the same policies as an earlier one has the same problems.
       const remarks = (
         effective === null || shared.size === known ? [] : lintOverrides(policy, effective)
@@ -105,7 +103,7 @@ export function lintAgainstCluster(
       ? stored
       : [added, ...stored.filter(({ ref }) => ref.namespace !== '' || ref.name !== added.ref.name)];
   const namespaces = { get: (name: string) => (store.hasNamespace(name) ? store.labelsOf(name) : undefined) };
-  return lintAgainstOthers(policy, all, { ownNamespace, namespaces });
+  return lintAgainstOthers(policy, all, { ownNamespace, namespaces, enforcement: store.enforcement });
 }
 
 function isFloorFor({ ref }: Policy, other: Policy): boolean {

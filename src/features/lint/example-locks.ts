@@ -1,5 +1,6 @@
 /** Makes up example locks that several policies cover at once, so that lint can see how the policies affect each other. */
 import type { LockRef } from '../../core/lock.ts';
+import type { Enforcement } from '../../core/reasons.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
 import { withOverlaps } from '../../policy/overlaps.ts';
 import { isPatternSubsetOf, patternsOverlap } from '../../policy/pattern.ts';
@@ -19,6 +20,8 @@ export interface LintContext {
   readonly ownNamespace: string;
   /** The labels of the known namespaces. */
   readonly namespaces: Pick<ReadonlyMap<string, Labels>, 'get'>;
+  /** The cluster's default. Files are linted as for a cluster that enforces. */
+  readonly enforcement?: Enforcement;
 }
 
 type Example = EffectivePolicy & { readonly lock: LockRef };

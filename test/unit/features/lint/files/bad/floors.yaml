@@ -65,6 +65,7 @@ spec:
   match:
     namespaceSelector:
       matchLabels: { tier: gold }
+  profile: Strict
   floor:
     rules:
       - reason: TransitionsOdd

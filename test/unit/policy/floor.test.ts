@@ -1,0 +1,83 @@
+/** A floor keeps what the cluster enforces, and adds nothing to it. */
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import {
+  allViolationReasons,
+  enforcementActions,
+  enforcementSeverity,
+  type Enforcement,
+} from '../../../src/core/reasons.ts';
+import { responsiblePolicyFor } from '../../../src/core/settings.ts';
+import { lintAgainstCluster } from '../../../src/features/lint/combinations.ts';
+import { standInScopeOf } from '../../../src/features/stand-in/scope-of-policies.ts';
+import { standInSettingsFor } from '../../../src/features/stand-in/scope.ts';
+import {
+  clusterPolicyDefinition,
+  lockPolicyDefinition,
+  type LockPolicySpec,
+} from '../../../src/policy/api.ts';
+import type { Policy } from '../../../src/policy/policy.ts';
+import { PolicyStore } from '../../../src/policy/store.ts';
+import { generated } from './generated.ts';
+import { cluster, lock, ownNamespace, team } from './policies.ts';
+
+function storeOf(enforcement: Enforcement, ...policies: Policy[]): PolicyStore {
+  const store = new PolicyStore(ownNamespace, enforcement);
+  for (const policy of policies) store.put(policy);
+  return store;
+}
+
+const settingsIn = (store: PolicyStore) => store.effectiveFor(lock)!.settings;
+const standInOf = (store: PolicyStore) => standInSettingsFor(standInScopeOf(store, ownNamespace), lock);
+
+it('no rule and no tolerance is stricter than both the cluster and the team ask, in the stand-in either', () => {
+  const property = fc.property(
+    fc.constantFrom(...enforcementActions),
+    generated(clusterPolicyDefinition.spec, ['match', 'floor']),
+    generated(clusterPolicyDefinition.spec.shape.floor.unwrap()),
+    fc.array(generated(lockPolicyDefinition.spec), { minLength: 1, maxLength: 2 }),
+    (installed, spec, floor, ofTeam) => {
+      const own = ofTeam.map((each, index) => team(each, `t${index}`));
+      const asked = [[], own].map((more) => settingsIn(storeOf(installed, cluster('c', spec), ...more)));
+      const store = storeOf(installed, cluster('c', { ...spec, floor }), ...own);
+      const { enforcement, toleranceMs } = settingsIn(store);
+      const raised = allViolationReasons.filter((reason) =>
+        asked.every(
+          (each) => enforcementSeverity[enforcement[reason]] > enforcementSeverity[each.enforcement[reason]],
+        ),
+      );
+      expect(raised).toEqual([]);
+      expect(toleranceMs).toBeGreaterThanOrEqual(Math.min(...asked.map((each) => each.toleranceMs)));
+      if (enforcement.PrematureTakeover !== 'Deny') expect(standInOf(store)).toBeNull();
+    },
+  );
+  fc.assert(property, { numRuns: 300 });
+});
+
+describe.each<[string, Enforcement, Policy[]]>([
+  ['its installation', 'Audit', []],
+  ['a policy', 'Deny', [cluster('audit', { enforcement: 'Audit' })]],
+])('under a floor of Deny, in a cluster that is audit-only by %s,', (_, installed, others) => {
+  const floor = cluster('floor', { floor: { enforcement: 'Deny' } });
+
+  it.each<[LockPolicySpec, Enforcement]>([
+    [{ enforcement: 'Audit' }, 'Audit'],
+    [{ enforcement: 'Warn' }, 'Warn'],
+    [{ profile: 'Compatible' }, 'Audit'],
+    [{ profile: 'Strict' }, 'Audit'],
+    [{ rules: [{ reason: 'PrematureTakeover', enforcement: 'Warn' }] }, 'Warn'],
+    [{ enforcement: 'Deny' }, 'Deny'],
+  ])('a team with %j gets %s, and Deny once the cluster enforces', (spec, expected) => {
+    const own = team(spec);
+    const store = storeOf(installed, floor, ...others, own);
+    expect(settingsIn(store).enforcement.PrematureTakeover).toBe(expected);
+    expect(standInOf(store) !== null).toBe(expected === 'Deny');
+    expect([...lintAgainstCluster(own, store, ownNamespace)].flat()).toEqual([]);
+    expect(settingsIn(storeOf('Deny', floor, own)).enforcement.PrematureTakeover).toBe('Deny');
+  });
+
+  it('a rejection names the team that has asked for it', () => {
+    const settings = settingsIn(storeOf(installed, floor, ...others, team({ enforcement: 'Deny' })));
+    expect(responsiblePolicyFor(settings, 'PrematureTakeover')).toBe('lockpolicy/team/p');
+  });
+});
