@@ -47,6 +47,7 @@ const changes: readonly RecordOptions[] = [
   { durationS: 1 },
   { durationS: 60 },
   { durationS: null },
+  { durationS: 60, renewed: null },
 ];
 
 function statesAfter(before: LockState | null): readonly LockState[] {
@@ -93,7 +94,7 @@ const clausesOf: Readonly<Record<LockWriteKind, string>> = {
   acquire: 'C4 P1 P2 P3 P4 S1 U3 U19 W1 W3',
   renew: 'P1 P5 U8 U18 U19 W1 W2 W3 W4',
   shorten: 'P4 P5 U6 U18 U19',
-  'strip-timing': 'P4 U7 U18 U19',
+  'strip-timing': 'P1 P4 U7 U18 U19',
   'strip-record': 'P4 U3 U16 U17 U19',
   release: 'P4 P5 U11 U18 U19',
   takeover: 'P1 P2 P3 P4 S1 U3 U15 U18 U19 W1 W3',

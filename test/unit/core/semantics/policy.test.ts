@@ -101,6 +101,35 @@ describe('P1: bounds on the lease duration', () => {
     ).toEqual([]);
   });
 
+  describe('a held lock without a duration', () => {
+    const [rejected, warned] = [['P1 LeaseDurationOutOfBounds Deny'], ['P1 LeaseDurationOutOfBounds Warn']];
+    const renewed = t0 + 1_000;
+
+    it.each<[string, RecordOptions, number, number[], string[]]>([
+      ['gets one within the bounds', { durationS: 30 }, t0, [t0], []],
+      ['gets a long one', {}, t0, [t0], rejected],
+      ['gets a short one', { durationS: 9 }, t0, [t0], rejected],
+      ['gets a long one with its first renewal', { renewed }, t0 - 1, [t0], rejected],
+      ['gets a long one, and loses its renew time', { renewed: null }, t0, [t0], rejected],
+      ['gets a long one between two renewals', {}, t0 - 2_000, [t0 - 2_000, t0], rejected],
+      [
+        'gets a long one back from a leader that was seen renewing',
+        { renewed },
+        t0,
+        [t0 - 2_000, t0],
+        warned,
+      ],
+      ['gets a long one back from a leader whose record shows renewals', { renewed }, t0 - 2_000, [], warned],
+    ])('P1: %s', (_, change, acquired, storedRenewTimes, expected) => {
+      const held = { holder: 'a', renewed: t0, acquired };
+      const before = stored(record({ ...held, durationS: null }), t0, 'a');
+      const after = stored(record({ ...held, durationS: 600, ...change }), renewed, 'a', before);
+      expect(judged(update(before, after, pod('a')), bounded, { ...live, storedRenewTimes })).toEqual(
+        expected,
+      );
+    });
+  });
+
   it('P1: the message gives the duration and the bound', () => {
     const [violation] = decide(taken({ durationS: 9 }), expired, bounded).violations;
     expect(violation?.message).toContain('than the policy allows (9 s is less than 10 s)');
