@@ -44,8 +44,8 @@ function rejects({ reason, atMost = 'Deny' }: RuleFinding, context: RuleContext)
 }
 
 /**
- * Yields ever shorter versions; the caller takes the first that fits, or else the last. If the rejection leaves the lock without a leader,
- * or fails a deployment, every version names the way out.
+ * Yields ever shorter versions; the caller takes the first that fits, or else the last. If only a release can give the lock a leader,
+ * or a deployment fails, every version names the way out.
  */
 function* wordingsOf(finding: RuleFinding, context: RuleContext, isRejected: boolean): Iterable<Wording> {
   const { summary = reasonDescriptions[finding.reason], detail } = finding;
@@ -93,22 +93,11 @@ function manifestAdvice({ clause }: RuleFinding, { write, after }: RuleContext):
     : '';
 }
 
-/**
- * The command that helps if a rejection may keep candidates from a lock whose holder is gone. If a policy configures the rule (P1 to P5), a
- * release would not.
- */
-function lockoutAdvice(
-  { clause, reason }: RuleFinding,
-  { write, expiry, after, evidence }: RuleContext,
-): string {
+/** The command that helps if a rejection may keep candidates from a lock whose holder is gone. */
+function lockoutAdvice({ reason }: RuleFinding, { write, after, evidence }: RuleContext): string {
   const byForce = `if it is dead: ${releaseCommandLine(write.lock, { force: true })}`;
   if (reason === 'ForeignRelease' && evidence === 'another program') return byForce;
-  if (after?.holder == null) return '';
-  if (reason === 'PrematureRecreation') return byForce;
-  const isLeaderless = expiry.verdict === 'free' || expiry.verdict === 'expired';
-  return isLeaderless && clause.startsWith('P')
-    ? 'if no candidate can lead: lockwarden suspend --reason TEXT'
-    : '';
+  return reason === 'PrematureRecreation' && after?.holder != null ? byForce : '';
 }
 
 export function truncateText(text: string, lengthMax = quotedMaxLength): string {

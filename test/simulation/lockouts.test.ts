@@ -1,7 +1,7 @@
 /** The report of a lockout ends with its cause, although no candidate takes the lock. */
 import { expect, test } from 'vitest';
 import { lockoutsConfigMapName } from '../../src/webhook/replica/names.ts';
-import { readLockouts } from '../../src/features/lockouts/lockout.ts';
+import { lockoutEndMessage, readLockouts } from '../../src/features/lockouts/lockout.ts';
 import { readingOf, releasedRecord, withRecord } from './dialects.ts';
 import { pause } from './faults.ts';
 import { Stage } from './habits/stage.ts';
@@ -62,6 +62,26 @@ test('a single rejection leaves the gauge after 20 seconds, before the alert wou
       expect(await counted()).toBe(1);
       await stage.wait(21_000);
       expect(await counted()).toBe(0);
+    },
+    { replicas: 1 },
+  ));
+
+test('a single rejection is reported for 20 seconds, and a candidate that retries slowly for longer', () =>
+  play(
+    async (scenario) => {
+      const { api } = scenario.cluster;
+      const reported = () => readLockouts(scenario.own('ConfigMap', lockoutsConfigMapName), api.nowMs());
+      const stage = new Stage(scenario.cluster, 'team', 'a lockout');
+      const candidate = stage.pod();
+      await stage.applyPolicy({ leaseDuration: { max: '1m' } });
+      for (const remaining of [0, 1]) {
+        await stage.hold(candidate, candidate.name, 'rejects for LeaseDurationOutOfBounds');
+        await stage.wait(4_000);
+        expect(reported()).toHaveLength(1);
+        await stage.wait(20_000);
+        expect(reported()).toHaveLength(remaining);
+        expect(scenario.logged(lockoutEndMessage)).toHaveLength(1);
+      }
     },
     { replicas: 1 },
   ));

@@ -30,10 +30,12 @@ const publishedMax = 20;
 /** LIMIT: the ConfigMap is written at most this often, even in a flood of rejections. */
 const intervalMs = 1_000;
 /**
- * LIMIT: a single rejection counts in the metric only for this long, because a client that does not retry is no real candidate. It is
+ * LIMIT: a single rejection is reported only for this long, because a client that does not retry is no real candidate. It is
  * shorter than the alert's delay, even with a scrape interval added.
  */
 const singleRejectionMs = 20_000;
+/** LIMIT: the API server may send one write several times, so rejections within this time count as one. */
+const sameWriteMs = 500;
 /**
  * LIMIT: a lockout is reported only after this time. A replica that was paused answers old requests before its watch has caught up, and
  * would think that a healthy holder has stopped renewing.
@@ -120,15 +122,16 @@ export class LockoutReporter extends ConfigMapPublisher<Options> {
   #alarming(): readonly Lockout[] {
     const nowMs = this.options.nowMs();
     return this.#current().filter(
-      ({ sinceMs, refusedAtMs }) => sinceMs !== refusedAtMs || nowMs - refusedAtMs <= singleRejectionMs,
+      ({ sinceMs = 0, refusedAtMs }) =>
+        refusedAtMs - sinceMs > sameWriteMs || nowMs - refusedAtMs <= singleRejectionMs,
     );
   }
 
   /** Writes the list when it has changed, and before readers would consider it outdated. */
   async #publish(signal: AbortSignal): Promise<number> {
     const atMs = this.options.nowMs();
-    const all = this.#current().filter(({ sinceMs = 0 }) => atMs - sinceMs >= confirmMs);
-    this.#log(all.slice(-publishedMax));
+    const all = this.#alarming().filter(({ sinceMs = 0 }) => atMs - sinceMs >= confirmMs);
+    this.#log(all);
     const locks = all
       .map(({ lock }) => lock)
       .sort()
@@ -143,14 +146,15 @@ export class LockoutReporter extends ConfigMapPublisher<Options> {
   }
 
   /** The log outlives the ConfigMap's record, so `lockwarden diagnose` can report the lockout later. */
-  #log(latest: readonly Lockout[]): void {
+  #log(all: readonly Lockout[]): void {
     const { logger } = this.options;
+    const sinceByLock = new Map(all.map(({ lock, sinceMs }) => [lock, sinceMs]));
     for (const [lock, last] of this.#logged) {
-      if (this.#lockouts.get(lock)?.sinceMs === last.sinceMs) continue;
+      if (sinceByLock.get(lock) === last.sinceMs) continue;
       this.#logged.delete(lock);
       logger.info({ ...last, endedAtMs: Math.round(this.options.nowMs()) }, lockoutEndMessage);
     }
-    for (const each of latest) {
+    for (const each of all.slice(-publishedMax)) {
       if (each.refusedAtMs - (this.#logged.get(each.lock)?.refusedAtMs ?? -Infinity) < lockoutExpiryMs / 3)
         continue;
       this.#logged.set(each.lock, each);

@@ -159,18 +159,10 @@ describe('the message of a violation', () => {
     expect(message.endsWith('[lockwarden U15 PrematureTakeover, built-in defaults]')).toBe(true);
   });
 
-  it('names the command that ends a lockout by a policy, but only while nobody leads', () => {
+  it('names the bound that a candidate breaks, and does not advise to suspend the cluster for it', () => {
     const settings = { ...builtInDefaults, leaseDurationMs: { min: 20_000, max: null } };
-    const messages = (write: LockWrite, known: DecisionFacts) =>
-      decide(write, known, settings).violations.map(({ message }) => message);
-    expect(messages(create(stored(record({ holder: 'b' }), t0, 'b')), facts())).toEqual([
-      expect.stringContaining(
-        '15 s is less than 20 s); if no candidate can lead: lockwarden suspend --reason TEXT; [',
-      ),
-    ]);
-    expect(messages(takenAfter(3000), facts({ observation: observedFor(3000) })).join()).not.toContain(
-      'suspend',
-    );
+    const { violations } = decide(create(stored(record({ holder: 'b' }), t0, 'b')), facts(), settings);
+    expect(violations[0]?.message).toContain('(15 s is less than 20 s); [lockwarden P1');
   });
 });
 

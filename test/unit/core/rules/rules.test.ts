@@ -96,7 +96,7 @@ const takeovers: readonly Case[] = [
   { code: 'C3 PrematureRecreation Deny', summary: recreated, write: created('b'), known: withTombstone() },
   {
     code: 'C3 PrematureRecreation Warn',
-    summary: `${recreated} (who deleted it is not known)`,
+    summary: `${recreated} (lockwarden cannot tell whether its holder did that)`,
     write: created('b'),
     known: withTombstone({ attribution: 'unknown' }),
   },

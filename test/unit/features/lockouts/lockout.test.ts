@@ -67,6 +67,9 @@ it('a record without an age is silent for as long as it stays unchanged', () => 
 
 it('a release is not named if another rule would still reject the candidate', () => {
   expect(commandFor(['PrematureRecreation', 'CandidateNotAllowed'], silentFor(50), [])).toMatch(
-    /^Correct the policy .* Only if no candidate can lead.*: lockwarden suspend --reason TEXT$/,
+    /^Correct the policy .* names, or the candidate that breaks it\.$/,
   );
 });
+
+it('a suspension is advised for a lock that fails closed', () =>
+  expect(lockoutRemedy({ lock: 'lease/team/orders' })).toMatch(/^Only if .*: lockwarden suspend/));
