@@ -20,14 +20,23 @@ export function requireNewFolder(): void {
 /** Resolves to a message that says how to review and apply them. */
 export async function writePolicyFiles(report: PreflightReport): Promise<string> {
   requireNewFolder();
-  const { policies, suite } = recommendedPolicies(report);
+  const recommended = recommendedPolicies(report);
+  if (recommended === null)
+    return `${report.conclusion.sentence}\n\nThere is no policy to recommend, so nothing was written.\n`;
+  const { policies, suite } = recommended;
   await mkdir(folder);
   await writeFile(join(folder, policyFileName), policies);
   await writeFile(join(folder, 'suite.locktest.yaml'), suite);
+  const lines = [
+    `The recommended policies are in ${folder}. They change only the locks that they name.`,
+    report.suggestedPolicies !== '' &&
+      'The exceptions let every rejected writer pass, also a thief. Keep only those whose writes were right.',
+    report.strictPolicies !== '' && 'The profile Strict rejects more than the defaults do.',
+  ];
   return `${report.conclusion.sentence}
 
-The recommended policies are in ${folder}. They let every rejected writer pass, also a thief.
-So go through them one writer at a time, and keep only those whose writes were right. Then test and apply them:
+${lines.filter((line) => line !== false).join('\n')}
+Read them. Then test and apply them:
 
   lockwarden test ${folder}
   kubectl apply -f ${join(folder, policyFileName)}

@@ -81,8 +81,8 @@ export function preflightReport(
     limits: source.kind === 'watch' && needsRequester ? [...caveats, requesterUnknown] : caveats,
     policies: policies.map(({ ref }) => describePolicy(ref)),
     locks,
-    suggestedPolicies: suggestExceptions(locks),
-    strictPolicies: suggestStrictPolicies(locks),
+    suggestedPolicies: suggestExceptions(locks, store),
+    strictPolicies: suggestStrictPolicies(locks, store),
   };
 }
 

@@ -5,6 +5,8 @@
 import { hasRecordInAnnotation } from '../../core/lock.ts';
 import { enforcementSeverity } from '../../core/reasons.ts';
 import type { ClusterLockPolicySpec } from '../../policy/api.ts';
+import type { PolicyRef } from '../../policy/policy-ref.ts';
+import type { PolicyStore } from '../../policy/store.ts';
 import { isSecondPodViolation } from '../../features/diagnosis/shared-identity.ts';
 import {
   camelExplanation,
@@ -38,18 +40,18 @@ const strictProfile: Proposal = {
   settings: { profile: 'Strict' },
 };
 
-export function suggestExceptions(locks: readonly PreflightLock[]): string {
+export function suggestExceptions(locks: readonly PreflightLock[], store: PolicyStore): string {
   const denied = locks.filter((lock) => lock.guarded && (lock.denied > 0 || lock.needsPolicy));
-  return policiesFor(denied, 'preflight', exceptionFor);
+  return policiesFor(denied, store, 'preflight', exceptionFor);
 }
 
-export function suggestStrictPolicies(locks: readonly PreflightLock[]): string {
+export function suggestStrictPolicies(locks: readonly PreflightLock[], store: PolicyStore): string {
   // A Lease beside a ConfigMap or Endpoints lock of the same name (client-go's MultiLock) copies its `leaseTransitions` from that lock.
   // `Strict` would reject every takeover once the two counts differ.
   const nameOf = ({ namespace, name }: PreflightLock): string => `${namespace}/${name}`;
   const older = new Set(locks.filter(({ kind }) => hasRecordInAnnotation(kind)).map(nameOf));
   const suitable = locks.filter((lock) => suitsStrict(lock) && !older.has(nameOf(lock)));
-  return policiesFor(suitable, 'preflight-strict', () => strictProfile);
+  return policiesFor(suitable, store, 'preflight-strict', () => strictProfile);
 }
 
 function exceptionFor(lock: PreflightLock): Proposal {
@@ -107,6 +109,7 @@ function suitsStrict(lock: PreflightLock): boolean {
 /** Locks of one namespace and kind that need the same settings share a policy. */
 function policiesFor(
   locks: readonly PreflightLock[],
+  store: PolicyStore,
   prefix: string,
   propose: (lock: PreflightLock) => Proposal,
 ): string {
@@ -118,8 +121,11 @@ function policiesFor(
     for (const [index, first] of group.entries()) {
       if (index % namesMax !== 0) continue;
       const lockNames = group.slice(index, index + namesMax).map(({ name }) => name);
+      // Replacing an existing policy would change the locks that it names.
+      const isTaken = (name: string): boolean =>
+        documents.has(name) || store.get(refOf(name, first)) !== undefined;
       let name = `${prefix}-${first.namespace}`;
-      for (let suffix = 2; documents.has(name); suffix += 1) name = `${prefix}-${first.namespace}-${suffix}`;
+      for (let suffix = 2; isTaken(name); suffix += 1) name = `${prefix}-${first.namespace}-${suffix}`;
       documents.set(name, documentOf(name, first, lockNames.sort(), propose(first)));
     }
   }
@@ -131,6 +137,12 @@ function needsLockPolicy({ policies }: PreflightLock): boolean {
   return policies.some((policy) => policy.startsWith('lockpolicy/'));
 }
 
+function refOf(name: string, lock: PreflightLock): PolicyRef {
+  return needsLockPolicy(lock)
+    ? { kind: 'LockPolicy', namespace: lock.namespace, name }
+    : { kind: 'ClusterLockPolicy', namespace: '', name };
+}
+
 function documentOf(
   name: string,
   first: PreflightLock,
@@ -140,7 +152,7 @@ function documentOf(
   const { kind, namespace } = first;
   const isLocal = needsLockPolicy(first);
   return formatPolicyAsYaml({
-    ref: { kind: isLocal ? 'LockPolicy' : 'ClusterLockPolicy', namespace, name },
+    ref: refOf(name, first),
     spec: { match: { kinds: [kind], namespaces: isLocal ? undefined : [namespace], names }, ...settings },
     comments,
   });

@@ -5,13 +5,13 @@ import type { LogPiece } from '../../text/input/log-pieces.ts';
 import { findJsonRecords } from '../../text/input/log-records.ts';
 import { WrongFormatDetector } from '../../text/input/looks-like.ts';
 import { parseLooseTimestamp } from '../../text/input/spellings.ts';
-import { auditedWritesOf, type AuditedWrite } from './audit-event.ts';
+import { auditedWritesOf, isDryRun, type AuditedWrite } from './audit-event.ts';
 import { filterFieldsOf, type AuditEventFilter } from './audit-filters.ts';
 import { csvRowParser, exportedEventsOf, gkeApiVersion, type CsvRowParser } from './audit-formats.ts';
 import { scanAuditLine } from './audit-line.ts';
 import { UnparsedAuditLine, type AuditEntry } from './audit-order.ts';
 import { repairedAuditEvent, repairAuditRequest } from './audit-repair.ts';
-import { checkAuditRequest, type AuditEvent, type RawAuditEvent } from './audit-check.ts';
+import { checkAuditEvent, checkAuditRequest, type AuditEvent, type RawAuditEvent } from './audit-check.ts';
 
 /**
  * Where the API server records a failed ValidatingAdmissionPolicy, such as a fence.
@@ -33,7 +33,7 @@ export class AuditLogCounts {
   readonly damaged = { count: 0, why: '' };
   /** Failed writes to Leases, ConfigMaps and Endpoints. */
   readonly failed = { conflict: 0, refusedByLockwarden: 0, refusedByOthers: 0 };
-  /** Writes to any resource that a fence has rejected, warned about or audited. */
+  /** Writes to any resource that a fence has rejected, warned about or audited. Dry runs, as of `fence prove`, do not count. */
   fenced = 0;
   /** Writes to locks without a usable object, by resource and audit level. */
   readonly withoutObjects = new Map<string, number>();
@@ -222,9 +222,13 @@ function brokenLine(text: string): string {
 }
 
 /** Only the annotations count, because a controller may quote the fence's message in an Event or a condition. */
-function isFenced({ annotations = '' }: RawAuditEvent): boolean {
-  const text = JSON.stringify(annotations);
-  return text.includes(failureAnnotation) && text.includes(fenceRejectionSuffix);
+function isFenced(event: RawAuditEvent): boolean {
+  const text = JSON.stringify(event.annotations ?? '');
+  return (
+    text.includes(failureAnnotation) &&
+    text.includes(fenceRejectionSuffix) &&
+    !isDryRun(checkAuditEvent(event))
+  );
 }
 
 /** If the event has no write that can be checked, counts the reason. */

@@ -7,6 +7,9 @@ import type { PastWriteChecker } from './past-write-checker.ts';
 /** LIMIT: an audit level comes from the log, and may be any text. */
 const levelMax = 256;
 
+/** ConfigMaps are left out, because the log would then have all their data. */
+const levelAdvice = 'record leases and endpoints at the level RequestResponse';
+
 /** These apply to both a watch and an audit log. */
 export function checkerCaveats({ counts, locks, records: { dropped } }: PastWriteChecker): readonly string[] {
   const { podLookups, writes, elsewhere } = counts;
@@ -41,9 +44,9 @@ export function auditLogCaveats(read: AuditLogCounts, history: PastWriteChecker)
     read.isFromGke &&
       'the log of GKE names neither pods nor groups, so writes by the wrong pod are not found, and exemptions of groups do not apply',
     read.withoutObjects.size > 0 &&
-      `writes were recorded without what could be checked (${levelsOf(read)}): record them at the level RequestResponse, or watch the cluster with \`lockwarden preflight\``,
+      `writes were recorded without what could be checked (${levelsOf(read)}): ${lacksOnlyConfigMaps(read) ? 'if any of them are locks,' : `${levelAdvice}, or`} watch the cluster with \`lockwarden preflight\``,
     sentOnly > 0 &&
-      `of ${countWithNoun(sentOnly, 'write')} the log has only what was sent: the times in managedFields, and what the API server or other webhooks changed, were not checked; record them at the level RequestResponse`,
+      `of ${countWithNoun(sentOnly, 'write')} the log has only what was sent: the times in managedFields, and what the API server or other webhooks changed, were not checked; ${levelAdvice}`,
     withoutStamps > 0 &&
       `${countWithNoun(withoutStamps, 'object')} had no managedFields (\`omitManagedFields\` of the audit policy?): they were checked with the times of the log alone`,
     unseen > 0 &&
@@ -86,15 +89,15 @@ export function describeUncheckedWrites(
   return parts.length === 0 ? null : `${total} left out: ${parts.map((part) => part.join(' ')).join('; ')}`;
 }
 
-const policyAdvice =
-  'record leases, configmaps and endpoints at the level RequestResponse (docs/audit-logs.md has a policy)';
+const policyAdvice = `${levelAdvice} (docs/audit-logs.md has a policy)`;
 export const managedClusterAdvice =
   'GKE, EKS and AKS log Leases without their objects, by a policy that cannot be changed. There, `lockwarden diagnose --audit-log` still finds failed renewals in this log, `lockwarden preflight` watches the cluster, and manifests/overlays/audit-only checks every write without rejecting any';
 
-export function whyLogUnusable(read: AuditLogCounts, { counts, notJudged }: PastWriteChecker): string | null {
+export function whyLogUnusable(read: AuditLogCounts, history: PastWriteChecker): string | null {
+  const { counts, notJudged } = history;
   if (counts.judged + notJudged.firstSeen + notJudged.unguarded === 0) {
     if (read.damaged.count > 0) return describeDamagedEvents(read);
-    if (read.withoutObjects.size > 0) return withoutObjects(read);
+    if (isLevelTooLow(read, history)) return withoutObjects(read);
   }
   const writes = [counts.writes, counts.elsewhere, ...Object.values(read.failed)];
   if (writes.some((count) => count > 0)) return null;
@@ -116,9 +119,18 @@ export const excludedLocksAdvice =
 function whyNothingJudged(read: AuditLogCounts, history: PastWriteChecker): string {
   const { writes, elsewhere } = history.counts;
   if (writes === 0 && elsewhere > 0) return otherNamespaces(elsewhere);
-  if (read.withoutObjects.size > 0) return withoutObjects(read);
+  if (isLevelTooLow(read, history)) return withoutObjects(read);
   const next = history.notJudged.unguarded > 0 ? excludedLocksAdvice : 'give a log of a longer time';
   return `${describeUncheckedWrites(read, history) ?? 'every write to a lock in it failed'}; ${next}`;
+}
+
+/** A good log has ConfigMaps without their objects too. */
+function isLevelTooLow(read: AuditLogCounts, { counts, hasUnseenLeases }: PastWriteChecker): boolean {
+  return hasUnseenLeases || (read.withoutObjects.size > 0 && counts.writes + counts.elsewhere === 0);
+}
+
+function lacksOnlyConfigMaps(read: AuditLogCounts): boolean {
+  return [...read.withoutObjects.keys()].every((loggedAs) => loggedAs.startsWith('configmaps '));
 }
 
 function otherNamespaces(elsewhere: number): string {

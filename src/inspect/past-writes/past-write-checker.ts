@@ -102,6 +102,8 @@ export class PastWriteChecker {
   readonly notJudged = { firstSeen: 0, gap: 0, late: 0, unguarded: 0 };
   /** The first and the last write, in Unix milliseconds. */
   readonly span: { from: number | null; to: number | null } = { from: null, to: null };
+  /** Whether a Lease in the chosen namespace was logged without its object. Other kinds do not count, because few of them are locks. */
+  hasUnseenLeases = false;
   readonly #webhooks: ReturnType<typeof webhooksForPolicies>;
 
   constructor(options: PastWriteCheckerOptions) {
@@ -117,7 +119,11 @@ export class PastWriteChecker {
       const at = write.arrivedAt;
       this.locks.addClockSample({ sentAt: at, receivedAt: at, dateMs: Math.floor(at / 1_000) * 1_000 });
       this.wrote(write);
-    } else if (write.lock !== null) this.locks.missedWrite(write.lock);
+    } else if (write.lock !== null) {
+      const { kind, namespace } = write.lock;
+      this.hasUnseenLeases ||= kind === 'Lease' && namespace === (this.options.namespace ?? namespace);
+      this.locks.missedWrite(write.lock);
+    }
   }
 
   /** Writes should come in the order in which they were stored. */

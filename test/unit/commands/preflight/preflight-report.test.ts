@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
 import type { PreflightLock } from '../../../../src/commands/preflight/lock-report.ts';
 import type { PreflightReport } from '../../../../src/commands/preflight/preflight-report.ts';
+import { recommendedPolicies } from '../../../../src/commands/preflight/policies.ts';
 import { lint } from '../../../../src/features/lint/lint.ts';
 import { recordings, writesOf, type RecordedWrite } from '../../../support/recordings.ts';
 import {
@@ -109,6 +110,20 @@ describe('the recordings of real clients', () => {
       expect(theft?.message).toContain('[lockwarden U15 PrematureTakeover, ');
     }
   });
+});
+
+describe('the policies from a watch', () => {
+  const writes = withTheft('go-lease');
+
+  it('do not replace those of an earlier run, which name other locks', () => {
+    const earlier = watchReport(writes).suggestedPolicies.replace(/- lock$/m, '- other');
+    expect(watchReport(writes, newHistory(earlier)).suggestedPolicies).toContain(
+      'name: preflight-el-go-lease-453f-2\n',
+    );
+  });
+
+  it('come with a test that expects the relaxed rule', () =>
+    expect(recommendedPolicies(watchReport(writes))?.suite).toContain('audit: PrematureTakeover'));
 });
 
 describe('a holder’s clock', () => {

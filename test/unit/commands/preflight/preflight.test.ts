@@ -1,5 +1,6 @@
 /** `lockwarden preflight` as it is called: files good and bad, formats, exit codes, and API servers that say no. */
 import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -74,8 +75,8 @@ describe('lockwarden preflight --audit-log', () => {
   });
 
   it.each([
-    ['a theft', stolen, ['preflight', 'preflight-el-go-lease-453f'], 'audit: PrematureTakeover'],
-    ['no theft', honest, ['preflight', 'preflight-strict-el-go-lease-453f'], 'deny: PrematureTakeover'],
+    ['a theft', stolen, ['preflight-el-go-lease-453f'], 'deny: PrematureTakeover'],
+    ['no theft', honest, ['preflight-strict-el-go-lease-453f'], 'deny: PrematureTakeover'],
   ])('writes policies for a log with %s, and tests that pass', async (_, log, names, expected) => {
     const auditLog = [fileOf(log)];
     const root = process.cwd();
@@ -86,11 +87,23 @@ describe('lockwarden preflight --audit-log', () => {
     expect(text).toContain(`lockwarden test ${written}\n`);
     const policies = parseAllDocuments(await readFile(join(written, 'policy.yaml'), 'utf8'));
     expect(policies.map((each) => each.getIn(['metadata', 'name']))).toEqual(names);
+    for (const each of policies)
+      expect(each.toJS()).toHaveProperty('spec.match', {
+        kinds: ['Lease'],
+        namespaces: ['el-go-lease-453f'],
+        names: ['lock'],
+      });
     expect(await readFile(join(written, 'suite.locktest.yaml'), 'utf8')).toContain(expected);
     // Rejects where a test fails.
     await promisify(execFile)(process.execPath, [join(root, 'bin/lockwarden.js'), 'test', written]);
     await expect(run({ auditLog, output: 'policies' })).rejects.toThrow('exists: delete or rename it');
     await rm(written, { recursive: true });
+  });
+
+  it('writes no folder if no lock needs a policy', async () => {
+    const { text } = await run({ auditLog: [fileOf(stolen)], namespace: 'another', output: 'policies' });
+    expect(text).toMatch(/nothing was written\.\n$/);
+    expect(existsSync('lockwarden-policies')).toBe(false);
   });
 
   it('shows more columns on request, and colours on a terminal only', async () => {
@@ -126,6 +139,30 @@ describe('lockwarden preflight --audit-log', () => {
     const { exitCode, text } = await run({ auditLog: [fileOf(mixed)] });
     expect(exitCode).toBe(0);
     expect(text).toContain('writes were recorded without what could be checked (1 of leases at Metadata)');
+  });
+
+  describe('with one write at the level Metadata', () => {
+    function logWith(apiGroup: string, resource: string): string[] {
+      const objectRef = { apiGroup, resource, namespace: 'another', name: 'settings' };
+      const event = { ...eventsOf('go-lease')[2], auditID: 'unseen', level: 'Metadata', objectRef };
+      return [fileOf(linesOf([...eventsOf('go-lease'), event]))];
+    }
+
+    it.each([{}, { namespace: 'another' }])(
+      'never advises to log the data of ConfigMaps, with %j',
+      async (flags) => {
+        const { exitCode, text, errors } = await run({ auditLog: logWith('', 'configmaps'), ...flags });
+        expect(exitCode).toBe(0);
+        expect(text).toContain('1 of configmaps at Metadata');
+        expect(text + errors).not.toContain('RequestResponse');
+      },
+    );
+
+    it('blames the level only in the namespace of that Lease', async () => {
+      const auditLog = logWith('coordination.k8s.io', 'leases');
+      await expect(run({ auditLog, namespace: 'another' })).rejects.toThrow('RequestResponse');
+      expect((await run({ auditLog, namespace: 'third' })).exitCode).toBe(0);
+    });
   });
 
   it('escapes untrusted text', async () => {

@@ -152,7 +152,7 @@ it('a deleted collection has a separate record for each lock', () => {
   expect(new Set(records.map(({ reviewUid }) => reviewUid)).size).toBe(2);
 });
 
-it('rejections by fences are counted for any resource, but quotations of them are not', () => {
+it('rejections by fences are counted for any resource, but quotations and dry runs are not', () => {
   const message = '[{"message":"operator-1 does not hold this lock; [lockwarden F1 NotTheHolder]"}]';
   const event = { ...honest[2], objectRef: { apiGroup: 'apps', resource: 'deployments' } };
   const annotations = { 'validation.policy.admission.k8s.io/validation_failure': message };
@@ -160,6 +160,11 @@ it('rejections by fences are counted for any resource, but quotations of them ar
   const other = { ...rejection, auditID: 'other' };
   expect(replayed([rejection, { ...event, requestObject: { status: { message } } }, other]).fenced).toBe(2);
   expect(replayed([rejection, other, rejection, other]).fenced).toBe(2);
+  for (const dryRun of [
+    { requestURI: '/x?dryRun=All' },
+    { verb: 'delete', requestObject: { dryRun: ['All'] } },
+  ])
+    expect(replayed([rejection, { ...other, ...dryRun }]).fenced).toBe(1);
 });
 
 describe('memory', () => {

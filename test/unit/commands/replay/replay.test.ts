@@ -172,7 +172,7 @@ describe('logs', () => {
   it.each([
     ['it is empty', ''],
     ['holds no audit events: it looks like plain text', 'a\nb\n'],
-    ['record leases, configmaps and endpoints at the level RequestResponse', metadataOnly],
+    ['record leases and endpoints at the level RequestResponse', metadataOnly],
     ['it contains no write to a lock', linesOf(events.map((event) => ({ ...event, verb: 'get' })))],
     ['it is compressed and cut short', gzipSync(stolen).subarray(0, 500)],
   ])('cannot be used: %s', async (why, content) => {

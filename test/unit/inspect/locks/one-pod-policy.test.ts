@@ -3,6 +3,8 @@ import { parse } from 'yaml';
 import { onePodPolicyYaml } from '../../../../src/inspect/locks/one-pod-policy.ts';
 import { jsonValueAt, textAt } from '../../../../src/core/locks/json.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
+import type { LockPolicySpec } from '../../../../src/policy/api.ts';
+import { storeWith, team } from '../../policy/policies.ts';
 import { find } from '../../features/lint/support.ts';
 import { orders } from '../support/leases.ts';
 
@@ -35,4 +37,14 @@ it.each([
   ['kube-system', 'kube-scheduler'],
 ])('is not proposed for %s/%s, where it has no effect', (namespace, name) =>
   expect(onePodPolicyYaml({ ...orders, namespace, name }, new PolicyStore('own'))).toBeNull(),
+);
+
+it.each<[LockPolicySpec, boolean]>([
+  [{ profile: 'Strict' }, false],
+  [{ match: { names: ['other'] }, rules: [{ reason: 'TransitionsOdd', enforcement: 'Deny' }] }, false],
+  [{ profile: 'Strict', match: { names: ['orders'] } }, true],
+  [{ profile: 'Strict', inspectRenewals: true }, true],
+  [{ enforcement: 'Deny' }, true],
+])('is proposed only if no other leader would meet new rejections: beside %j, %s', (spec, isProposed) =>
+  expect(onePodPolicyYaml(orders, storeWith(team(spec))) !== null).toBe(isProposed),
 );
