@@ -8,7 +8,7 @@ import type { ClusterSnapshot } from './snapshot.ts';
 export interface LockedOutLock {
   readonly lock: string;
   readonly message: string;
-  /** A sentence that ends with the command that lets the candidates take the lock again. */
+  /** A sentence with the step that lets the candidates take the lock again. */
   readonly remedy: string;
 }
 
@@ -43,7 +43,8 @@ export function lockedOutLocks(
     .map((row) => ({
       lock: describeLock(row),
       message: 'its policy fails closed, and lockwarden does not answer',
-      remedy: lockoutRemedy({ lock: describeLock(row) }),
+      // Changing the policy may not help, because only a running replica applies the change.
+      remedy: 'Only if that cannot wait until lockwarden answers again: lockwarden suspend --reason TEXT',
     }));
   return [...rejected, ...closed];
 }

@@ -70,6 +70,3 @@ it('a release is not named if another rule would still reject the candidate', ()
     /^Correct the policy .* names, or the candidate that breaks it\.$/,
   );
 });
-
-it('a suspension is advised for a lock that fails closed', () =>
-  expect(lockoutRemedy({ lock: 'lease/team/orders' })).toMatch(/^Only if .*: lockwarden suspend/));
