@@ -177,3 +177,14 @@ it('tells suites of the same name apart in JUnit', async () => {
   );
   expect(report.match(/(?<=classname=")[^"]*/g)).toEqual(['orders (a)', 'orders (b)']);
 });
+
+it.each([
+  ['Deny', 'allow'],
+  ['Deny', 'warn'],
+  ['Audit', 'allow'],
+  ['Audit', 'audit'],
+])('says once why an expression failed under %s, if %s is expected', async (enforcement, expected) => {
+  const spec = `{ enforcement: ${enforcement}, conditions: [{ name: c, expression: "1 / 0 == 1" }] }`;
+  const result = await runSuiteOffline(suiteOf(timeline([`20s b takeOver ${expected}`], { spec })), clock);
+  expect(treeReportOf([result], 0, (_, text) => text).match(/division by zero/g)).toHaveLength(1);
+});
