@@ -31,7 +31,7 @@ describe('explain', () => {
       },
     ],
     ['\nBut no holder of it is known', { state: null, protection: enforcing }],
-    ['\nNo setting helps: the pod is known once', open('HolderUnknown')],
+    ['\nThe pod is known once', open('HolderUnknown')],
     [
       `echo '{"apiVersion":"coordination.k8s.io/v1","kind":"Lease","metadata":{"namespace":"team","name":"election"}}' | kubectl apply --server-side`,
       open('NoStamps'),
