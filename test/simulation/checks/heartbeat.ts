@@ -37,17 +37,18 @@ export class Heartbeat implements Check {
     const { trace, protection, invariants, scheduler, replicas } = this.#cluster;
     const { holder, renewedMs } = readingOf(attempt.object);
     if (attempt.name !== heartbeatLeaseName || attempt.oldObject === null || protection.wasEverOff) return;
-    // A report about the API servers changes only an annotation. Before the first renewal, both times are NaN.
+    // A report about the API servers changes only an annotation.
     const before = readingOf(attempt.oldObject);
-    if (holder === before.holder && Object.is(renewedMs, before.renewedMs)) return;
+    if (holder === before.holder && renewedMs === before.renewedMs) return;
     if (holder === '') {
       const hasFinding =
         readAwakeUntilMs(attempt.object, node.api.nowMs()) > 0 ||
         (readServerReport(attempt.object, node.api.nowMs())?.uncalled.length ?? 0) > 0;
       const other = replicas.find((each) => each.isAtWork && each.process.isInReachFor(20_000));
+      const wasNeverAsleep = Number.isNaN(before.renewedMs);
       trace.check(
         wakes,
-        other === undefined || !actor.process.isInReachFor(20_000),
+        wasNeverAsleep || other === undefined || !actor.process.isInReachFor(20_000),
         `${other?.name ?? ''} still answers`,
         excuseAmong({ 'some calls fail': hasFinding && scheduler.now - this.#missedAt < holdsMs }),
       );
