@@ -34,7 +34,9 @@ export function heldBackIn(
   { namespace, lockwardenNamespace }: LogSourceOptions,
 ): HeldBackBy {
   const { store } = loaded;
-  const policies = policiesIn(store, namespace ?? null).filter(holdsBackEnforcement);
+  const policies = policiesIn(store, namespace ?? null).filter((policy) =>
+    isToEnforce(policy, namespace ?? null),
+  );
   const source = store.labelsOf(lockwardenNamespace)[enforcementLabel] === undefined ? 'flag' : 'label';
   const byDefault = store.enforcement === 'Deny' ? null : source;
   const names = policies.map(({ ref }) => describePolicy(ref)).sort();
@@ -48,6 +50,12 @@ export function heldBackIn(
     ...(byDefault === null ? [] : [defaultRemedyInSource(loaded, lockwardenNamespace) ?? byHand[byDefault]]),
   ];
   return { byDefault, policies: names, changes };
+}
+
+/** To enforce in the whole cluster does not mean to enforce every lock of a system namespace that a policy only observes. */
+function isToEnforce(policy: Policy, namespace: string | null): boolean {
+  const isOfSystem = policy.spec.match?.namespaces?.every((each) => isExcludedNamespace(each)) === true;
+  return holdsBackEnforcement(policy) && !(isOfSystem && namespace === null);
 }
 
 /** Whether a namespace needs a new LockPolicy to enforce, because something outside it holds that back. */
@@ -72,15 +80,16 @@ export function leftOutIn(
     .flatMap((stored) => {
       const { ref, inForce } = stored;
       const isOverridden = hasOwnPolicy && ref.kind === 'ClusterLockPolicy';
-      const why = whyNotInForce(stored) ?? (inForce === null || isOverridden ? null : whyMild(inForce));
+      const why =
+        whyNotInForce(stored) ?? (inForce === null || isOverridden ? null : whyMild(inForce, namespace));
       return why === null ? [] : { policy: describePolicy(ref), why };
     })
     .sort((a, b) => (a.policy < b.policy ? -1 : 1));
 }
 
-function whyMild(policy: Policy): string | null {
+function whyMild(policy: Policy, namespace: string | null): string | null {
   const { enforcement = 'Deny', rules = [] } = policy.spec;
-  if (enforcement !== 'Deny' && !holdsBackEnforcement(policy))
+  if (enforcement !== 'Deny' && !isToEnforce(policy, namespace))
     return `the locks that it names stay at ${enforcement}`;
   const mild = rules.filter((rule) => rule.enforcement !== 'Deny');
   return mild.length === 0

@@ -236,3 +236,10 @@ it.each([
   );
   expect(out).toContain(step);
 });
+
+it('does not advise enforcing all of kube-system with the rest of the cluster', async () => {
+  const policies = { observe: { match: { namespaces: ['kube-system'] }, enforcement: 'Audit' } };
+  const { out } = await ask({ ...afterElections([app], {}, {}), policies });
+  expect(out).toMatch(/^Yes.*Left out: clusterlockpolicy\/observe/s);
+  expect(out).not.toContain('enforcement: Deny');
+});
