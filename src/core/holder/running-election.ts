@@ -5,14 +5,19 @@ import { lockRecordOf, renewTimeStampOf } from '../time/stamps.ts';
 /** LIMIT: without a pod, nothing proves that the holder has died, so candidates may wait this long. OpenShift's operators use 137 s. */
 const electionLeaseMaxMs = 180_000;
 
-/** A program has renewed this very object. Scripts do not count, because kubectl has a field manager for each of its commands. */
+/** It has a field manager for each of its commands. */
+export function isKubectl(manager = ''): boolean {
+  return manager.startsWith('kubectl');
+}
+
+/** A program has renewed this very object. */
 export function isRunningElection(state: LockState): boolean {
   const record = lockRecordOf(state);
-  return (
-    hasAllElectionFields(record) &&
-    (record?.leaseDurationMs ?? Infinity) <= electionLeaseMaxMs &&
-    (record?.renewTime?.at ?? -Infinity) > (record?.acquireTime?.at ?? Infinity) &&
-    (renewTimeStampOf(state.stamps) ?? 0) > (state.createdAt ?? Infinity) &&
-    !state.stamps.entries.some((each) => each.ownsRenewTime && each.manager.startsWith('kubectl'))
-  );
+  if (!hasAllElectionFields(record) || (record?.leaseDurationMs ?? Infinity) > electionLeaseMaxMs)
+    return false;
+  if ((renewTimeStampOf(state.stamps) ?? 0) <= (state.createdAt ?? Infinity)) return false;
+  const ofKubectl = state.stamps.entries.filter(({ manager }) => isKubectl(manager));
+  // A script takes and renews its lock with kubectl. If kubectl wrote only the renew time, a person has edited a program's lock.
+  if (ofKubectl.some((each) => each.ownsRenewTime)) return !ofKubectl.some((each) => each.ownsHolder);
+  return (record?.renewTime?.at ?? -Infinity) > (record?.acquireTime?.at ?? Infinity);
 }

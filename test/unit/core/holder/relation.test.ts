@@ -103,6 +103,29 @@ it.each<Case>([{}, { held: { durationS: 600 }, known: found }])(
   },
 );
 
+describe.each([t0 - 3_600_000, t0 + 1_000])(
+  'kubectl gains nothing by writing the renew time %d',
+  (renewed) => {
+    const manager = 'kubectl-patch';
+
+    it('together with a shorter lease', () =>
+      expect(relationIn({}, { ...writeOf({ change: { ...shorter, renewed } }), manager }).relation).toBe(
+        'foreign',
+      ));
+
+    it('before it empties or deletes the lock', () => {
+      const edited = writeOf({ change: { renewed } }).after!;
+      const release = (by: string) => ({
+        ...update(edited, stored(record({ holder: null }), t0 + 2_000, by, edited), user()),
+        manager: by,
+      });
+      expect(relationIn({}, release(manager)).relation).toBe('foreign');
+      expect(relationIn({}, remove(edited, user())).relation).toBe('foreign');
+      expect(relationIn({}, release('program')).relation).toBe('unknown');
+    });
+  },
+);
+
 describe('the rejection says what was wrong, and what ends the wait', () => {
   it.each<Case>([{}, { change: shorter }, onNode, { known: found }])('of a release: %j', (given) => {
     const known = facts({ serverNow: at(t0 + 1_000), bindings: given.known ?? {} });
