@@ -24,7 +24,7 @@ jobs:
         with: { persist-credentials: false }
       - uses: actions/setup-node@v7
         with: { node-version: 24, package-manager-cache: false }
-      - run: npm install --global --install-links "$SOURCE"
+      - run: npm install --global --install-links --allow-git=all "$SOURCE"
       - run: kind create cluster
       - run: lockwarden install
       - run: lockwarden test --cluster --output junit policies > junit.xml

@@ -1,6 +1,6 @@
 // npm runs this when it installs lockwarden from a git address, and runs nothing else then, so the program is built here. It also
 // runs this after `npm ci` in a checkout, which works without a build. Plain JavaScript, because any Node may run it.
-import { execSync } from 'node:child_process';
+import { execSync, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { relative } from 'node:path';
 
@@ -9,21 +9,41 @@ const { INIT_CWD = process.cwd(), _PACOTE_NO_PREPARE_: isInstallingForTheBuild }
 const here = '--global=false --location=project --prefix=.';
 const isCheckout = !relative(process.cwd(), INIT_CWD).startsWith('..');
 
-// npm 10 links the checkout's Node, and deletes the link with the packages of the other systems, which name the same command.
-if (existsSync('node_modules') && !existsSync('node_modules/.bin/node'))
-  execSync(`npm rebuild ${here} --silent --ignore-scripts`, { stdio: 'inherit' });
+const ownNode = 'node_modules/.bin/node';
+
+function fail(message) {
+  console.error(`lockwarden: ${message}`);
+  process.exit(1);
+}
+
+/** npm 10 links the checkout's Node, and deletes the link with the packages of the other systems, which name the same command. */
+function linkOwnNode() {
+  if (existsSync('node_modules') && !existsSync(ownNode))
+    execSync(`npm rebuild ${here} --silent --ignore-scripts`, { stdio: 'inherit' });
+}
+
+function nodeForTheBuild() {
+  if (process.features.typescript) return process.execPath;
+  linkOwnNode();
+  if (spawnSync(ownNode, ['--version']).status !== 0)
+    fail(
+      `Node ${process.versions.node} is too old, and npm got no newer one that runs here; install Node 24`,
+    );
+  return ownNode;
+}
+
+linkOwnNode();
 
 // With this flag, npm installs a packed copy of a checkout.
 const isCopied = process.env.npm_config_global === 'true' && process.env.npm_config_install_links === 'true';
 // npm runs this twice for a git address, and the first time it still sets that variable.
 if ((!isCheckout || isCopied) && !isInstallingForTheBuild) {
   // Otherwise npm reports success, and leaves only a link to its temporary clone.
-  if (process.env.npm_config_global === 'true' && process.env.npm_config_install_links !== 'true') {
-    console.error('lockwarden: to install it globally from a git address, add --install-links');
-    process.exit(1);
-  }
+  if (process.env.npm_config_global === 'true' && process.env.npm_config_install_links !== 'true')
+    fail('to install it globally from a git address, add --install-links');
   // With `--global`, npm does not install the packages that the build needs.
   if (!existsSync('node_modules/esbuild'))
-    execSync(`npm ci ${here} --include=dev --ignore-scripts`, { stdio: 'inherit' });
-  await import('./build.ts');
+    execSync(`npm ci ${here} --include=dev --include=optional --ignore-scripts`, { stdio: 'inherit' });
+  process.exitCode =
+    spawnSync(nodeForTheBuild(), ['tools/package/build.ts'], { stdio: 'inherit' }).status ?? 1;
 }

@@ -7,6 +7,7 @@ import { findHome } from '../home.ts';
 import { bundle, root } from '../image/bundle.ts';
 import { programFolder } from '../image/program.ts';
 import { buildCommand } from '../package/command.ts';
+import { nodeBuilds } from '../package/node-builds.ts';
 import { run } from '../run.ts';
 import { nameManifests } from './names.ts';
 
@@ -63,13 +64,8 @@ interface Node {
 
 /** The platform packages that tools/node names. */
 function nodes(): readonly Node[] {
-  const { optionalDependencies } = JSON.parse(
-    readFileSync(join(root, 'tools/node/package.json'), 'utf8'),
-  ) as {
-    readonly optionalDependencies: Readonly<Record<string, string>>;
-  };
-  return Object.entries(optionalDependencies).map(([name, version]) => {
-    const [os = '', arch = ''] = name.split('-').slice(-2);
+  return Object.entries(nodeBuilds()).map(([system, { name, version }]) => {
+    const [os = '', arch = ''] = system.split('-');
     return { os, arch, spec: `${name}@${version}` };
   });
 }
