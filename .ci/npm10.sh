@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tries `npm ci && npm start` as a newcomer runs it: in a new copy, with npm 10, this machine's own Node and no Go.
+# Tries the README's commands as a newcomer runs them: in a new copy, with npm 10, this machine's own Node and no Go.
 # It reports to reports/npm10.json in vitest's format.
 set -uo pipefail
 cd "$(dirname "$0")/.."
@@ -27,9 +27,15 @@ installs_quietly() {
 starts_without_scripts() {
   npm ci --silent --ignore-scripts && npm start -- --once && node_modules/.bin/node --version
 }
+installs_the_command() {
+  # Without the link, the build begins on this machine's Node, as in a new clone.
+  rm -f node_modules/.bin/node
+  npm install --global --install-links --prefix "$work/global" ./ &&
+    LOCKWARDEN_CACHE=$work/cache "$work/global/bin/lockwarden" test policies/audit-only
+}
 
 passed=0 failed=0
-for check in installs_quietly starts_without_scripts; do
+for check in installs_quietly starts_without_scripts installs_the_command; do
   if $check; then passed=$((passed + 1)) result=passed; else failed=$((failed + 1)) result=FAILED; fi
   echo "npm $(npm --version) on Node $(node --version): $check: $result"
 done

@@ -8,13 +8,14 @@ import { expect, it, onTestFinished } from 'vitest';
 import { ownVersion } from '../../src/runtime/version.ts';
 import { root } from '../project/style/tree.ts';
 import { isTrial } from '../support/effort.ts';
-import { run } from './support.ts';
+import { run, systemPath } from './support.ts';
 
 it.runIf(isTrial)('npm builds and installs a command that works', { timeout: 900_000 }, async () => {
   const folder = await mkdtemp(join(tmpdir(), 'lockwarden-git-'));
   onTestFinished(() => rm(folder, { recursive: true, force: true }));
+  const variables = [`PATH=${systemPath}`, `LOCKWARDEN_CACHE=${folder}`];
   const succeed = async (cwd: string, command: string, ...args: string[]): Promise<string> => {
-    const { code, stdout, stderr } = await run(command, args, cwd);
+    const { code, stdout, stderr } = await run('env', [...variables, command, ...args], cwd);
     expect(code, stderr).toBe(0);
     return stdout;
   };
@@ -26,7 +27,7 @@ it.runIf(isTrial)('npm builds and installs a command that works', { timeout: 900
   for (const command of ['init', 'add .', 'commit --quiet --message=all'])
     await succeed(repository, 'git', ...settings.flatMap((each) => ['-c', each]), ...command.split(' '));
 
-  const flags = ['--global', '--install-links', `--prefix=${folder}`, '--prefer-offline'];
+  const flags = ['--global', '--install-links', '--allow-git=all', `--prefix=${folder}`, '--prefer-offline'];
   await succeed(folder, 'npm', 'install', ...flags, `git+file://${repository}`);
   const command = join(folder, 'bin/lockwarden');
   expect(await succeed(folder, command, '--version')).toBe(`${ownVersion()}\n`);

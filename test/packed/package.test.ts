@@ -15,7 +15,7 @@ import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { killProcessOnExit } from '../../src/commands/start/sandbox/parent-watch.ts';
 import { root } from '../project/style/tree.ts';
 import { isTrial } from '../support/effort.ts';
-import { run, type ExitResult } from './support.ts';
+import { run, systemPath, type ExitResult } from './support.ts';
 
 let folder: string;
 /** The sources, as npm gets them from a git address. */
@@ -41,7 +41,11 @@ beforeAll(async () => {
   // LIMIT: npm would install them anew, which takes a minute.
   await symlink(join(root, 'node_modules'), join(clone, 'node_modules'));
   // For a git dependency, npm runs only `prepare`.
-  const prepared = await run('env', [`INIT_CWD=${project}`, 'node', 'tools/package/prepare.js'], clone);
+  const prepared = await run(
+    'env',
+    [`INIT_CWD=${project}`, `PATH=${systemPath}`, 'node', 'tools/package/prepare.js'],
+    clone,
+  );
   expect(prepared.code, prepared.stderr).toBe(0);
   const packages = ['.', './packages/election'];
   const options = ['--ignore-scripts', '--json', '--silent', '--pack-destination', folder];
@@ -90,6 +94,14 @@ describe('the package', () => {
     expect(packed).toContain('dist/THIRD_PARTY_LICENSES');
     expect(packed.filter((path) => path.endsWith('.ts') && !path.endsWith('.d.ts'))).toEqual([]);
     expect(packed.filter((path) => /\.(?:map|log|tgz|test\.js)$/.test(path))).toEqual([]);
+  });
+
+  it('pins a Node for each system', async () => {
+    const builds: unknown = JSON.parse(await readFile(join(installed, 'dist/node-builds.json'), 'utf8'));
+    for (const system of ['darwin-arm64', 'darwin-x64', 'linux-arm64', 'linux-x64']) {
+      expect(textAt(builds, system, 'name')).toContain(system);
+      expect(textAt(builds, system, 'integrity')).toMatch(/^sha512-/);
+    }
   });
 
   it('passes publint', async () => {

@@ -1,5 +1,11 @@
 import { execFile } from 'node:child_process';
 
+/** The path of a user's shell, without the checkout's Node. */
+export const systemPath = (process.env['PATH'] ?? '')
+  .split(':')
+  .filter((folder) => !folder.includes('/node_modules/'))
+  .join(':');
+
 export interface ExitResult {
   readonly code: number;
   readonly stdout: string;
