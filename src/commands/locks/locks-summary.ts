@@ -68,13 +68,14 @@ export function locksHeadline(listing: LockListing): string {
   if (cause !== null)
     return `${cause.headline ?? `${cause.why}.`} ${problems ?? locksOut ?? ofPolicy ?? ''}`.trimEnd();
   const leaseless = rows.filter(({ hasLease }) => !hasLease);
+  const abandoned = ofLocks(rows.filter(isAbandonedLock), 'seems to be abandoned', 'seem to be abandoned');
   const worst =
     problems ??
     locksOut ??
     ofLocks(rows.filter(canBeStolen), 'can be stolen') ??
     ofPolicy ??
     ofLocks(leaseless, 'cannot be protected') ??
-    ofLocks(rows.filter(isAbandonedLock), 'seems to be abandoned', 'seem to be abandoned') ??
+    abandoned ??
     `No problem was found in ${locks}${limits.length === 0 ? '' : ', but not everything could be checked'}.`;
   const counts = emptyProtectionCounts();
   for (const row of rows)
@@ -83,7 +84,8 @@ export function locksHeadline(listing: LockListing): string {
     describeProtectionCounts(counts),
     leaseless.length === 0 ? '' : `${leaseless.length} without a lease`,
   ];
-  return `${worst} Against theft: ${parts.filter((part) => part !== '').join(', ') || 'excluded on purpose'}.`;
+  const also = abandoned === null || abandoned === worst ? '' : ` ${abandoned}`;
+  return `${worst}${also} Against theft: ${parts.filter((part) => part !== '').join(', ') || 'excluded on purpose'}.`;
 }
 
 function canBeStolen(row: LockRow): boolean {

@@ -25,19 +25,20 @@ export function reelectionOf({ enforced, record, requester }: PresentHolder): Re
   const { lock, settings } = enforced;
   if (requester !== null && isExempt(requester, settings.exempt)) return { kind: 'allowed' };
   const known = requester !== null && readsUnknownGroups(requester, enforced) ? null : requester;
-  // A holder that meets the requirements needs no exemption, so it does not matter whether it has one.
-  const result = checkReelection(
-    lock,
-    { record, requester: known },
-    { settings: { ...settings, exempt: builtInDefaults.exempt } },
-  );
-  return result.kind === 'refused' && mayBeExempt(requester, settings) ? { kind: 'unknown' } : result;
+  // Only an exemption that is known to apply counts, because a wrong guess leaves the lock without a leader.
+  const { exempt } = builtInDefaults;
+  return checkReelection(lock, { record, requester: known }, { settings: { ...settings, exempt } });
 }
 
 export function lockoutOfHolder(holder: PresentHolder): Lockout | null {
   const result = reelectionOf(holder);
   if (result.kind !== 'refused') return null;
-  return { lock: describeLock(holder.enforced.lock), policy: result.policy, message: result.why };
+  const { lock, settings } = holder.enforced;
+  const unknown = holder.requester === null ? 'its user is' : 'its groups are';
+  const unless = mayBeExempt(holder.requester, settings)
+    ? `, unless it is exempt (${unknown} not known)`
+    : '';
+  return { lock: describeLock(lock), policy: result.policy, message: result.why + unless };
 }
 
 export function lockoutOfChange(

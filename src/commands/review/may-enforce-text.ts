@@ -141,6 +141,8 @@ function nextStep(answer: MayEnforceReport): string {
   if (!answer.namespaceExists) return 'Check the name after -n.';
   if (answer.unknownHolders === null)
     return 'To check the holders, you must be able to list Leases, ConfigMaps and Endpoints.';
+  if (answer.unknownHolders.length > 0)
+    return 'Compare these holders with their policies yourself. If one does not fit an enforced policy, a restart may leave its lock without a leader.';
   if (isCoverageEnough(coverage))
     return heldBackBy === null
       ? 'Ask somebody who may list policies and namespaces.'

@@ -139,9 +139,10 @@ it('all commands tell of a free lock whose candidate is rejected', async () => {
     /^No leader: lease\/team\/orders has[^]*Next: correct the policy/,
   );
   expect(JSON.parse((await commands.locks('json')).text)).toHaveProperty('locks.0.findings', [
-    { code: 'no-candidate', message: 'it has no leader, and no candidate that may take it' },
+    { code: 'no-candidate', message: 'it has no leader, and a recent attempt to take it was rejected' },
   ]);
   const { text } = await commands.explain('table');
+  expect(text).toContain('Problem (no-candidate): it has no leader, and a recent attempt');
   expect(text.match(/rejects its candidate orders/g)).toHaveLength(1);
   expect(text).not.toContain('Nothing needs to be done');
 });

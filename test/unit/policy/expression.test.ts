@@ -39,6 +39,7 @@ describe('an expression', () => {
     ['lock.name + 1 == "x"', 'no such overload: string + int'],
     ['after.leaseDurationSeconds == "15"', 'no such overload'],
     ['after.leaseDurationSeconds == 15 && after.hold', 'No such key: hold'],
+    ['after.leaseDurationSeconds in [15, 60.0]', 'same type'],
     ['transition ==', 'Unexpected'],
     ['lock.name.matches("^(a+)+$")', '`matches` is not offered'],
     [`${'('.repeat(200)}true${')'.repeat(200)}`, 'maxDepth'],

@@ -114,7 +114,10 @@ function findingsWithLockout(row: PlainRow, lockouts: readonly Lockout[]): reado
   const kept = row.findings.filter(({ code }) => !claimsNobodyStands(code));
   return kept.some(({ code }) => code === 'expired')
     ? kept
-    : [{ code: 'no-candidate', message: 'it has no leader, and no candidate that may take it' }, ...kept];
+    : [
+        { code: 'no-candidate', message: 'it has no leader, and a recent attempt to take it was rejected' },
+        ...kept,
+      ];
 }
 
 function plainRowOf(seen: SeenLocks, lock: LockRef, isRegistered: boolean): PlainRow | null {

@@ -76,6 +76,7 @@ describe.each([
     const { exitCode, text } = await runLocks('any');
     expect(exitCode).toBe(0);
     expect(text).toMatch(/^1 of 2 locks of team can be stolen\./);
+    expect(text).toContain('stolen. 1 of 2 locks of team seems to be abandoned.');
     expect(text).toMatch(/^lease\/old .* abandoned$/m);
     expect(text).toContain(`lease/old abandoned: ${why}`);
     expect(text).not.toMatch(/no outage|nothing needs|why leaders were lost/);

@@ -171,12 +171,42 @@ describe('a holder of which no log tells', () => {
     ['has the right ServiceAccount', { ...under(onlyApp), account: 'app' }, /^Yes/],
     ['has another', { ...under(onlyApp), account: 'job' }, /^No:[^]*CandidateNotAllowed/],
     ['has no pod', under(onlyApp), /^Not known[^]*Not checked: the holder of lease\/team\/election/],
-    ['may be exempt', under({ ...minute, ...exempt }), /^Not known/],
+    ['may be exempt', under({ ...minute, ...exempt }), /^No:[^]*unless it is exempt/],
+    [
+      'is exempt through its pod',
+      { ...under({ ...minute, exempt: { groups: ['system:serviceaccounts:team'] } }), account: 'app' },
+      /^Yes/,
+    ],
+    [
+      'is not to be restarted unchecked',
+      under(onlyApp),
+      /^Not known(?![^]*rollout)[^]*Compare these holders/,
+    ],
     ['needs no exemption', under({ leaseDuration: { max: '1h' }, ...exempt }), /^Yes/],
     ['may not be read', { ...under(minute), forbidden }, /^Not known: the locks could not all be listed/],
     ['need not be read', { ...under({}), forbidden }, /^Yes/],
   ])('%s', async (_, installation, text) => expect((await ask(installation)).out).toMatch(text));
 });
+
+describe.each<Policies>([{}, { 'team/p': { leaseDuration: { max: '2m' } } }])(
+  'a holder with a kubeconfig, under a floor and %j',
+  (ofTeam) => {
+    const taken = JSON.parse(
+      changeLine('11:50:00', 'a', 'laptop', { name: lock.name, requester: 'jane' }),
+    ) as object;
+
+    it.each([
+      ['is in the log', [taken], {}, /^No:[^]*90 s is more than 60 s.*unless it is exempt \(its groups/],
+      ['is in no log', [], {}, /^No:[^]*90 s is more than 60 s.*unless it is exempt \(its user/],
+      ['is exempt by name', [taken], { users: ['jane'] }, /^Yes/],
+    ])('%s', async (_, lines, users, text) => {
+      const all = { ...minute, exempt: { groups: ['sre'], ...users }, floor: { enforcement: 'Deny' } };
+      const written = { holder: 'laptop', durationS: 90 };
+      const cluster = { ...afterRollout({}, lines), policies: { all, ...ofTeam }, lease: lock.name, written };
+      expect((await ask(cluster, { namespace: 'team' })).out).toMatch(text);
+    });
+  },
+);
 
 it('keeps a violation that its record says too little about, until the requirement is gone', async () => {
   const cluster = afterRollout({ violations: [row([400], { reason: 'ConditionNotMet' })] });

@@ -121,6 +121,16 @@ describe('with a holder that the replica has checked', () => {
     expect(await conditionOf(spec)).toMatch(/^False HoldersAllowed/);
   });
 
+  it.each([
+    ['Deny', true],
+    ['Audit', false],
+  ])('a floor warns of a holder only if it would be rejected (default: %s)', (enforcement, isWarned) => {
+    policies.store.putNamespace(context.config.namespace, { 'lockwarden.dev/enforcement': enforcement });
+    policies.store.put(team({ leaseDuration: { max: '2m' } }));
+    const floor = { leaseDuration: { max: '10s' }, floor: { enforcement: 'Deny' } };
+    expect(apply(floor, 'ClusterLockPolicy', '').includes('may have no leader')).toBe(isWarned);
+  });
+
   it('a policy is warned of if it begins to enforce the typing error of another', () => {
     policies.store.put(
       cluster('c', { enforcement: 'Audit', candidates: { serviceAccounts: ['team/odrers'] } }),
