@@ -1707,6 +1707,8 @@ spec:
           periodSeconds: 1
           timeoutSeconds: 1
       enableServiceLinks: false
+      nodeSelector:
+        kubernetes.io/os: linux
       priorityClassName: system-cluster-critical
       securityContext:
         runAsGroup: 65532

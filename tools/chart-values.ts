@@ -126,10 +126,17 @@ ${found}{{- range $name, $value := .Values.env }}
         - {{ ternary (dict "name" .) . (kindIs "string" .) | toJson }}
 {{- end }}
 {{- end }}
-{{- with pick .Values "nodeSelector" "tolerations" }}
+{{- with pick .Values "tolerations" }}
       {{- toYaml . | nindent 6 }}
 {{- end }}
 ${found}`,
+  ),
+  replacing(
+    /^ {6}nodeSelector:\n.*\n/m,
+    (found) => `${found}{{- with omit (.Values.nodeSelector | default dict) "kubernetes.io/os" }}
+        {{- toYaml . | nindent 8 }}
+{{- end }}
+`,
   ),
 ];
 

@@ -39,6 +39,8 @@ spec:
         runAsGroup: 65532
         seccompProfile:
           type: RuntimeDefault
+      nodeSelector:
+        kubernetes.io/os: linux
       # Both are only preferences, so that lockwarden also runs on a single node.
       affinity:
         podAntiAffinity:

@@ -133,7 +133,7 @@ describe('the Helm chart', { timeout: buildTimeoutMs }, () => {
     const deployment = (await chartWith(...settings)).find(({ kind }) => kind === 'Deployment');
     const pod = objectAt(objectAt(objectAt(deployment, 'spec'), 'template'), 'spec');
     expect(pod).toMatchObject({
-      nodeSelector: { role: 'system' },
+      nodeSelector: { role: 'system', 'kubernetes.io/os': 'linux' },
       containers: [
         {
           image: `ghcr.io/lockwarden/lockwarden@${digest}`,

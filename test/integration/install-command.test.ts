@@ -1,14 +1,15 @@
 /** `lockwarden install` on an API server without controllers, so each run is interrupted at a wait. test/kind/command.test.ts has pods. */
 import { execFileSync } from 'node:child_process';
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { processIo } from '../../src/commands/cli/io.ts';
 import { runInstallCommand } from '../../src/commands/install/command.ts';
 import { componentNames, componentsIn, foldersOf } from '../../src/commands/install/components.ts';
 import { objectsOf, render } from '../../src/commands/install/kubectl.ts';
-import { deploymentPlace } from '../../src/commands/install/rollout.ts';
+import { deploymentPlace } from '../../src/inspect/cluster/rollout.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
+import { runStatusCommand } from '../../src/commands/status/status.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import type { Deployment } from '../../src/kube-client/objects.ts';
 import { getOrThrow, patch } from '../../src/kube-client/requests.ts';
@@ -44,9 +45,14 @@ const enforcement = (): string =>
   kubectl(String.raw`get namespace guard -o=jsonpath={.metadata.labels.lockwarden\.dev/enforcement}`);
 
 /** Reports the rollout as done, and ends the run where it waits for replicas. Resolves to its output. */
-async function install(flags: Flags = {}): Promise<string> {
+async function install(flags: Flags = {}, onOutput?: () => void): Promise<string> {
   let text = '';
-  const stream = { write: (more: string) => (text += more) };
+  const stream = {
+    write: (more: string) => {
+      text += more;
+      onOutput?.();
+    },
+  };
   const interrupted = new Error('interrupted');
   const sleep = async (): Promise<void> => {
     if (text.includes('waiting for')) throw interrupted;
@@ -68,6 +74,24 @@ async function install(flags: Flags = {}): Promise<string> {
     },
   );
   return text;
+}
+
+async function statusText(): Promise<string> {
+  let text = '';
+  const stdout = { write: (more: string) => (text += more) };
+  const { kubeconfig } = controlPlane;
+  await runStatusCommand(
+    { kubeconfig, namespace, output: 'table', wait: false, timeout: '1s' },
+    { ...processIo(), stdout },
+  );
+  return text.replaceAll(/\s+/g, ' ');
+}
+
+/** Beside the cluster's kubeconfig, so it is deleted with that. */
+function fileWith(name: string, text: string): string {
+  const path = `${controlPlane.kubeconfig}.${name}`;
+  writeFileSync(path, text);
+  return path;
 }
 
 describe.runIf(isInstalled('kubectl'))('lockwarden install', () => {
@@ -126,8 +150,72 @@ describe.runIf(isInstalled('kubectl'))('lockwarden install', () => {
     expect(said).toContain(
       'Namespace: guard\nComponents: audit-only, failover, fences, gke\nImage: mirror.example/node:24,',
     );
-    expect(said).not.toContain('Stored');
+    expect(said).not.toMatch(/Stored|Keeping/);
     expect((await deployment()).spec).toEqual(before);
+  });
+
+  test('keeps and lists edits, repairs the pod’s security, and names both versions', async () => {
+    kubectl('scale deployment lockwarden --replicas=4');
+    kubectl('set resources deployment lockwarden -c lockwarden --limits=memory=2Gi');
+    const callers = [{ op: 'add', path: '/spec/ingress/0/from', value: [{ podSelector: {} }] }];
+    kubectl(
+      'apply -f -',
+      kubectl(
+        `patch networkpolicy lockwarden --dry-run=client -o=json --type=json -p ${JSON.stringify(callers)}`,
+      ),
+    );
+    const specs = () => kubectl('get deployments,networkpolicies -o=jsonpath={.items[*].spec}');
+    const before = specs();
+    kubectl('patch deployment lockwarden -p {"spec":{"template":{"spec":{"hostNetwork":true}}}}');
+    kubectl('label deployment lockwarden --overwrite app.kubernetes.io/version=99.0.0');
+    const said = await install();
+    expect(specs()).toBe(before);
+    expect(said).toContain('Version: from 99.0.0 to ');
+    expect(said.match(/(?<=Keeping your edit of the ).*/g)).toEqual([
+      'NetworkPolicy: spec.ingress',
+      'Deployment: spec.replicas is 4 (default: 2)',
+      'Deployment: pod.containers[lockwarden].resources.limits.memory is "2Gi" (default: "512Mi")',
+    ]);
+  });
+
+  test('restores a deleted Deployment from the record, in the cluster that it has named', async () => {
+    kubectl('delete deployment lockwarden');
+    const text = kubectl('config view --raw --flatten');
+    const kubeconfig = fileWith('switched', text);
+    const switchContext = () =>
+      fileWith('switched', text.replace(/current-context:.*/, 'current-context: other'));
+    expect(await install({ kubeconfig }, switchContext)).toContain(
+      'Components: audit-only, failover, fences, gke\nImage: mirror.example/node:24,',
+    );
+    expect(readFileSync(kubeconfig, 'utf8')).toContain('current-context: other');
+    expect((await podOf()).containers![0]!.args).toContain('--fences');
+  });
+
+  test('changes nothing if a permission is missing', async () => {
+    kubectl('create serviceaccount partial');
+    const rules = [
+      { apiGroups: ['*'], resources: ['*'], verbs: ['get', 'list'] },
+      { apiGroups: ['', 'apps'], resources: ['*'], verbs: ['*'] },
+    ];
+    kubectl(
+      'create -f -',
+      JSON.stringify({
+        apiVersion: 'rbac.authorization.k8s.io/v1',
+        kind: 'ClusterRole',
+        metadata: { name: 'partial' },
+        rules,
+      }),
+    );
+    kubectl('create clusterrolebinding partial --clusterrole=partial --serviceaccount=guard:partial');
+    const config = JSON.parse(kubectl('config view --raw --flatten --minify -o=json')) as {
+      users: [{ user: object }];
+    };
+    config.users[0].user = { token: kubectl('create token partial').trim() };
+    const before = await deployment();
+    await expect(
+      install({ kubeconfig: fileWith('partial', JSON.stringify(config)), component: ['ha'] }),
+    ).rejects.toThrow(/nothing was changed, because you may not .*patch validatingwebhookconfigurations/);
+    expect(await deployment()).toEqual(before);
   });
 
   test('keeps the enforcement that was set by hand, until a flag changes it', async () => {
@@ -153,6 +241,9 @@ describe.runIf(isInstalled('kubectl'))('lockwarden install', () => {
     expect(() => kubectl('auth can-i patch deployments --as=system:serviceaccount:guard:lockwarden')).toThrow(
       'Command failed',
     );
+    expect(() => kubectl(`annotate clusterrolebinding lockwarden lockwarden.dev/install- ${as}`)).toThrow(
+      'forbidden',
+    );
     expect(() => kubectl(`patch ${part} -p {"data":{"more":""}}`)).toThrow('immutable');
   });
 
@@ -163,7 +254,9 @@ describe.runIf(isInstalled('kubectl'))('lockwarden install', () => {
     const real = [altered, missing].map(content);
     kubectl(`delete ${altered} ${missing}`);
     kubectl(`create secret generic ${altered.replace('secret/', '')} --from-literal=a=b`);
+    expect(await statusText()).toContain(`Secret ${missing.replace('secret/', '')} is missing`);
     await install();
+    expect(await statusText()).not.toContain('cannot start');
     const added = programSecrets().filter((each) => !before.includes(each));
     expect(added.map(content)).toEqual(real);
     const { volumes } = await podOf();
@@ -217,7 +310,15 @@ describe.runIf(isInstalled('kubectl'))('lockwarden install', () => {
     );
     expect(await install({ component: ['kube-system'] })).not.toContain('overrides');
     expect(policies()).toBe('add-ons control-plane-guard');
-    await install({ auditOnly: false, removeComponent: ['add-ons'] });
+    kubectl(
+      'patch clusterlockpolicy control-plane-guard --type=merge -p {"spec":{"match":{"names":["own"]}}}',
+    );
+    expect(await install({ auditOnly: false, removeComponent: ['add-ons', 'monitoring'] })).toContain(
+      'Components: ha, kube-system\n',
+    );
+    expect(kubectl('get clusterlockpolicy control-plane-guard -o=jsonpath={.spec.match.names}')).toBe(
+      '["own"]',
+    );
     expect(policies()).toBe('control-plane-guard');
   });
 

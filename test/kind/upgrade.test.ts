@@ -64,6 +64,18 @@ function installProgram({ checkout, tag }: Version): Promise<string> {
   return run(process.execPath, args, { ...process.env, ...cluster.state.env });
 }
 
+async function upgradeWithEdits(): Promise<void> {
+  const kubectl = (line: string) => cluster.kubectl('-n', ownNamespace, ...line.split(' '));
+  await kubectl('set resources deployment lockwarden -c lockwarden --limits=memory=2Gi');
+  const port = [{ op: 'add', path: '/spec/egress/0/ports/-', value: { port: 7443 } }];
+  await kubectl(`patch networkpolicy lockwarden --type=json -p ${JSON.stringify(port)}`);
+  await cluster.untilRolledOut();
+  await installProgram(present);
+  expect(await kubectl('get deployments,networkpolicies -o=jsonpath={.items[*].spec}')).toMatch(
+    /"memory":"2Gi".*"port":7443/,
+  );
+}
+
 function release(command: string, ...args: readonly string[]): Promise<string> {
   return helm(command, 'lockwarden', ...args, '-n', ownNamespace, `--kubeconfig=${cluster.state.kubeconfig}`);
 }
@@ -82,7 +94,7 @@ const tools = [
   {
     name: 'lockwarden install',
     install: () => installProgram(last),
-    upgrade: () => installProgram(present),
+    upgrade: upgradeWithEdits,
     rollBack: () => installProgram(last),
   },
   {

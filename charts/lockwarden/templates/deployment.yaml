@@ -78,7 +78,7 @@ spec:
         - {{ ternary (dict "name" .) . (kindIs "string" .) | toJson }}
 {{- end }}
 {{- end }}
-{{- with pick .Values "nodeSelector" "tolerations" }}
+{{- with pick .Values "tolerations" }}
       {{- toYaml . | nindent 6 }}
 {{- end }}
       containers:
@@ -205,6 +205,11 @@ spec:
       enableServiceLinks: false
 {{- if .Values.hostNetwork }}
       hostNetwork: true
+{{- end }}
+      nodeSelector:
+        kubernetes.io/os: linux
+{{- with omit (.Values.nodeSelector | default dict) "kubernetes.io/os" }}
+        {{- toYaml . | nindent 8 }}
 {{- end }}
 {{- with (include "lockwarden.priorityClassName" .) }}
       priorityClassName: {{ . | quote }}

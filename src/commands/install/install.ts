@@ -3,7 +3,9 @@ import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
 import { loadPolicies } from '../../inspect/cluster/policies.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
-import { patch } from '../../kube-client/requests.ts';
+import { nullOnErrorKind } from '../../kube-client/errors.ts';
+import { patch, remove } from '../../kube-client/requests.ts';
+import { labelsOf } from '../../kube-client/resource.ts';
 import { namespaces } from '../../kube-client/resources.ts';
 import { addOnNamespace } from '../../policy/add-ons.ts';
 import { enforcementLabel } from '../../policy/built-in.ts';
@@ -13,23 +15,37 @@ import { printable } from '../../text/print/text.ts';
 import { defaultOwnNamespace } from '../cli/command.ts';
 import type { CommandIo } from '../cli/io.ts';
 import { nameOfComponent } from './components.ts';
-import { nothingInstalled, readInstalled, requireKinds, requireNoFences } from './installed.ts';
-import { kubectl, objectsOf } from './kubectl.ts';
+import { editableKinds, writeEditable, type Former } from './editable.ts';
+import { nothingInstalled, readInstalled, requireNoFences, type Installed } from './installed.ts';
+import { kubectl, objectsOf, pinCluster, render, requireKubectl } from './kubectl.ts';
 import { chooseNamespace, requireOwnable } from './namespace.ts';
 import type { Patch } from './overlay.ts';
 import { overrideWarnings } from './overrides.ts';
 import { prometheusPatches, pullSecretPatches } from './patches.ts';
-import { componentsFor, obsoleteObjects, planOf, type InstallRequest, type Plan } from './plan.ts';
+import { requirePermissions } from './permissions.ts';
+import { placeAll, placeKnown, type Placed } from './places.ts';
+import {
+  componentsFor,
+  objectsToApply,
+  obsoleteObjects,
+  planOf,
+  type InstallRequest,
+  type Plan,
+} from './plan.ts';
 import { secretOf } from './program.ts';
 import { prometheusWarnings } from './prometheus.ts';
 import { choosePullSecrets } from './pull-secret.ts';
+import { withRecord } from './record.ts';
+import { retryFailedPods } from './retry.ts';
 import { removeUnusedPrograms, storeProgram } from './secrets.ts';
+import { defaultImageKey } from './source.ts';
 import { lineMax, untilCalled, untilNamespaceUsable, untilRolledOut, type Run } from './waits.ts';
 
 /** Asks no cluster. */
 export async function printManifests(request: InstallRequest, io: CommandIo): Promise<number> {
   const namespace = request.namespace ?? defaultOwnNamespace;
   requireOwnable(namespace);
+  requireKubectl();
   const patches = pullSecretPatches(request.pullSecret === null ? [] : [request.pullSecret]);
   const { manifests, program } = await planOf(request, {
     client: null,
@@ -52,38 +68,80 @@ export function install(request: InstallRequest, io: CommandIo): Promise<number>
     say(
       `Installing lockwarden ${ownVersion()} into the cluster \`${config.getCurrentContext()}\` (${client.server})`,
     );
+    requireKubectl();
     const namespace = await chooseNamespace(client, request.namespace);
-    const run: Run = { ...io, client, namespace, cluster: request.cluster, say };
+    const run: Run = { ...io, client, namespace, cluster: pinCluster(request.cluster, config), say };
     await untilNamespaceUsable(run);
-    const installed = await readInstalled(client, namespace);
-    if (request.components.removed.includes('fences')) await requireNoFences(client);
-    const { components } = componentsFor(request, installed);
-    const patches = await patchesFor(run, components, request.pullSecret);
-    const plan = await planOf(request, { client, installed, namespace, patches });
-    for (const line of describe(plan, request)) say(line);
-    await apply(plan, run);
+    const changes = await prepare(request, run);
+    await requirePermissions(run, changes.applied, changes.obsolete);
+    await apply(changes, run);
     if (request.components.removed.includes('audit-only')) await endAuditOnly(client, namespace);
-    if (components.includes('service-monitor'))
+    if (changes.plan.components.includes('service-monitor'))
       for (const warning of await prometheusWarnings(client, namespace)) say(warning);
+    await retryFailedPods(client, namespace);
     await untilRolledOut(run);
     // The old pods needed these until now.
-    kubectl(
-      run.cluster,
-      ['delete', '--ignore-not-found'],
-      await obsoleteObjects(plan, request.components.removed),
-    );
+    for (const { place } of changes.obsolete) await remove(client, place).catch(nullOnErrorKind('not-found'));
     await removeUnusedPrograms(client, namespace);
     await warnOfOverrides(run);
     return untilCalled(run);
   });
 }
 
+interface Changes {
+  readonly plan: Plan;
+  readonly applied: readonly Placed[];
+  readonly obsolete: readonly Placed[];
+  readonly former: Former;
+}
+
+/** Says what the run will do, and writes nothing. */
+async function prepare(request: InstallRequest, run: Run): Promise<Changes> {
+  const { client, namespace, say } = run;
+  const { added, removed } = request.components;
+  const installed = await readInstalled(client, namespace);
+  if (removed.includes('fences')) await requireNoFences(client);
+  const { components } = componentsFor(request, installed);
+  const pullSecrets = await choosePullSecrets(
+    client,
+    namespace,
+    request.pullSecret,
+    installed.record?.pullSecrets,
+  );
+  const patches = await patchesFor(run, components, pullSecrets);
+  const plan = await planOf(request, { client, installed, namespace, patches });
+  for (const line of [...describeVersions(installed), ...describe(plan, request)]) say(line);
+  const record = { version: ownVersion(), components, source: plan.source, pullSecrets };
+  return {
+    plan,
+    applied: await placeAll(client, withRecord(objectsToApply(plan, added), record)),
+    obsolete: await placeKnown(client, await obsoleteObjects(plan, removed)),
+    former: formerOf(installed, run),
+  };
+}
+
+function formerOf({ record, deployment, components }: Installed, { client, namespace }: Run): Former {
+  return {
+    isByInstaller: record !== null || deployment?.metadata?.annotations?.[defaultImageKey] !== undefined,
+    render: async () => {
+      const patches = components.includes('service-monitor') ? await prometheusPatches(client) : null;
+      return objectsOf(await render({ components, namespace, patches: patches ?? [] }));
+    },
+  };
+}
+
+function describeVersions({ record, deployment }: Installed): readonly string[] {
+  // An interrupted run may have written the record, and not the Deployment.
+  const from = labelsOf(deployment)['app.kubernetes.io/version'] ?? record?.version;
+  if (from === undefined) return [];
+  return [from === ownVersion() ? `Version: ${from}, as before` : `Version: from ${from} to ${ownVersion()}`];
+}
+
 async function patchesFor(
-  { client, namespace, say }: Run,
+  { client, say }: Run,
   components: readonly string[],
-  pullSecret: string | null,
+  pullSecrets: readonly string[],
 ): Promise<readonly Patch[]> {
-  const pullSecrets = await choosePullSecrets(client, namespace, pullSecret);
   const forPrometheus = components.includes('service-monitor') ? await prometheusPatches(client) : [];
   if (forPrometheus === null)
     say('The cluster has no Prometheus or several, so the default names are used (docs/alerts.md#set-up)');
@@ -108,21 +166,26 @@ function describe(
   ];
 }
 
-async function apply({ manifests, program }: Plan, { client, cluster, namespace, say }: Run): Promise<void> {
-  const objects = objectsOf(manifests);
+async function apply({ plan: { program }, applied, former }: Changes, run: Run): Promise<void> {
+  const { client, cluster, namespace, say } = run;
+  const objects = applied
+    .map(({ object }) => object)
+    .filter(({ kind = '' }) => !editableKinds.includes(kind));
   const isCrd = ({ kind }: KubeObject): boolean => kind === 'CustomResourceDefinition';
   const isFirst = (object: KubeObject): boolean => isCrd(object) || object.kind === 'Namespace';
   const applyAll = (some: readonly KubeObject[]): void => {
     for (const warning of kubectl(cluster, ['apply'], some)) say(warning);
   };
-  await requireKinds(client, objects);
-  say(`Applying ${objects.length} objects`);
+  say(`Applying ${applied.length} objects`);
   applyAll(objects.filter(isFirst));
   if (program !== null && (await storeProgram(client, namespace, program)))
     say(`Stored the program in ${program.parts.length} Secrets`);
   // The policies of components need their CRDs.
   kubectl(cluster, ['wait', '--for=condition=Established'], objects.filter(isCrd));
   applyAll(objects.filter((each) => !isFirst(each)));
+  for (const kind of editableKinds)
+    for (const each of applied.filter(({ object }) => object.kind === kind))
+      await writeEditable(run, each, former);
 }
 
 async function warnOfOverrides({ client, namespace: ownNamespace, say }: Run): Promise<void> {

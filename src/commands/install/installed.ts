@@ -4,39 +4,67 @@ import { ownBindingLocation } from '../../inspect/cluster/own-namespace.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import { listWithoutPaging } from '../../kube-client/list.ts';
-import type { KubeObject } from '../../kube-client/objects.ts';
+import type { Deployment } from '../../kube-client/objects.ts';
 import { ownerOf } from '../../kube-client/owner.ts';
-import { get, getApiResources } from '../../kube-client/requests.ts';
+import { get } from '../../kube-client/requests.ts';
 import { labelsOf } from '../../kube-client/resource.ts';
 import { clusterRoles, namespaces } from '../../kube-client/resources.ts';
-import { apiGroup } from '../../policy/api.ts';
+import { policyResources } from '../../policy/api.ts';
 import { enforcementLabel } from '../../policy/built-in.ts';
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
-import type { Traces } from './components.ts';
-import { deploymentPlace } from './rollout.ts';
+import { deploymentPlace } from '../../inspect/cluster/rollout.ts';
+import { componentsIn, ordered, policyComponents } from './components.ts';
+import { annotationOf, lastAppliedKey, recordIn, type InstallRecord } from './record.ts';
 
-/** Without a Deployment, an earlier run may still have labelled the namespace. */
 export interface Installed {
+  /** The value of the namespace's label. */
   readonly enforcement: string | null;
-  readonly traces: Traces | null;
+  readonly deployment: Deployment | null;
+  readonly record: InstallRecord | null;
+  readonly components: readonly string[];
 }
 
-export const nothingInstalled: Installed = { enforcement: null, traces: null };
+export const nothingInstalled: Installed = {
+  enforcement: null,
+  deployment: null,
+  record: null,
+  components: [],
+};
 
 /** @throws LockwardenError `AlreadyGuarded` if another tool manages it; KubeError */
 export async function readInstalled(client: KubeClient, namespace: string): Promise<Installed> {
   const deployment = await get(client, deploymentPlace(namespace));
-  const owner =
-    ownerOf(deployment, ['spec', 'template']) ?? ownerOf(await get(client, ownBindingLocation), ['subjects']);
+  const binding = await get(client, ownBindingLocation);
+  const owner = ownerOf(deployment, ['spec', 'template']) ?? ownerOf(binding, ['subjects']);
   if (owner !== null)
     throw new LockwardenError(
       'AlreadyGuarded',
       `${owner.name} manages lockwarden in \`${namespace}\`, so nothing was changed; upgrade it with that tool, and change its settings in ${owner.place}`,
     );
   const own = await get(client, { ...namespaces, name: namespace });
-  const isLasting = own?.metadata?.deletionTimestamp === undefined;
-  const enforcement = (isLasting ? labelsOf(own)[enforcementLabel] : null) ?? null;
-  if (deployment === null || !isLasting) return { enforcement, traces: null };
+  const enforcement = labelsOf(own)[enforcementLabel] ?? null;
+  const record = recordIn(binding, namespace);
+  const components = new Set(record?.components ?? (await guessComponents(client, namespace, deployment)));
+  // kubectl may have begun or ended audit-only since, or deleted a component's policy.
+  if (enforcement !== null) components.add('audit-only');
+  else if (own !== null) components.delete('audit-only');
+  for (const [component, name] of Object.entries(policyComponents))
+    if (
+      components.has(component) &&
+      (await get(client, { ...policyResources.ClusterLockPolicy, name })) === null
+    )
+      components.delete(component);
+  return { enforcement, deployment, record, components: ordered([...components]) };
+}
+
+/** Includes all components that are a policy. The caller drops those whose policy is missing. */
+async function guessComponents(
+  client: KubeClient,
+  namespace: string,
+  deployment: Deployment | null,
+): Promise<readonly string[]> {
+  const policies = Object.keys(policyComponents);
+  if (deployment === null) return policies;
   const exists = async (apiVersion: string, plural: string, place: object = {}): Promise<boolean> =>
     (await get(client, { apiVersion, plural, name: 'lockwarden', ...place })) !== null;
   const has = {
@@ -45,7 +73,12 @@ export async function readInstalled(client: KubeClient, namespace: string): Prom
     serviceMonitor: await exists('monitoring.coreos.com/v1', 'servicemonitors', { namespace }),
     prometheusRule: await exists('monitoring.coreos.com/v1', 'prometheusrules', { namespace }),
   };
-  return { enforcement, traces: { deployment, enforcement, has } };
+  // A certificate of the user's own needs the same flag as one from cert-manager.
+  const isIssued = await exists('cert-manager.io/v1', 'certificates', { namespace, name: 'lockwarden-tls' });
+  // An edit, such as an anti-affinity, is no component.
+  const applied = (annotationOf(deployment, lastAppliedKey) ?? deployment) as Deployment;
+  const traced = componentsIn({ deployment: applied, enforcement: null, has });
+  return [...policies, ...traced.filter((each) => each !== 'cert-manager' || isIssued)];
 }
 
 /** Without the component, their admission policies would go on rejecting, and nobody would update them. @throws LockwardenError; KubeError */
@@ -55,19 +88,4 @@ export async function requireNoFences(client: KubeClient): Promise<void> {
     throw usageError(
       'delete your LockFences before you remove the component; `kubectl get lockfences -A` lists them',
     );
-}
-
-/** kubectl would apply all other objects, and leave replicas that wait for a certificate, for example. @throws LockwardenError; KubeError */
-export async function requireKinds(client: KubeClient, objects: readonly KubeObject[]): Promise<void> {
-  for (const [apiVersion, ofVersion] of Map.groupBy(objects, (each) => each.apiVersion ?? '')) {
-    if (apiVersion.startsWith(`${apiGroup}/`)) continue;
-    const served = await getApiResources(client, apiVersion).catch(nullOnErrorKind('not-found'));
-    const missing = ofVersion.find(
-      ({ kind }) => served?.resources?.some((each) => each.kind === kind) !== true,
-    );
-    if (missing !== undefined)
-      throw usageError(
-        `the cluster has no ${missing.kind ?? ''} in ${apiVersion}, so nothing was changed; lockwarden needs Kubernetes 1.30 or later, and some components need more (docs/install-options.md#components)`,
-      );
-  }
 }

@@ -1,9 +1,37 @@
 /** Renders and applies manifests with the user's kubectl, so that a later `kubectl apply` of their own agrees with the result. */
+import type { KubeConfig } from '@kubernetes/client-node';
 import { parseAllDocuments } from 'yaml';
 import type { KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
+import { parseJson, textAt } from '../../core/locks/json.ts';
+import { hasKubeconfig } from '../../kube-client/login/kubeconfig.ts';
+import { LockwardenError } from '../../runtime/errors.ts';
 import { withKustomization, type Overlay } from './overlay.ts';
 import { runTool } from './run-tool.ts';
+
+export interface PinnedCluster extends KubeconfigFlags {
+  readonly server?: string | undefined;
+}
+
+/** LIMIT: the manifests need kustomize 5, which came with kubectl 1.27. */
+const minorMin = 27;
+
+/** Each call of kubectl reads the kubeconfig again, which may have changed. In a pod without one, kubectl knows no context. */
+export function pinCluster(flags: KubeconfigFlags, config: KubeConfig): PinnedCluster {
+  if (!hasKubeconfig(flags.kubeconfig)) return {};
+  return { ...flags, context: config.getCurrentContext(), server: config.getCurrentCluster()?.server };
+}
+
+/** @throws LockwardenError `ToolMissing`, `ToolFailed` */
+export function requireKubectl(): void {
+  const { stdout } = runTool('kubectl', ['version', '--client', '--output=json']);
+  const minor = Number(/^v1\.(\d+)/.exec(textAt(parseJson(stdout), 'clientVersion', 'gitVersion'))?.[1]);
+  if (minor < minorMin)
+    throw new LockwardenError(
+      'ToolMissing',
+      `kubectl 1.${minorMin} or later is needed, and yours is 1.${minor}`,
+    );
+}
 
 /** @throws LockwardenError `ToolMissing`, `ToolFailed` */
 export function render(overlay: Overlay): Promise<string> {
@@ -24,12 +52,17 @@ export function clusterArguments({ kubeconfig, context }: KubeconfigFlags): read
 
 /** Runs a command such as `apply` on objects, and returns its warnings. @throws LockwardenError `ToolFailed` */
 export function kubectl(
-  cluster: KubeconfigFlags,
+  cluster: PinnedCluster,
   args: readonly string[],
   items: readonly KubeObject[],
 ): readonly string[] {
   if (items.length === 0) return [];
   const input = JSON.stringify({ apiVersion: 'v1', kind: 'List', items });
-  const { stderr } = runTool('kubectl', [...args, ...clusterArguments(cluster), '--filename=-'], input);
+  const server = cluster.server === undefined ? [] : [`--server=${cluster.server}`];
+  const { stderr } = runTool(
+    'kubectl',
+    [...args, ...clusterArguments(cluster), ...server, '--filename=-'],
+    input,
+  );
   return stderr.split('\n').filter((line) => line !== '');
 }

@@ -3,9 +3,18 @@ import type { KubeClient } from '../../kube-client/client.ts';
 import { findOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import { listWithoutPaging } from '../../kube-client/list.ts';
-import { pods } from '../../kube-client/resources.ts';
+import { daemonSets, deployments, pods, statefulSets } from '../../kube-client/resources.ts';
 import { defaultOwnNamespace } from '../cli/command.ts';
 import { usageError } from '../../runtime/errors.ts';
+
+/** A workload may have no pod at the moment. */
+const workloads = [
+  pods,
+  deployments,
+  statefulSets,
+  daemonSets,
+  { apiVersion: 'batch/v1', plural: 'cronjobs' },
+];
 
 /**
  * The manifests claim their namespace: they restrict its pods, and their removal deletes it. So a namespace that others use is rejected.
@@ -22,11 +31,13 @@ export async function chooseNamespace(client: KubeClient, wanted: string | null)
     );
   requireOwnable(namespace);
   const labelSelector = 'app.kubernetes.io/name!=lockwarden';
-  const others =
-    (await listWithoutPaging(client, { ...pods, namespace, labelSelector }, { query: { limit: '1' } }).catch(
+  for (const { apiVersion, plural } of workloads) {
+    const place = { apiVersion, plural, namespace, labelSelector };
+    const others = await listWithoutPaging(client, place, { query: { limit: '1' } }).catch(
       nullOnErrorKind('not-found'),
-    )) ?? [];
-  if (others.length > 0) throw sharedError(namespace);
+    );
+    if (others !== null && others.length > 0) throw sharedError(namespace);
+  }
   return namespace;
 }
 

@@ -3,7 +3,7 @@ import type { KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
 import { labelsOf } from '../../kube-client/resource.ts';
-import { componentsIn, ordered } from './components.ts';
+import { ordered, policyComponents } from './components.ts';
 import type { Installed } from './installed.ts';
 import { objectsOf, render } from './kubectl.ts';
 import type { Patch } from './overlay.ts';
@@ -46,11 +46,10 @@ export interface Plan {
 
 export function componentsFor(
   { components }: InstallRequest,
-  { traces, enforcement }: Installed,
+  installed: Installed,
 ): Pick<Plan, 'before' | 'components'> {
   const { added, removed, areKept } = components;
-  const installed = traces === null ? (enforcement === null ? [] : ['audit-only']) : componentsIn(traces);
-  const before = areKept ? installed : [];
+  const before = areKept ? installed.components : [];
   return { before, components: ordered([...before.filter((each) => !removed.includes(each)), ...added]) };
 }
 
@@ -68,8 +67,8 @@ export async function planOf(
   { client, installed, namespace, patches }: Target,
 ): Promise<Plan> {
   const shipped = shippedImage();
-  const deployment = installed.traces?.deployment ?? null;
-  const source = (await namedSource(request)) ?? keptSource(deployment, shipped);
+  const { deployment, record } = installed;
+  const source = (await namedSource(request)) ?? keptSource(deployment, shipped, record?.source);
   const packed = source.kind === 'program' ? shippedProgram() : null;
   const program =
     packed === null || client === null ? packed : await withUsableNames(client, deployment, packed);
@@ -94,12 +93,22 @@ async function namedSource({ shipImage, nodeImage }: InstallRequest): Promise<So
   return nodeImage === null ? null : { kind: 'program', image: nodeImage === true ? null : nodeImage };
 }
 
+/** Without the policies of components that were there before, because an administrator may have edited them. */
+export function objectsToApply({ manifests }: Plan, added: readonly string[]): readonly KubeObject[] {
+  const spared = Object.entries(policyComponents).flatMap(([component, name]) =>
+    added.includes(component) ? [] : name,
+  );
+  return objectsOf(manifests).filter(
+    ({ kind, metadata }) => kind !== 'ClusterLockPolicy' || !spared.includes(metadata?.name ?? ''),
+  );
+}
+
 /** The objects that only the former components have. CRDs hold the users' objects, and API servers need the anchors, so both stay. */
 export async function obsoleteObjects(
   { namespace, before, components, manifests }: Plan,
   removed: readonly string[],
 ): Promise<readonly KubeObject[]> {
-  // The removed components are added, because an interrupted run may have taken away their signs.
+  // The removed components are added, because an interrupted run may have dropped them from the record.
   const former = ordered([...before, ...removed]);
   if (former.join() === components.join()) return [];
   const idOf = ({ kind, metadata }: KubeObject): string => `${kind ?? ''}/${metadata?.name ?? ''}`;

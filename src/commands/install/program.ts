@@ -47,12 +47,15 @@ export function packProgram(files: Readonly<Record<string, string>>, runtime: Ru
 }
 
 export function secretOf({ key, name, content }: Part, namespace: string): Secret {
+  const packed = gzipSync(content);
+  // The header names the operating system. It is always Unix here, because the Secret is immutable.
+  packed[9] = 3;
   return {
     apiVersion: 'v1',
     kind: 'Secret',
     metadata: { name, namespace, labels: programLabels },
     immutable: true,
-    data: { [key]: gzipSync(content).toString('base64') },
+    data: { [key]: packed.toString('base64') },
   };
 }
 

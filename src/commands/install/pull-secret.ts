@@ -3,13 +3,13 @@ import type { KubeClient } from '../../kube-client/client.ts';
 import { get } from '../../kube-client/requests.ts';
 import { secrets } from '../../kube-client/resources.ts';
 import { usageError } from '../../runtime/errors.ts';
-import { deploymentPlace } from './rollout.ts';
+import { deploymentPlace } from '../../inspect/cluster/rollout.ts';
 
 /** The kubelet silently ignores a Secret of any other type. */
 const pullTypes = ['kubernetes.io/dockerconfigjson', 'kubernetes.io/dockercfg'];
 
 /**
- * The Secret that the user names, or else those that the installed pods use.
+ * The Secret that the user names, or else those that the installed pods use, or else the recorded ones.
  *
  * @throws LockwardenError `UsageInvalid` if pods could not use the named one; KubeError
  */
@@ -17,10 +17,12 @@ export async function choosePullSecrets(
   client: KubeClient,
   namespace: string,
   wanted: string | null,
+  recorded: readonly string[] = [],
 ): Promise<readonly string[]> {
   if (wanted === null) {
     const installed = await get(client, deploymentPlace(namespace));
-    return installed?.spec?.template?.spec?.imagePullSecrets?.map(({ name = '' }) => name) ?? [];
+    if (installed === null) return recorded;
+    return installed.spec?.template?.spec?.imagePullSecrets?.map(({ name = '' }) => name) ?? [];
   }
   const secret = await get(client, { ...secrets, namespace, name: wanted });
   if (pullTypes.includes(secret?.type ?? '')) return [wanted];

@@ -2,32 +2,7 @@
 import type { KubeClient } from '../../kube-client/client.ts';
 import { isPermanentRejection, KubeError } from '../../kube-client/errors.ts';
 import type { MonotonicClock } from '../../runtime/ports.ts';
-import { isOlderVersion } from '../../kube-client/resource.ts';
-import { listWithoutPaging } from '../../kube-client/list.ts';
-import type { Deployment } from '../../kube-client/objects.ts';
-import type { ObjectLocation } from '../../kube-client/paths.ts';
-import { get } from '../../kube-client/requests.ts';
-import { coreEvents, deployments, pods, replicaSets } from '../../kube-client/resources.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../core/locks/json.ts';
-import { replicaSelector } from '../../webhook/replica/names.ts';
-import { printable } from '../../text/print/text.ts';
-
-/** Why the rollout does not advance. */
-export interface Obstacle {
-  readonly reason: string;
-  /** Null if no pod is to blame. */
-  readonly pod: string | null;
-  /** An error seldom ends by itself. Other obstacles often do, such as a node that is still being added. */
-  readonly isError: boolean;
-  readonly isProbe?: boolean;
-}
-
-interface Progress {
-  readonly isDone: boolean;
-  /** The new pods that are ready. */
-  readonly ready: number;
-  readonly obstacle: Obstacle | null;
-}
+import { obstacleOf, readProgress, type Obstacle, type Progress } from '../../inspect/cluster/rollout.ts';
 
 interface Environment {
   readonly client: KubeClient;
@@ -43,13 +18,6 @@ const startMs = 20_000;
 const errorMs = 45_000;
 /** LIMIT: an autoscaler adds a node, and that pulls the image, within some minutes. */
 const stalledMs = 360_000;
-/** LIMIT: the kubelet's message for a failed pull names the image several times, and the cause comes last. */
-const reasonMax = 2_000;
-const revisionKey = 'deployment.kubernetes.io/revision';
-
-export function deploymentPlace(namespace: string): ObjectLocation<Deployment> {
-  return { ...deployments, namespace, name: 'lockwarden' };
-}
 
 /** Resolves to null once all pods are new and ready, or to the obstacle that has lasted too long. @throws KubeError if a read is rejected */
 export async function awaitRollout(namespace: string, environment: Environment): Promise<Obstacle | null> {
@@ -79,95 +47,4 @@ export async function awaitRollout(namespace: string, environment: Environment):
 function unknownProgress(error: unknown): Progress {
   if (!(error instanceof KubeError) || isPermanentRejection(error)) throw error;
   return { isDone: false, ready: 0, obstacle: obstacleOf(null, false, error.message) };
-}
-
-async function readProgress(client: KubeClient, namespace: string): Promise<Progress> {
-  const deployment = await get(client, deploymentPlace(namespace));
-  const count = (part: string, key: string): number => Number(objectAt(deployment, part)[key] ?? 0);
-  if (deployment === null || count('status', 'observedGeneration') < count('metadata', 'generation'))
-    return { isDone: false, ready: 0, obstacle: null };
-  const wanted = count('spec', 'replicas');
-  if (['replicas', 'updatedReplicas', 'availableReplicas'].every((key) => count('status', key) === wanted))
-    return { isDone: true, ready: wanted, obstacle: null };
-
-  // The pods of an earlier, failed run are still there for a while, and must not count.
-  const revisionOf = (object: unknown): string => textAt(object, 'metadata', 'annotations', revisionKey);
-  const sets = await listWithoutPaging(client, { ...replicaSets, namespace, labelSelector: replicaSelector });
-  const newest = objectAt(sets.find((each) => revisionOf(each) === revisionOf(deployment)));
-  const hash = textAt(newest, 'metadata', 'labels', 'pod-template-hash');
-  const newPods = await listWithoutPaging(client, {
-    ...pods,
-    namespace,
-    labelSelector: `${replicaSelector},pod-template-hash=${hash}`,
-  });
-  const events = await listWithoutPaging(client, {
-    ...coreEvents,
-    namespace,
-    fieldSelector: 'involvedObject.kind=Pod',
-  });
-  const obstacles = [rejectionOfPods(newest), ...newPods.map((pod) => obstacleOfPod(pod, events))].filter(
-    (each) => each !== null,
-  );
-  return {
-    isDone: false,
-    ready: Number(objectAt(newest, 'status')['readyReplicas'] ?? 0),
-    obstacle: obstacles.find(({ isError }) => isError) ?? obstacles[0] ?? null,
-  };
-}
-
-/** An admission rule or a quota does not let the pods be created. */
-function rejectionOfPods(replicaSet: JsonObject): Obstacle | null {
-  const failure = trueCondition(replicaSet, 'ReplicaFailure');
-  return failure === undefined ? null : obstacleOf(null, true, textAt(failure, 'message'));
-}
-
-function obstacleOfPod(pod: unknown, events: readonly unknown[]): Obstacle | null {
-  const metadata = objectAt(pod, 'metadata');
-  if ('deletionTimestamp' in metadata || trueCondition(pod, 'Ready') !== undefined) return null;
-  const name = textAt(metadata, 'name');
-  const own = events.filter((each) => textAt(each, 'involvedObject', 'uid') === textAt(metadata, 'uid'));
-  const containers = ['initContainerStatuses', 'containerStatuses'].flatMap((key) =>
-    listAt(pod, 'status', key),
-  );
-  const error = containers.map((each) => errorOf(each, own)).find((each) => each !== null);
-  if (error !== undefined) return obstacleOf(name, true, error);
-  const versionOf = (event: unknown): string => textAt(event, 'metadata', 'resourceVersion');
-  const last = own.reduce(
-    (one, other) => (isOlderVersion(versionOf(other), versionOf(one)) ? one : other),
-    undefined,
-  );
-  if (textAt(last, 'type') !== 'Warning') return null;
-  const reason = textAt(last, 'reason');
-  return { ...obstacleOf(name, reason === 'FailedMount', explained(last)), isProbe: reason === 'Unhealthy' };
-}
-
-/** Why a container cannot be pulled or started, or has crashed. */
-function errorOf(container: unknown, events: readonly unknown[]): string | null {
-  if (objectAt(container)['ready'] === true) return null;
-  const ends = ['state', 'lastState'].map((key) => objectAt(container, key, 'terminated'));
-  const end = ends.find((each) => 'exitCode' in each);
-  if (end !== undefined)
-    return `${textAt(container, 'name')} has ended with exit code ${String(end['exitCode'])} (${explained(end)})`;
-  const waiting = objectAt(container, 'state', 'waiting');
-  if (['', 'ContainerCreating', 'PodInitializing'].includes(textAt(waiting, 'reason'))) return null;
-  // During the back-off after a failed pull, older kubelets name the cause only in an Event.
-  const pull = events.findLast((each) => textAt(each, 'message').startsWith('Failed to pull image'));
-  const isBackOff = textAt(waiting, 'reason') === 'ImagePullBackOff';
-  return explained(
-    isBackOff && pull !== undefined ? { ...waiting, message: textAt(pull, 'message') } : waiting,
-  );
-}
-
-function trueCondition(object: unknown, type: string): unknown {
-  return listAt(object, 'status', 'conditions').find(
-    (each) => textAt(each, 'type') === type && textAt(each, 'status') === 'True',
-  );
-}
-
-function explained(state: unknown): string {
-  return [textAt(state, 'reason'), textAt(state, 'message').trim()].filter((each) => each !== '').join(': ');
-}
-
-function obstacleOf(pod: string | null, isError: boolean, text: string): Obstacle {
-  return { pod, isError, reason: printable(pod === null ? text : `pod ${pod}: ${text}`, reasonMax) };
 }

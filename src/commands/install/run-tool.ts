@@ -14,6 +14,8 @@ export function runTool(
 ): { readonly stdout: string; readonly stderr: string } {
   const { status, error, stdout, stderr } = spawnSync(program, args, {
     input,
+    // A kuberc could give kubectl other defaults, such as server-side apply.
+    env: { ...process.env, KUBERC: 'off', KUBECTL_KUBERC: 'false' },
     encoding: 'utf8',
     maxBuffer: outputBytesMax,
   });

@@ -1,8 +1,9 @@
 /** Stores a program in the cluster, and removes those that nothing needs. */
+import { programSecretsOf } from '../../inspect/cluster/rollout.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import { list } from '../../kube-client/list.ts';
-import type { Deployment, ReplicaSet } from '../../kube-client/objects.ts';
+import type { Deployment } from '../../kube-client/objects.ts';
 import { create, get, remove } from '../../kube-client/requests.ts';
 import { deployments, replicaSets, secrets } from '../../kube-client/resources.ts';
 import { holdsPart, programLabels, secretOf, type Program } from './program.ts';
@@ -21,7 +22,7 @@ export async function withUsableNames(
   program: Program,
 ): Promise<Program> {
   const { namespace, generation = 0 } = deployment?.metadata ?? {};
-  const used = deployment === null ? [] : secretsOf(deployment);
+  const used = deployment === null ? [] : programSecretsOf(deployment);
   const parts = program.parts.map(async (part) => {
     const name = used.find((each) => each.startsWith(part.key));
     if (name === undefined) return part;
@@ -29,12 +30,6 @@ export async function withUsableNames(
     return { ...part, name: stored !== null && holdsPart(stored, part) ? name : `${part.key}-${generation}` };
   });
   return { ...program, parts: await Promise.all(parts) };
-}
-
-function secretsOf({ spec }: Deployment | ReplicaSet): readonly string[] {
-  return (spec?.template?.spec?.volumes ?? [])
-    .flatMap(({ projected }) => projected?.sources ?? [])
-    .flatMap(({ secret }) => secret?.name ?? []);
 }
 
 /** Also replaces a part that was altered. Resolves to whether it wrote anything. @throws KubeError */
@@ -62,7 +57,7 @@ export async function removeUnusedPrograms(client: KubeClient, namespace: string
     ...(await list(client, { ...deployments, namespace })),
     ...(await list(client, { ...replicaSets, namespace })),
   ];
-  const needed = users.flatMap(secretsOf);
+  const needed = users.flatMap(programSecretsOf);
   for (const name of stored.map(({ metadata }) => metadata?.name ?? ''))
     if (!needed.includes(name))
       await remove(client, { ...secrets, namespace, name }).catch(nullOnErrorKind('not-found'));

@@ -41,5 +41,8 @@ function programIn(folder: string): Program {
     LICENSE: readFileSync(packageFilePath('LICENSE'), 'utf8'),
     THIRD_PARTY_LICENSES: read('THIRD_PARTY_LICENSES'),
   };
-  return packProgram(files, JSON.parse(read('runtime.json')) as Runtime);
+  const runtime = JSON.parse(read('runtime.json')) as Runtime;
+  // CRI-O rejects a name without a registry, if the node searches several.
+  const base = runtime.base.includes('/') ? runtime.base : `docker.io/library/${runtime.base}`;
+  return packProgram(files, { ...runtime, base });
 }

@@ -27,7 +27,20 @@ export const defaultImageKey = 'lockwarden.dev/default-image';
 export const unpackerName = 'unpack';
 
 /** For a run without `--image` and `--node-image`. @throws LockwardenError `UsageInvalid` */
-export function keptSource(deployment: Deployment | null, shipped: ShippedImage): Source {
+export function keptSource(
+  deployment: Deployment | null,
+  shipped: ShippedImage,
+  recorded: Source | null = null,
+): Source {
+  if (recorded === null) return sourceIn(deployment, shipped);
+  const live =
+    deployment?.metadata?.annotations?.[defaultImageKey] === undefined ? null : sourceIn(deployment, shipped);
+  // `kubectl set image` changes the image, but not where the program comes from.
+  if (live?.kind === recorded.kind) return live;
+  return recorded.kind === 'image' && recorded.image === null ? sourceIn(null, shipped) : recorded;
+}
+
+function sourceIn(deployment: Deployment | null, shipped: ShippedImage): Source {
   const fresh: Source = { kind: shipped.isPublished ? 'image' : 'program', image: null };
   if (deployment === null) return fresh;
   const image = replicaContainerOf(deployment)?.image ?? '';

@@ -1,5 +1,5 @@
 /** What the installer waits for, and what it says if that does not happen. */
-import type { KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import type { Obstacle } from '../../inspect/cluster/rollout.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { get } from '../../kube-client/requests.ts';
 import { namespaces } from '../../kube-client/resources.ts';
@@ -9,12 +9,12 @@ import { printable } from '../../text/print/text.ts';
 import type { CommandIo } from '../cli/io.ts';
 import { waitUntil } from '../cli/wait.ts';
 import { readStatusReport, readStatusWait } from '../status/read-status.ts';
-import { clusterArguments } from './kubectl.ts';
-import { awaitRollout, type Obstacle } from './rollout.ts';
+import { clusterArguments, type PinnedCluster } from './kubectl.ts';
+import { awaitRollout } from './rollout.ts';
 
 export interface Run extends CommandIo {
   readonly client: KubeClient;
-  readonly cluster: KubeconfigFlags;
+  readonly cluster: PinnedCluster;
   readonly namespace: string;
   readonly say: (line: string) => void;
 }

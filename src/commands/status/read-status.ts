@@ -9,8 +9,9 @@ import { tryReplicaReport } from '../../inspect/cluster/health-objects.ts';
 import { liveReplicaReports } from '../../inspect/cluster/health.ts';
 import { LockLoader } from '../../inspect/cluster/lock-loader.ts';
 import { completeSnapshot, readHealthSnapshot, readLockDetails } from '../../inspect/cluster/read-cluster.ts';
-import type { ReadScope } from '../../inspect/cluster/read.ts';
+import { resultOrKubeError, type ReadScope } from '../../inspect/cluster/read.ts';
 import { ClusterReader } from '../../inspect/cluster/reading.ts';
+import { readPodFailure } from '../../inspect/cluster/rollout.ts';
 import { withHealth, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
 import { clusterStatusOf, type StatusReport } from './report.ts';
 import { readSeenHeartbeats, readStandInWait, isStandInUnverified } from './stand-in-wait.ts';
@@ -39,14 +40,17 @@ export async function readStatusReport(
   }
   const parts = await readLockDetails(reading, loader, { isThorough });
   const unread = 'the certificates are not known';
-  const [secret, lease, ownFindings] = await Promise.all([
+  const [secret, lease, ownFindings, podFailure] = await Promise.all([
     reading.object(unread, caSecretLocation(ownNamespace)),
     reading.object(unread, { ...leases, namespace: ownNamespace, name: ownElectionLeaseName }),
     checkApiServers(client, ownNamespace, clock),
+    // No verdict depends on this, so a failed read is not reported.
+    isThorough ? resultOrKubeError(readPodFailure(client, ownNamespace)) : null,
   ]);
   const snapshot = await completeSnapshot(reading, loader, parts, ownFindings);
   const hasAllLocks = error === null && snapshot.hasAllLocks;
-  const asked = await withAskedStandIn(scope, { ...snapshot, hasAllLocks });
+  const objects = { ...snapshot.objects, ...(typeof podFailure === 'string' && { podFailure }) };
+  const asked = await withAskedStandIn(scope, { ...snapshot, objects, hasAllLocks });
   return clusterStatusOf(await withTriedReport(client, asked), { secret, lease });
 }
 

@@ -55,6 +55,8 @@ export interface ClusterStatus {
     readonly gap: ApiServerFault | null;
   } | null;
   readonly failures: readonly ReplicaTaskFailure[];
+  /** Why new pods of lockwarden cannot start; absent if nothing is known to stop them. */
+  readonly podFailure?: string;
   readonly suspension: Suspension | null;
   readonly lockedOut: readonly LockedOutLock[];
   /** The latest writes of the past hour that ended an unexpired lease although no replica had allowed them. Newest first. */
@@ -136,6 +138,7 @@ export function clusterStatusOf(
     called: own.obstacle === null,
     apiServers: apiServersOf(own),
     failures: own.failures,
+    ...(objects.podFailure !== undefined && { podFailure: objects.podFailure }),
     suspension: own.suspension,
     lockedOut: assessment.lockedOut,
     bypasses: recentBypassesIn(snapshot).map((each) => ({

@@ -60,12 +60,13 @@ function topicsOf(status: StatusReport): readonly Topic[] {
   const { state, protection, lockedOut, certificates, summary } = status;
   const cause: Topic = ['Cause', state === 'Running' || state === 'Unread' ? [] : [protection.sentence]];
   const failing: Topic = ['Failing', firstOf(failureLines(status)), 'red'];
+  const pods: Topic = ['Pods', status.podFailure === undefined ? [] : [status.podFailure], 'red'];
   const unread: Topic = ['Not read', firstOf(summary.unread)];
   const locks: Topic = ['Locks', lockLines(status)];
   const problems: Topic = ['Problems', firstOf(problemLines(status)), 'yellow'];
-  if (state === 'Unread') return [locks, problems, unread];
+  if (state === 'Unread') return [pods, locks, problems, unread];
   if (state === 'Elsewhere') return [cause];
-  if (state === 'NotInstalled' || state === 'Starting') return [cause, failing, locks, unread];
+  if (state === 'NotInstalled' || state === 'Starting') return [cause, pods, failing, locks, unread];
   const replicas = status.replicas.map(
     ({ name, version, leads }) => `${name} (${version}${leads ? ', leads' : ''})`,
   );
@@ -79,6 +80,7 @@ function topicsOf(status: StatusReport): readonly Topic[] {
   return [
     ['No leader', firstOf(lockedOut.map(({ lock, message }) => `${lock}: ${message}`)), 'red'],
     cause,
+    pods,
     failing,
     [
       'Bypassed',

@@ -3,6 +3,7 @@ import type { KubeClient } from '../../kube-client/client.ts';
 import { get } from '../../kube-client/requests.ts';
 import { namespaces } from '../../kube-client/resources.ts';
 import { apiGroup } from '../../policy/api.ts';
+import { groupOf } from '../cli/access.ts';
 import { findGroup, findStep, type FoundObject } from './find.ts';
 import { ownLabelsOf, reasonToKeep } from './namespace.ts';
 import { anchors, handAppliedFences, policyKinds, uninstallSteps, type UninstallStep } from './parts.ts';
@@ -75,10 +76,6 @@ async function planNamespace(
     );
   const hasPodSecurity = namespace.metadata?.labels?.['pod-security.kubernetes.io/enforce'] !== undefined;
   return { name, labels, hasPodSecurity, keptBecause: await reasonToKeep(client, namespace, isDeleted) };
-}
-
-export function groupOf(apiVersion: string): string {
-  return apiVersion.split('/').at(-2) ?? '';
 }
 
 async function findPolicies(client: KubeClient): Promise<readonly string[]> {

@@ -85,6 +85,7 @@ const ranking = {
   Unread: unread,
   HoldersUnread: holdersUnread,
   ReadFailed: readFailed,
+  PodsFail: podsFail,
   MildDefault: mildDefault,
   ReplicaFails: replicaFails,
   StaleView: (evidence) => serverInDoubt(evidence, 'StaleView'),
@@ -113,6 +114,9 @@ function limiting(
 
 const failureRemedy =
   'Remove the cause that `lockwarden status` shows under "Failing". lockwarden then recovers by itself.';
+
+const podsRemedy =
+  'Remove the cause that is shown under "Pods", and repeat the command that installed lockwarden.';
 
 const firewallRemedy =
   'Check that firewalls and NetworkPolicies let the API servers reach the webhook’s port (docs/install.md#managed-clusters). Protection then returns by itself.';
@@ -205,6 +209,8 @@ function wordsFor(
   const { ownNamespace, objects, own } = snapshot;
   const pods = `kubectl -n ${ownNamespace} get pods; ${logCommand(snapshot)}`;
   const no = (clause: string, remedy: string) => ({ ...limiting('no', clause), remedy });
+  if (kind === 'Starting' && objects.podFailure !== undefined)
+    return no('lockwarden’s pods cannot start', podsRemedy);
   switch (kind) {
     case 'NotInstalled':
       return no(
@@ -324,6 +330,12 @@ function holdersUnread({ snapshot, rows }: ProblemInputs): Found {
 
 function readFailed({ snapshot }: ProblemInputs): Found {
   return firstReadFailure(snapshot) && { remedy: unreadWords(false).remedy, fails: 'always' };
+}
+
+/** The replicas that run still protect, so `status` does not fail. */
+function podsFail({ snapshot: { objects, own } }: ProblemInputs): Found {
+  if (objects.podFailure === undefined || own.state === 'Starting') return null;
+  return { headline: 'New pods of lockwarden cannot start.', remedy: podsRemedy };
 }
 
 function rejectsAny({ locks }: LockSurvey): boolean {

@@ -60,6 +60,8 @@ export interface HealthObjects {
   readonly ownFindings: ApiServerCheck;
   /** Nothing confirms that the stand-in sees the latest heartbeat. Only `status` tests that. */
   readonly isStandInUnproven?: boolean;
+  /** Why new pods of lockwarden cannot start. Only `status` reads that. */
+  readonly podFailure?: string;
   /** Failures of replicas that the command has detected itself, such as lost permissions. */
   readonly foundFailures: readonly ReplicaTaskFailure[];
   readonly limits: readonly UnreadData[];

@@ -56,6 +56,11 @@ export function loadKubeconfig(source: KubeconfigSource = {}): KubeConfig {
   return loadInClusterConfig(source.server);
 }
 
+/** False if `loadKubeconfig` would use the pod's ServiceAccount. */
+export function hasKubeconfig(file: string | undefined): boolean {
+  return kubeconfigFiles({ file }, process.env).length > 0;
+}
+
 function kubeconfigFiles(source: KubeconfigSource, environment: EnvironmentVariables): readonly string[] {
   if (source.file !== undefined) {
     if (existsSync(source.file)) return [source.file];

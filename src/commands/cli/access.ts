@@ -1,0 +1,43 @@
+/** Checks the permissions of a command that must not stop halfway. */
+import type { KubeClient } from '../../kube-client/client.ts';
+import type { ObjectLocation } from '../../kube-client/paths.ts';
+import { create } from '../../kube-client/requests.ts';
+import { namespaces, selfSubjectAccessReviews } from '../../kube-client/resources.ts';
+import { LockwardenError } from '../../runtime/errors.ts';
+import { joinWords } from '../../text/print/words.ts';
+
+interface Access {
+  readonly verbs: readonly string[];
+  readonly place: ObjectLocation<unknown>;
+}
+
+export function groupOf(apiVersion: string): string {
+  return apiVersion.split('/').at(-2) ?? '';
+}
+
+/** @throws KubeError; LockwardenError `PermissionMissing`, which begins with `outcome` and names all that are missing */
+export async function requireAccess(
+  client: KubeClient,
+  outcome: string,
+  needed: readonly Access[],
+): Promise<void> {
+  const answers = needed.flatMap(({ verbs, place }) =>
+    verbs.map(async (verb) => ((await isAllowed(client, verb, place)) ? [] : [`${verb} ${place.plural}`])),
+  );
+  const missing = new Set((await Promise.all(answers)).flat());
+  if (missing.size > 0)
+    throw new LockwardenError(
+      'PermissionMissing',
+      `${outcome}, because you may not ${joinWords([...missing], 'or')}; run this as an administrator of the cluster`,
+    );
+}
+
+async function isAllowed(client: KubeClient, verb: string, place: ObjectLocation<unknown>): Promise<boolean> {
+  const { apiVersion, plural: resource } = place;
+  const name = verb === 'create' ? '' : place.name;
+  // A request for a Namespace counts as one inside of it.
+  const namespace = place.namespace ?? (resource === namespaces.plural ? name : '');
+  const spec = { resourceAttributes: { verb, group: groupOf(apiVersion), resource, namespace, name } };
+  const { status } = await create(client, selfSubjectAccessReviews, { spec });
+  return status?.allowed === true;
+}

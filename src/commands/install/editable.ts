@@ -1,0 +1,66 @@
+/** Writes the objects that administrators may edit. `kubectl apply` would undo their edits. */
+import { jsonValueAt, textAt } from '../../core/locks/json.ts';
+import { KubeError } from '../../kube-client/errors.ts';
+import type { KubeObject } from '../../kube-client/objects.ts';
+import { get, sendObjectRequest } from '../../kube-client/requests.ts';
+import { describeEdit, mergeEdits } from './edits.ts';
+import type { Placed } from './places.ts';
+import { annotated, annotationOf, lastAppliedKey } from './record.ts';
+import type { Run } from './waits.ts';
+
+/** In the order of writing: new pods may need a new port. */
+export const editableKinds = ['NetworkPolicy', 'Deployment'];
+
+/** The object without edits. Unlike kubectl's annotation, it follows `kubectl rollout undo`, and survives the apply of an edited copy. */
+const defaultsKey = 'lockwarden.dev/defaults';
+/** LIMIT: during a rollout, the controller writes the Deployment's status a few times in a row. */
+const attemptsMax = 8;
+
+export interface Former {
+  /** Whether an installer wrote the installation, and not a kustomization. */
+  readonly isByInstaller: boolean;
+  /** This version's manifests with the installed components. */
+  readonly render: () => Promise<readonly KubeObject[]>;
+}
+
+/** @throws KubeError */
+export async function writeEditable(run: Run, placed: Placed, former: Former): Promise<void> {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      for (const line of await write(run, placed, former)) run.say(line);
+      return;
+    } catch (error) {
+      if (!(error instanceof KubeError) || error.status !== 409 || attempt === attemptsMax) throw error;
+    }
+  }
+}
+
+async function write({ client }: Run, { object, place }: Placed, former: Former): Promise<readonly string[]> {
+  // With kubectl's annotation, a later `kubectl apply` removes what it no longer names, also the defaults.
+  const applied = annotated(object, defaultsKey, object);
+  const wanted = annotated(applied, lastAppliedKey, applied);
+  const live = await get(client, place);
+  const { merged, edits } =
+    live === null
+      ? { merged: wanted, edits: [] }
+      : mergeEdits({ former: await defaultsOf(live, former), live, wanted });
+  const method = live === null ? 'POST' : 'PUT';
+  const { warnings } = await sendObjectRequest(client, place, { method, body: merged as KubeObject });
+  return [
+    ...edits.map((edit) => `Keeping your edit of the ${object.kind ?? ''}: ${describeEdit(edit)}`),
+    ...warnings.map((each) => `Warning: ${each}`),
+  ];
+}
+
+/** What the object was before anybody edited it. */
+async function defaultsOf(live: KubeObject, { isByInstaller, render }: Former): Promise<unknown> {
+  const recorded = annotationOf(live, defaultsKey);
+  if (jsonValueAt(recorded, 'spec') !== undefined) return recorded;
+  const applied = annotationOf(live, lastAppliedKey);
+  // An administrator may have applied an edited copy, or a whole NetworkPolicy of their own.
+  const mayHaveEdits =
+    textAt(applied, 'metadata', 'uid') !== '' || (isByInstaller && live.kind === 'NetworkPolicy');
+  return applied === undefined || mayHaveEdits
+    ? (await render()).find(({ kind }) => kind === live.kind)
+    : applied;
+}

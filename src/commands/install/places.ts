@@ -1,0 +1,55 @@
+/** Finds where a cluster serves the objects of the manifests. */
+import type { KubeClient } from '../../kube-client/client.ts';
+import { nullOnErrorKind } from '../../kube-client/errors.ts';
+import type { KubeObject } from '../../kube-client/objects.ts';
+import type { ObjectLocation } from '../../kube-client/paths.ts';
+import { getApiResources } from '../../kube-client/requests.ts';
+import { policyResources } from '../../policy/api.ts';
+import { usageError } from '../../runtime/errors.ts';
+
+export interface Placed {
+  readonly object: KubeObject;
+  readonly place: ObjectLocation<KubeObject>;
+}
+
+/** Leaves out the objects whose kind the cluster does not have. @throws KubeError */
+export async function placeKnown(
+  client: KubeClient,
+  objects: readonly KubeObject[],
+): Promise<readonly Placed[]> {
+  const versions = new Set(objects.map(({ apiVersion = '' }) => apiVersion));
+  const served = new Map(
+    await Promise.all([...versions].map(async (each) => [each, await resourcesOf(client, each)] as const)),
+  );
+  return objects.flatMap((object) => {
+    const { apiVersion = '', kind, metadata: { name = '', namespace } = {} } = object;
+    const resource = served.get(apiVersion)?.find((each) => each.kind === kind);
+    if (resource?.name === undefined) return [];
+    return {
+      object,
+      place: { apiVersion, plural: resource.name, name, ...(resource.namespaced === true && { namespace }) },
+    };
+  });
+}
+
+/** kubectl would apply all other objects, and leave replicas that wait for a certificate, for example. @throws LockwardenError; KubeError */
+export async function placeAll(
+  client: KubeClient,
+  objects: readonly KubeObject[],
+): Promise<readonly Placed[]> {
+  const placed = await placeKnown(client, objects);
+  const missing = objects.find((each) => !placed.some(({ object }) => object === each));
+  if (missing === undefined) return placed;
+  throw usageError(
+    `the cluster has no ${missing.kind ?? ''} in ${missing.apiVersion ?? ''}, so nothing was changed; lockwarden needs Kubernetes 1.30 or later, and some components need more (docs/install-options.md#components)`,
+  );
+}
+
+async function resourcesOf(client: KubeClient, apiVersion: string) {
+  // Its CRD may be among the objects.
+  const policy = policyResources.ClusterLockPolicy;
+  if (apiVersion === policy.apiVersion)
+    return [{ kind: 'ClusterLockPolicy', name: policy.plural, namespaced: false }];
+  const served = await getApiResources(client, apiVersion).catch(nullOnErrorKind('not-found'));
+  return (served?.resources ?? []).filter(({ name = '' }) => !name.includes('/'));
+}

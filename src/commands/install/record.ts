@@ -1,0 +1,53 @@
+/**
+ * The installer's record of its choices, in an annotation of the ClusterRoleBinding. lockwarden's token cannot write that object, and
+ * every way to uninstall deletes it. Pure.
+ *
+ * INVARIANT: the record is applied with the manifests. So a `kubectl apply` by an earlier release removes it, and leaves no outdated one.
+ */
+import { asStringList, listAt, parseJson, textAt } from '../../core/locks/json.ts';
+import type { KubeObject } from '../../kube-client/objects.ts';
+import { componentNames, foldersOf, nameOfComponent } from './components.ts';
+import type { Source } from './source.ts';
+
+export interface InstallRecord {
+  readonly version: string;
+  readonly components: readonly string[];
+  readonly source: Source;
+  readonly pullSecrets: readonly string[];
+}
+
+export const lastAppliedKey = 'kubectl.kubernetes.io/last-applied-configuration';
+const recordKey = 'lockwarden.dev/install';
+
+export function annotated<T extends KubeObject>(object: T, key: string, value: unknown): T {
+  const annotations = { ...object.metadata?.annotations, [key]: JSON.stringify(value) };
+  return { ...object, metadata: { ...object.metadata, annotations } };
+}
+
+export function annotationOf(object: unknown, key: string): unknown {
+  return parseJson(textAt(object, 'metadata', 'annotations', key));
+}
+
+export function withRecord(objects: readonly KubeObject[], record: InstallRecord): readonly KubeObject[] {
+  const stored = { ...record, components: record.components.map(nameOfComponent) };
+  return objects.map((each) =>
+    each.kind === 'ClusterRoleBinding' && each.metadata?.name === 'lockwarden'
+      ? annotated(each, recordKey, stored)
+      : each,
+  );
+}
+
+/** Null if the binding has no readable record, or belongs to an installation in another namespace. */
+export function recordIn(binding: unknown, namespace: string): InstallRecord | null {
+  const stored = annotationOf(binding, recordKey);
+  const kind = textAt(stored, 'source', 'kind');
+  const isOwn = listAt(binding, 'subjects').some((each) => textAt(each, 'namespace') === namespace);
+  if (!isOwn || (kind !== 'image' && kind !== 'program')) return null;
+  return {
+    version: textAt(stored, 'version'),
+    // A later version may have more components.
+    components: foldersOf(componentNames.filter((each) => listAt(stored, 'components').includes(each))),
+    source: { kind, image: textAt(stored, 'source', 'image') || null },
+    pullSecrets: asStringList(listAt(stored, 'pullSecrets')),
+  };
+}
