@@ -63,15 +63,16 @@ export function objectsIn(text: string): readonly JsonObject[] {
   });
 }
 
-/** Puts the version of package.json into the files of the base that name it. */
+/** Puts the version of package.json into the other source files that name it. */
 async function stampVersion(): Promise<void> {
   for (const [file, before] of [
-    ['deployment.yaml', 'image: ghcr.io/lockwarden/lockwarden:'],
-    ['kustomization.yaml', 'app.kubernetes.io/version: '],
+    ['manifests/base/deployment.yaml', 'image: ghcr.io/lockwarden/lockwarden:'],
+    ['manifests/base/kustomization.yaml', 'app.kubernetes.io/version: '],
+    ['packages/election/package.json', '"version": "'],
   ] as const) {
-    const path = join(root, 'manifests/base', file);
+    const path = join(root, file);
     const text = await readFile(path, 'utf8');
-    await writeFile(path, text.replace(new RegExp(`(?<=${before}).*`), ownVersion()));
+    await writeFile(path, text.replace(new RegExp(`(?<=${before})[^"\\n]*`), ownVersion()));
   }
 }
 
