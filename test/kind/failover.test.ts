@@ -9,7 +9,6 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import { writeResult } from '../../bench/support/result.ts';
 import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
-import { run } from '../../tools/kind/engine.ts';
 import { Applier } from '../integration/support/manifests.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates } from './support/electors.ts';
@@ -40,8 +39,8 @@ interface Leader {
 
 /** Ways to make a leader fail. On a busy machine it may have ended just before, hence `|| true`. */
 const ways: Readonly<Record<string, (leader: Leader) => Promise<unknown>>> = {
-  kill: ({ node, pid }) => onNode(node, `kill -9 ${pid} || true`),
-  outOfMemory: ({ node, memoryLimit }) => onNode(node, exhaust(memoryLimit)),
+  kill: ({ node, pid }) => cluster.onNode(node, `kill -9 ${pid} || true`),
+  outOfMemory: ({ node, memoryLimit }) => cluster.onNode(node, exhaust(memoryLimit)),
   delete: ({ pod }) =>
     cluster.kubectl('-n', namespace, 'delete', 'pod', pod, '--ignore-not-found', '--wait=false'),
   deleteByForce: ({ pod }) =>
@@ -56,8 +55,8 @@ const ways: Readonly<Record<string, (leader: Leader) => Promise<unknown>>> = {
       '--force',
       '--grace-period=0',
     ),
-  freeze: ({ node, pid }) => onNode(node, `kill -STOP ${pid} || true`),
-  disconnect: ({ node, pid }) => onNode(node, `nsenter -t ${pid} -n ip link set eth0 down || true`),
+  freeze: ({ node, pid }) => cluster.onNode(node, `kill -STOP ${pid} || true`),
+  disconnect: ({ node, pid }) => cluster.onNode(node, `nsenter -t ${pid} -n ip link set eth0 down || true`),
 };
 
 /** Joins the container's cgroup and exceeds its memory limit, from a process that the OOM killer never picks. */
@@ -83,10 +82,6 @@ interface Trial {
 }
 
 let cluster: KindCluster;
-
-function onNode(node: string, script: string): Promise<string> {
-  return run('docker', ['exec', node, 'sh', '-c', script], { ...process.env, ...cluster.state.env });
-}
 
 beforeAll(async () => {
   cluster = await KindCluster.open();
@@ -128,7 +123,7 @@ async function untilHeld(lock: string, by: (holder: string) => boolean): Promise
 
 /** The start time of a process, or an empty string if it has ended. */
 async function beganAt(node: string, pid: string): Promise<string> {
-  const stat = await onNode(node, `cat /proc/${pid}/stat 2>/dev/null || true`);
+  const stat = await cluster.onNode(node, `cat /proc/${pid}/stat 2>/dev/null || true`);
   const [state, ...fields] = stat.trim().split(') ').at(-1)?.split(' ') ?? [];
   return state === 'Z' ? '' : (fields[18] ?? '');
 }
@@ -145,9 +140,12 @@ async function leaderOf(lock: string): Promise<Leader> {
   if (!(Date.parse(startedAt) <= Date.parse(String(acquireTime)))) throw new Error(`\`${holder}\` has ended`);
   const id = textAt(status, 'containerID').replace('containerd://', '');
   const files = `\\( -name memory.max -o -name memory.limit_in_bytes \\)`;
-  const limit = await onNode(node, `find /sys/fs/cgroup -path '*${id}*' ${files} | head -n 1`);
+  const limit = await cluster.onNode(node, `find /sys/fs/cgroup -path '*${id}*' ${files} | head -n 1`);
   const memoryLimit = limit.trim();
-  const processes = await onNode(node, `head -n 1 "$(dirname "${memoryLimit}")/cgroup.procs" || true`);
+  const processes = await cluster.onNode(
+    node,
+    `head -n 1 "$(dirname "${memoryLimit}")/cgroup.procs" || true`,
+  );
   const pid = processes.trim();
   const began = pid === '' ? '' : await beganAt(node, pid);
   if (began === '') throw new Error(`no process of \`${holder}\` runs`);
@@ -167,7 +165,7 @@ async function endLeader(lock: string, way: string): Promise<Trial> {
   const isEarly = Date.now() - Date.parse(String(renewTime)) < leaseMs - 1_000;
   await untilHeld(lock, (each) => each !== '' && each !== leader.holder);
   const tookMs = Math.round(performance.now() - sinceMs);
-  if (isAlive) await onNode(leader.node, `kill -9 ${leader.pid} || true`);
+  if (isAlive) await cluster.onNode(leader.node, `kill -9 ${leader.pid} || true`);
   // A pod keeps its network when its container restarts, so it would never stand for election again.
   if (way === 'disconnect') await ways['delete']?.(leader);
   return { lock, way, tookMs, isEarly, isAlive };

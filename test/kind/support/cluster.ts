@@ -6,6 +6,8 @@ import { loadKubeconfig } from '../../../src/kube-client/login/kubeconfig.ts';
 import { writeRejectedLogMessage } from '../../../src/webhook/log/record.ts';
 import { run } from '../../../tools/kind/engine.ts';
 import { readState, type ClusterState } from '../../../tools/kind/state.ts';
+import { sumOf } from '../../integration/support/serve-process.ts';
+import { textOf } from '../../unit/kube-client/support/cluster.ts';
 
 export const ownNamespace = 'lockwarden-system';
 export const replicaSelector = 'app.kubernetes.io/name=lockwarden,app.kubernetes.io/component=webhook';
@@ -37,6 +39,27 @@ export class KindCluster {
   kubectl(...args: readonly string[]): Promise<string> {
     const env = { ...process.env, ...this.state.env };
     return run('kubectl', [`--kubeconfig=${this.state.kubeconfig}`, ...args], env);
+  }
+
+  /** Runs a shell script in the container that is a node. */
+  onNode(node: string, script: string): Promise<string> {
+    return run('docker', ['exec', node, 'sh', '-c', script], { ...process.env, ...this.state.env });
+  }
+
+  log(namespace: string, pod: string): Promise<string> {
+    return this.#text(`/api/v1/namespaces/${namespace}/pods/${pod}/log`);
+  }
+
+  /** As the API server has counted them. Unlike the log, this has no rate limit. */
+  async rejectedLeaseWrites(): Promise<number> {
+    const metrics = await this.#text('/metrics');
+    return (
+      sumOf(metrics, 'apiserver_admission_webhook_rejection_count', { name: 'leases.lockwarden.dev' }) ?? 0
+    );
+  }
+
+  #text(path: string): Promise<string> {
+    return textOf(loadKubeconfig({ file: this.state.kubeconfig }), path);
   }
 
   async get(path: string): Promise<JsonObject> {
