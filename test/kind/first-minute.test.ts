@@ -147,16 +147,9 @@ describe.each(rounds)('elections that ran before the installation, round %d', ()
   test('after `kubectl delete`, the rival is rejected, and the leader stays the only one', () =>
     inEachElection(expectDeletionSurvived));
 
-  // A coordinated Lease may have no acquire time. It then does not count as a running election, and kubectl can empty it.
-  test('kubectl cannot replace the cluster’s own scheduler, whose election is coordinated', async () => {
-    const theft = [
-      'patch',
-      'lease/kube-scheduler',
-      '--type=merge',
-      '--patch={"spec":{"holderIdentity":"thief"}}',
-    ];
-    await expect(cluster.kubectl('-n', 'kube-system', ...theft)).rejects.toThrow('PrematureTakeover');
-  });
+  // After a deletion, the API server would appoint the next holder, and it is exempt.
+  test('kubectl cannot replace or empty the cluster’s own scheduler, whose election is coordinated', () =>
+    expectPatchesRejected({ namespace: 'kube-system', name: 'kube-scheduler' }));
 
   test('a crash meets no rejection', () =>
     expectNoRejection(async (election) => {

@@ -1,5 +1,5 @@
 /** Tells a leader election from a mutex, a heartbeat and a script, whose locks are often freed by another program than took them. */
-import { hasAllElectionFields, type LockState } from '../lock.ts';
+import { emptyLockRecord, type LockState } from '../lock.ts';
 import { lockRecordOf, renewTimeStampOf } from '../time/stamps.ts';
 
 /** LIMIT: without a pod, nothing proves that the holder has died, so candidates may wait this long. OpenShift's operators use 137 s. */
@@ -12,12 +12,19 @@ export function isKubectl(manager = ''): boolean {
 
 /** A program has renewed this very object. */
 export function isRunningElection(state: LockState): boolean {
-  const record = lockRecordOf(state);
-  if (!hasAllElectionFields(record) || (record?.leaseDurationMs ?? Infinity) > electionLeaseMaxMs)
+  const { holder, leaseDurationMs, renewTime, acquireTime, transitions } =
+    lockRecordOf(state) ?? emptyLockRecord;
+  if (
+    holder === null ||
+    renewTime === null ||
+    transitions === null ||
+    (leaseDurationMs ?? Infinity) > electionLeaseMaxMs
+  )
     return false;
   if ((renewTimeStampOf(state.stamps) ?? 0) <= (state.createdAt ?? Infinity)) return false;
   const ofKubectl = state.stamps.entries.filter(({ manager }) => isKubectl(manager));
   // A script takes and renews its lock with kubectl. If kubectl wrote only the renew time, a person has edited a program's lock.
   if (ofKubectl.some((each) => each.ownsRenewTime)) return !ofKubectl.some((each) => each.ownsHolder);
-  return (record?.renewTime?.at ?? -Infinity) > (record?.acquireTime?.at ?? Infinity);
+  // The API server appoints the first holder of a coordinated election without an acquire time.
+  return acquireTime === null || (renewTime.at ?? -Infinity) > (acquireTime.at ?? Infinity);
 }

@@ -63,6 +63,7 @@ describe('a running election', () => {
     ['empties it', {}],
     ['empties it, whatever the identity', { held: { holder: '1' } }],
     ['empties a lease of 180 s', { held: { durationS: 180 } }],
+    ['empties a coordinated one', { held: { acquired: null } }],
     ['shortens it', { change: shorter }],
     ['deletes it', { change: 'delete' }],
     ['deletes it from a pod', { change: 'delete', by: pod('cleaner') }],
@@ -79,6 +80,7 @@ describe('a running election', () => {
     ['a tool that unlocks a mutex', { held: { holder: 'run-1' }, change: 'delete' }],
     ['an operator that acts for a node', { ...onNode, by: pod('operator') }],
     ['a pod on the holder’s host', { by: { ...pod('x'), pod: { name: 'x', uid: 'x', node: seen.name } } }],
+    ['the API server that coordinates it', { held: { acquired: null }, by: user('system:apiserver') }],
     ['the garbage collector', { change: 'delete', by: user(garbageCollectorUser) }],
     ['anybody, once its pod has ended', { known: { ...found, holderProcess: 'ended' } }],
   ])('may be ended by %s', (_, given) => expect(relationIn(given).relation).toBe('unknown'));
