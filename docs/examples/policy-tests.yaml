@@ -10,7 +10,7 @@ permissions:
   contents: read
 
 env:
-  # A git URL with a tag, or the path of a packed file or a checkout, beginning with `./` or `/`.
+  # A git URL with a commit, or the path of a packed file or a checkout, beginning with `./` or `/`.
   # Never the bare name: the npm package `lockwarden` is somebody else's.
   SOURCE: git+https://git.example/lockwarden.git#COMMIT
 

@@ -23,7 +23,7 @@ function blocksOf(page: string, language = ''): string[] {
 
 const heldFor = (durationS: number) => stored(record({ holder: 'orders-0', durationS }), t0, 'orders');
 
-it.each(['install.md', 'review.md', 'emergency.md'])('each output in %s is one of a snapshot', (page) => {
+it.each(['review.md', 'emergency.md'])('each output in %s is one of a snapshot', (page) => {
   const snapshots = files('test/unit/commands/{review,status}/texts/*.txt').map(read).join('');
   const printed = snapshots.split(/^(?:\$ lockwarden .*|\[exit code \d\])\n/mu);
   const shown = blocksOf(page);

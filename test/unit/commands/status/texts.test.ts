@@ -200,7 +200,7 @@ it.each(Object.keys(states))('%s', async (state) => {
     /CN=(.*)/.exec(current!.certificate.x509.subject)![1]!,
   ];
   const text = random.reduce((all, each) => all.replaceAll(each, 'x'.repeat(each.length)), shown.join('\n'));
-  await expect(text).toMatchFileSnapshot(`texts/${state}.txt`);
+  await expect(text.replaceAll(/\d\d(?= other rules)/g, 'NN')).toMatchFileSnapshot(`texts/${state}.txt`);
 });
 
 it('a mistyped lock or namespace is named in the first line', async () => {

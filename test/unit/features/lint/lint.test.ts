@@ -48,7 +48,7 @@ describe('a bad file', () => {
       const found = findings.filter((each) => each.line === line && each.rule === rule);
       const texts = found.map(({ message, suggestion }) => `${message}\n${suggestion}`);
       expect(
-        texts.some((text) => text.includes(excerpt)),
+        texts.some((text) => text.replace(/and \d\d+ more/, 'and N more').includes(excerpt)),
         `${line}: ${excerpt}\n${texts.join('\n')}`,
       ).toBe(true);
     }

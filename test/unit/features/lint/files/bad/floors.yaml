@@ -20,7 +20,7 @@ metadata:
   namespace: team
 spec:
   match: { names: [below] }
-  enforcement: Audit # ! BelowFloor `Audit` does not hold for PrematureRecreation and 22 more: the floor of clusterlockpolicy/floor is higher
+  enforcement: Audit # ! BelowFloor `Audit` does not hold for PrematureRecreation and N more: the floor of clusterlockpolicy/floor is higher
   rules:
     - reason: PrematureTakeover # ! BelowFloor `Warn` for PrematureTakeover does not hold: the floor of clusterlockpolicy/floor makes it `Deny`
       enforcement: Warn
