@@ -11,6 +11,9 @@ interface Access {
   readonly place: ObjectLocation<unknown>;
 }
 
+/** LIMIT: an installation needs about a hundred, which a busy API server would not answer in time if they came at once. */
+const reviewsAtOnce = 8;
+
 export function groupOf(apiVersion: string): string {
   return apiVersion.split('/').at(-2) ?? '';
 }
@@ -21,10 +24,14 @@ export async function requireAccess(
   outcome: string,
   needed: readonly Access[],
 ): Promise<void> {
-  const answers = needed.flatMap(({ verbs, place }) =>
-    verbs.map(async (verb) => ((await isAllowed(client, verb, place)) ? [] : [`${verb} ${place.plural}`])),
-  );
-  const missing = new Set((await Promise.all(answers)).flat());
+  const questions = needed.flatMap(({ verbs, place }) => verbs.map((verb) => ({ verb, place })));
+  const missing = new Set<string>();
+  for (let start = 0; start < questions.length; start += reviewsAtOnce) {
+    const batch = questions.slice(start, start + reviewsAtOnce);
+    const answers = await Promise.all(batch.map(({ verb, place }) => isAllowed(client, verb, place)));
+    for (const { verb, place } of batch.filter((_, index) => answers[index] !== true))
+      missing.add(`${verb} ${place.plural}`);
+  }
   if (missing.size > 0)
     throw new LockwardenError(
       'PermissionMissing',
