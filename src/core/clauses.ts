@@ -25,7 +25,7 @@ export const clauseTexts = {
   W2: '`RenewTimeBackward`: a renewal moves the renew time back.',
   W3: '`TransitionsOdd`: the transition count does not grow by one when the holder changes, or it changes while the holder stays.',
   W4: '`AcquireTimeChanged`: the acquire time changes while the holder stays.',
-  P1: '`LeaseDurationOutOfBounds`: somebody takes a lock, or lengthens its lease, with a duration outside `leaseDuration`.',
+  P1: '`LeaseDurationOutOfBounds`: somebody takes a lock, lengthens its lease, or gives a held lock its first duration, with a duration outside `leaseDuration`.',
   P2: '`CandidateNotAllowed`: the requester that takes a lock is not one of `candidates.serviceAccounts`.',
   P3: "`HolderMismatch`: the new holder is not, or does not begin with, the name of the pod that the requester's token is bound to; or `candidates.holderExpression` is false.",
   P4: '`ConditionNotMet`: an expression in `conditions` is false. Conditions apply to all writes except renewals and writes that do not change the promise. An expression that cannot be evaluated counts as `CouldNotJudge`, which by default only warns.',
