@@ -40,11 +40,21 @@ async function signal(name: 'KILL' | 'STOP' | 'CONT', ofNamespace: string, podNa
     '',
   );
   const procs = `find /sys/fs/cgroup -path '*${id}*' -name cgroup.procs | head -n 1`;
-  const command = ['sh', '-ec', `kill -${name} $(cat "$(${procs})")`];
-  await run('docker', ['exec', textAt(pod, 'spec', 'nodeName'), ...command], {
-    ...process.env,
-    ...cluster.state.env,
-  });
+  await onNode(textAt(pod, 'spec', 'nodeName'), `kill -${name} $(cat "$(${procs})")`);
+}
+
+async function onNode(node: string, script: string): Promise<void> {
+  await run('docker', ['exec', node, 'sh', '-ec', script], { ...process.env, ...cluster.state.env });
+}
+
+/** Some network plugins answer a blocked call with ICMP. It then fails at once, and holds up nobody. */
+async function dropSilently(): Promise<void> {
+  const rule = 'OUTPUT -p icmp --icmp-type destination-unreachable -j DROP';
+  for (const node of listAt(await cluster.get('/api/v1/nodes'), 'items')) {
+    const name = textAt(node, 'metadata', 'name');
+    await onNode(name, `iptables -w -I ${rule}`);
+    onTestFinished(() => onNode(name, `iptables -w -D ${rule}`));
+  }
 }
 
 async function failOver(): Promise<void> {
@@ -73,6 +83,7 @@ test('a killed leader gets a successor while a NetworkPolicy closes the webhookâ
   );
   const rules = listAt(policy, 'spec', 'ingress');
   const allow = (ingress: readonly unknown[]) => patch(ownNamespace, 'networkpolicy/lockwarden', { ingress });
+  await dropSilently();
   await allow(rules.filter((rule) => listAt(rule, 'ports').every((each) => objectAt(each)['port'] !== 9443)));
   try {
     const closedMs = Date.now();

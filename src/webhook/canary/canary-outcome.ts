@@ -19,7 +19,7 @@ export const canaryRemedies = {
   noEndpoints:
     'the Service has no endpoints; look at its selector, and at whether lockwarden’s pods are ready',
   refused:
-    'the API server finds nobody listening at the registered address; look at the Service, its port and its endpoints, or at the registered URL',
+    'the API server finds nobody listening at the registered address; look at the Service, its port and its endpoints, or at the registered URL, and for a firewall or a NetworkPolicy that rejects the calls',
   timeout:
     'the API server gets no answer in time; look for a NetworkPolicy, a firewall or a security group between the API servers and lockwarden’s port',
   withdrawn:
