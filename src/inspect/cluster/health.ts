@@ -62,7 +62,7 @@ export interface NotCalledReason {
   readonly awaited: string;
   /** Only the requests for the proof are known to fail, so API servers may be calling the webhook all the same. */
   readonly isUnprovable?: true;
-  /** The leader has withdrawn the webhook and calls still time out. */
+  /** The leader has withdrawn the webhook and calls are still blocked. */
   readonly isCutOff?: true;
 }
 
@@ -317,7 +317,8 @@ function withdrawalIn(objects: HealthObjects): NotCalledReason | null {
     awaited: awaitedProof,
     why: `so that elections go on, the webhook is withdrawn until calls arrive again: ${cause}`,
   });
-  if (failure?.cause === 'timeout') return { ...down(describeFailedCall(failure)), isCutOff: true };
+  if (failure?.cause === 'timeout' || failure?.cause === 'refused')
+    return { ...down(describeFailedCall(failure)), isCutOff: true };
   // The canary is withdrawn too, so a theft that passes is no sign of a damaged configuration.
   if (failure !== null && failure.cause !== 'allowed') return down(describeFailedCall(failure));
   return down('they have timed out, as behind a NetworkPolicy, a firewall or a security group');

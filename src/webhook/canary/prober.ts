@@ -272,7 +272,7 @@ export class ApiServerProber {
     const isTimeKnown = !hasUnconfirmedSkew(this.#view);
     if (date !== null && isTimeKnown) serverTime.sampled(date);
     if (outcome === 'met') return;
-    this.#noteReach(outcome);
+    this.#noteReach(outcome, at - sentAt);
     // A watch on a hanging connection looks healthy for minutes, so probes reveal an outage sooner.
     if (date !== null) failures.worked('PolicyWatch');
     else if (at - this.#view.provenAt > proofValidMs)
@@ -295,9 +295,9 @@ export class ApiServerProber {
       this.#moveWatches(`the API server ${addressOrNameOf(answer)} does not answer`);
   }
 
-  #noteReach(outcome: Exclude<CanaryProbeResult['outcome'], 'met'>): void {
+  #noteReach(outcome: Exclude<CanaryProbeResult['outcome'], 'met'>, tookMs: number): void {
     const reach = reachByOutcome[outcome === 'proven' ? outcome : outcome.cause];
-    if (reach !== null) this.#options.reachability[reach]();
+    if (reach !== null) this.#options.reachability[reach](tookMs);
   }
 
   #apply(sample: ProbeStateEvent): void {

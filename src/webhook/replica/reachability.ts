@@ -4,54 +4,58 @@ import type { MonotonicClock } from '../../runtime/ports.ts';
 /** LIMIT: by then the stand-in is awake, and readiness has taken a hanging replica out of the Service. */
 const patienceMs = 20_000;
 /** LIMIT: if one of two replicas hangs, so many probes in a row reach that one once in 65,000 times. */
-const timeoutsMin = 16;
+const failuresMin = 16;
 /** LIMIT: three rounds of probes. After a longer gap, as when this process was paused, calls may have worked in between. */
 const gapMaxMs = 9_000;
+/** LIMIT: the shortest timeout of client-go. */
+const clientTimeoutMs = 1_000;
 
 export class Reachability {
   readonly #clock: MonotonicClock;
-  /** The probes that have timed out since a call last reached a replica. */
-  #timeouts: { readonly firstAt: number; readonly lastAt: number; readonly count: number } | null = null;
-  #unansweredAt: number;
+  /** The probes that have failed since a call last reached a replica. */
+  #failures: { readonly firstAt: number; readonly count: number } | null = null;
+  #failedAt: number;
+  /** When a call last took so long to fail that a client would have given up. */
+  #delayedAt = -Infinity;
   #wasReached = false;
 
   constructor(clock: MonotonicClock) {
     this.#clock = clock;
-    this.#unansweredAt = clock.monotonicMs();
+    this.#failedAt = clock.monotonicMs();
   }
 
   /** A probe has reached any replica, or any call has reached this one. In a storm, calls arrive although the probes time out. */
   reached(): void {
-    this.#timeouts = null;
+    this.#failures = null;
     this.#wasReached = true;
   }
 
-  /** A probe's call has failed at once, which delays no client. */
-  failed(): void {
-    this.#unansweredAt = this.#clock.monotonicMs();
+  /** A firewall that rejects calls limits the rate of its answers. So some calls fail at once, some late, and some time out. */
+  failed(afterMs = 0): void {
+    const at = this.#clock.monotonicMs();
+    const { firstAt = at, count = 0 } = (this.#isRecent(this.#failedAt) ? this.#failures : null) ?? {};
+    this.#failures = { firstAt, count: count + 1 };
+    this.#failedAt = at;
+    if (afterMs >= clientTimeoutMs) this.#delayedAt = at;
+    if (this.isCutOff) this.#wasReached = false;
   }
 
   timedOut(): void {
-    const at = this.#clock.monotonicMs();
-    const { firstAt = at, count = 0 } = this.#recentTimeouts ?? {};
-    this.#timeouts = { firstAt, lastAt: at, count: count + 1 };
-    this.#unansweredAt = at;
-    if (this.isCutOff) this.#wasReached = false;
+    this.failed(Infinity);
   }
 
   /** The evidence for beginning a withdrawal. */
   get isCutOff(): boolean {
-    const { firstAt = 0, lastAt = 0, count = 0 } = this.#recentTimeouts ?? {};
-    return count >= timeoutsMin && lastAt - firstAt >= patienceMs;
+    const { firstAt = 0, count = 0 } = this.#failures ?? {};
+    return count >= failuresMin && this.#delayedAt - firstAt >= patienceMs && this.#isRecent(this.#delayedAt);
   }
 
   /** The evidence for going on with one. A new process gets time for its first probes, but a withdrawal ends if none can be made. */
   get staysCutOff(): boolean {
-    return !this.#wasReached && this.#clock.monotonicMs() - this.#unansweredAt < patienceMs;
+    return !this.#wasReached && this.#clock.monotonicMs() - this.#failedAt < patienceMs;
   }
 
-  get #recentTimeouts() {
-    const lastAt = this.#timeouts?.lastAt ?? -Infinity;
-    return this.#clock.monotonicMs() - lastAt <= gapMaxMs ? this.#timeouts : null;
+  #isRecent(at: number): boolean {
+    return this.#clock.monotonicMs() - at <= gapMaxMs;
   }
 }

@@ -51,3 +51,8 @@ test('it names another cause once calls fail for that', () => {
   expect(text).toMatch(/the Service has no endpoints.* Look at its pods/);
   expect(text).not.toContain('firewall');
 });
+
+test('it names a firewall that rejects the calls', () =>
+  expect(statusWith({ canary: { cause: 'refused', detail: 'no route to host' } })).toContain(
+    'Check that firewalls',
+  ));

@@ -53,3 +53,12 @@ test('calls that fail at once let a withdrawal go on, and begin none', () => {
   }
   expect([reachability.isCutOff, reachability.staysCutOff]).toEqual([false, true]);
 });
+
+test('a firewall that rejects most calls at once, and some after a second, is found as soon', () => {
+  for (let probes = 0; probes <= 20; probes += 1) {
+    expect(reachability.isCutOff).toBe(false);
+    time.advance(1_000);
+    reachability.failed(probes % 10 === 0 ? 1_020 : 5);
+  }
+  expect(reachability.isCutOff).toBe(true);
+});
