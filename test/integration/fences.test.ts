@@ -376,14 +376,14 @@ describe.concurrent('with real clients and clocks', () => {
     const starting = startLateApiServer(controlPlane, inject('binaries').kubeApiserver, lateMs);
     await Promise.all([starting, ...locks.map((lock) => protect(crowd, lock))]);
     await using late = await starting;
-    // A new API server enforces the fence from its first response, once it has loaded RBAC.
+    // A new API server enforces the fence from its first response, once it has loaded RBAC and seen the token's new pod.
     const answers: (string | null)[] = [];
     for (const pod of podNames) {
       const [as] = await team.podAt(pod, [late.config]);
       if (as === undefined) continue;
       await vi.waitFor(async () => {
         const answer = await work(as);
-        expect(answer ?? '').not.toContain('may not patch');
+        expect(answer ?? '').not.toMatch(/may not patch|Unauthorized/);
         answers.push(answer);
       }, patience);
     }
