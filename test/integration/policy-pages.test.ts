@@ -33,6 +33,8 @@ test('thefts pass after the steps of audit-only, and are rejected after those of
   const lock = await installation.hold('team');
   await follow('audit-only');
   await vi.waitFor(async () => expect(await installation.steal('team', lock)).toBeNull(), patience);
+  // The page leaves this step to the tool that has installed lockwarden.
+  await installation.shell('kubectl label namespace lockwarden-system lockwarden.dev/enforcement-');
   await follow('default-cluster-guard');
   expect(await installation.steal('team', lock)).toContain('PrematureTakeover');
 });

@@ -132,9 +132,10 @@ describe('the packed command', () => {
     expect(await cluster.kubectl('get', 'namespaces', '-o=name')).not.toContain(ownNamespace);
     await shell(`${theft} --dry-run=server`);
     // This time with the two commands of the README.
-    await shell(readmeLine(/^lockwarden install --audit-only$/m));
+    const enforce = readmeLine(/lockwarden install --no-audit-only/);
+    expect(await shell(readmeLine(/^lockwarden install --audit-only$/m))).toContain(`To enforce: ${enforce}`);
     await shell(`${theft} --dry-run=server`);
-    await shell(readmeLine(/lockwarden install --no-audit-only/));
+    await shell(enforce);
     expect(await shell(theft, 1)).toContain('denied the request');
     expect(await shell(`lockwarden explain -n ${namespace} lease/${lock}`)).toContain(
       'lockpolicy/shop/orders',

@@ -5,6 +5,7 @@
  * INVARIANT: the record is applied with the manifests. So a `kubectl apply` by an earlier release removes it, and leaves no outdated one.
  */
 import { asStringList, listAt, parseJson, textAt } from '../../core/locks/json.ts';
+import { installRecordKey, storedRecordIn } from '../../inspect/cluster/installer.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
 import { componentNames, foldersOf, nameOfComponent } from './components.ts';
 import type { Source } from './source.ts';
@@ -17,7 +18,6 @@ export interface InstallRecord {
 }
 
 export const lastAppliedKey = 'kubectl.kubernetes.io/last-applied-configuration';
-const recordKey = 'lockwarden.dev/install';
 
 export function annotated<T extends KubeObject>(object: T, key: string, value: unknown): T {
   const annotations = { ...object.metadata?.annotations, [key]: JSON.stringify(value) };
@@ -32,17 +32,16 @@ export function withRecord(objects: readonly KubeObject[], record: InstallRecord
   const stored = { ...record, components: record.components.map(nameOfComponent) };
   return objects.map((each) =>
     each.kind === 'ClusterRoleBinding' && each.metadata?.name === 'lockwarden'
-      ? annotated(each, recordKey, stored)
+      ? annotated(each, installRecordKey, stored)
       : each,
   );
 }
 
 /** Null if the binding has no readable record, or belongs to an installation in another namespace. */
 export function recordIn(binding: unknown, namespace: string): InstallRecord | null {
-  const stored = annotationOf(binding, recordKey);
+  const stored = storedRecordIn(binding, namespace);
   const kind = textAt(stored, 'source', 'kind');
-  const isOwn = listAt(binding, 'subjects').some((each) => textAt(each, 'namespace') === namespace);
-  if (!isOwn || (kind !== 'image' && kind !== 'program')) return null;
+  if (kind !== 'image' && kind !== 'program') return null;
   return {
     version: textAt(stored, 'version'),
     // A later version may have more components.

@@ -1,6 +1,7 @@
 /** Finds what keeps a cluster or a namespace from enforcing, and the policies that would stay mild afterwards. Pure. */
 import { whyNotInForce } from '../../features/policy-conditions/status.ts';
 import {
+  commandToEnforce,
   defaultRemedyInSource,
   policyToEdit,
   realPoliciesIn,
@@ -42,7 +43,7 @@ export function heldBackIn(
   const names = policies.map(({ ref }) => describePolicy(ref)).sort();
   const byHand = {
     flag: 'remove --enforcement from the replicas (the Helm value auditOnly)',
-    label: `run \`kubectl label namespace ${lockwardenNamespace} ${enforcementLabel}-\``,
+    label: `run \`${commandToEnforce(loaded, lockwardenNamespace)}\``,
   };
   const toEdit = joinWords(names.map((name) => policyToEdit(loaded, name)));
   const changes = [

@@ -28,7 +28,7 @@ import type { NotCalledReason } from './health.ts';
 import { foundOrNull } from './installation.ts';
 import { podsGuessedMessage } from './lock-loader.ts';
 import type { LockedOutLock } from './lockouts.ts';
-import { defaultRemedyInSource, invalidPoliciesIn, policyToEdit } from './policies.ts';
+import { commandToEnforce, defaultRemedyInSource, invalidPoliciesIn, policyToEdit } from './policies.ts';
 import { policyProblemsIn } from './policy-problems.ts';
 import { isEnforcementKnown } from './rows/claims.ts';
 import { isAbandonedLock, rowProblemsOf, type LockRow } from './rows/lock-rows.ts';
@@ -374,8 +374,7 @@ export function howToEnforce(
   if (inSource !== null) return printable(inSource);
   if (store.labelsOf(ownNamespace)[enforcementLabel] === undefined)
     return 'start the replicas without --enforcement (the Helm value auditOnly)';
-  // A label that was set by hand survives applying other manifests.
-  return `kubectl label namespace ${ownNamespace} ${enforcementLabel}-`;
+  return commandToEnforce(context.policies, ownNamespace);
 }
 
 function replicaFails({ snapshot }: ProblemInputs): Found {

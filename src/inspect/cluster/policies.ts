@@ -21,6 +21,7 @@ import { PolicyStore } from '../../policy/store.ts';
 import { readPolicyObject } from '../../policy/stored-object.ts';
 import { isPolicyOfTest } from '../../policy/test-namespaces.ts';
 import { foundOrNull, toObjectRead } from './installation.ts';
+import { isInstalledByThisVersion } from './installer.ts';
 import { describeUnreadData } from './limits.ts';
 import { forEachListed, resultOrKubeError, type ReadScope } from './read.ts';
 
@@ -31,6 +32,8 @@ export interface LoadedPolicies {
   readonly errors: readonly KubeError[];
   /** The tool that sets the default enforcement, with the label or else with the flag. */
   readonly defaultOwner?: Owner | null;
+  /** The label sets the default enforcement, and this version of `lockwarden install` has made the installation. */
+  readonly isDefaultByInstaller?: boolean;
 }
 
 export const policiesUnreadMessage = 'what policies say is not complete';
@@ -72,6 +75,9 @@ export async function loadPolicies(
     store,
     statuses: statuses.filter(({ policy }) => real.has(policy)),
     defaultOwner,
+    isDefaultByInstaller:
+      enforcementLabel in store.labelsOf(ownNamespace) &&
+      (await isInstalledByThisVersion(client, ownNamespace)),
     errors: results.filter((each) => each instanceof KubeError),
   };
 }
@@ -117,6 +123,16 @@ export function defaultRemedyInSource(
       ? `the label ${enforcementLabel} (the component audit-only, or the Helm value auditOnly)`
       : '--enforcement (the Helm value auditOnly)';
   return `remove ${setting} from ${sourceOf(defaultOwner)}`;
+}
+
+/** Removes the label. Any other installation would be upgraded or replaced by `lockwarden install`, so it gets kubectl. */
+export function commandToEnforce(
+  { isDefaultByInstaller = false }: Pick<LoadedPolicies, 'isDefaultByInstaller'>,
+  ownNamespace: string,
+): string {
+  return isDefaultByInstaller
+    ? 'lockwarden install --no-audit-only'
+    : `kubectl label namespace ${ownNamespace} ${enforcementLabel}-`;
 }
 
 /** Names a policy for advice to edit it, with the place where an edit lasts if a tool manages it. */

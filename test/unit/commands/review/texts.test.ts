@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { objectPath } from '../../../../src/kube-client/paths.ts';
 import { serveUi } from '../../../../src/commands/ui/server.ts';
 import { summaryConfigMapRef } from '../../../../src/features/summary/summary.ts';
+import { ownVersion } from '../../../../src/runtime/version.ts';
 import { fakeIo, sources } from './support/commands.ts';
 import {
   afterRollout,
@@ -32,6 +33,7 @@ const states: Readonly<Record<string, Installation>> = {
     summary: { watched: [{ fromMs: ago(200), toMs: ago(2) }], runs: [run('a', 200, 2)] },
   },
   'quiet-week': afterRollout(),
+  'by-installer': { ...afterRollout(), installedBy: ownVersion() },
   'long-lease': {
     ...afterRollout(),
     policies: { 'team/orders': { leaseDuration: { max: '60s' } } },

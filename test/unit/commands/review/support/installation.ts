@@ -2,6 +2,7 @@
 import { onTestFinished } from 'vitest';
 import { objectPath } from '../../../../../src/kube-client/paths.ts';
 import { heartbeatLocation } from '../../../../../src/inspect/cluster/installation.ts';
+import { ownBindingLocation } from '../../../../../src/inspect/cluster/own-namespace.ts';
 import { systemClock } from '../../../../../src/runtime/clock.ts';
 import { runReviewCommand, type ReviewCommandOptions } from '../../../../../src/commands/review/review.ts';
 import { runReviewShowCommand, type ReviewShowOptions } from '../../../../../src/commands/review/show.ts';
@@ -83,6 +84,8 @@ export interface Installation {
   /** Policies by their `namespace/name`, or by their name alone. */
   readonly policies?: Readonly<Record<string, object>>;
   readonly isEnforcing?: boolean;
+  /** The version of `lockwarden install` that has made it. */
+  readonly installedBy?: string;
   /** The name of a Lease in `team`. */
   readonly lease?: string;
   readonly written?: Written;
@@ -136,6 +139,7 @@ export async function install(installation: Installation): Promise<Commands> {
   if (installation.heartbeat !== undefined)
     cluster.objects.set(objectPath(heartbeatLocation('lockwarden-system')), { spec: installation.heartbeat });
   servePolicies(cluster, installation);
+  serveBinding(cluster, installation);
   if (installation.hasFence === true)
     cluster.lists.set('/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings', [
       { metadata: { name: 'fence' }, spec: { policyName: `${fencePolicyNamePrefix}team.orders` } },
@@ -200,6 +204,17 @@ function servePods(cluster: Cluster, pods: Readonly<Record<string, Pod>>): void 
     if (!searchParams.has('follow')) stream.end();
     return true;
   };
+}
+
+function serveBinding(cluster: Cluster, { installedBy: version }: Installation): void {
+  if (version === undefined) return;
+  cluster.objects.set(objectPath(ownBindingLocation), {
+    metadata: {
+      annotations: { 'lockwarden.dev/install': JSON.stringify({ version }) },
+      resourceVersion: '1',
+    },
+    subjects: [{ kind: 'ServiceAccount', name: 'lockwarden', namespace: 'lockwarden-system' }],
+  });
 }
 
 function servePolicies(cluster: Cluster, { policies = {}, isEnforcing = false }: Installation): void {
