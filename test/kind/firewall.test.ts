@@ -109,7 +109,7 @@ test('a killed leader gets a successor while a NetworkPolicy closes the webhookâ
   console.log(`kind: the webhook rejected a theft ${secondsSince(openedMs)} s after the port was opened`);
 });
 
-// It costs lockwarden its leader, and measures a figure of docs/limits.md.
+// It costs lockwarden its leader.
 test.runIf(isTrial)('readiness ends the calls if all replicas hang', async () => {
   const replicas = await cluster.replicas();
   onTestFinished(async () => {
