@@ -12,6 +12,7 @@ import type { CertsFacts, WebhookTrust } from './facts.ts';
 import { formatTimeSpan } from '../../core/time/span.ts';
 import { quotedList, shortFingerprint } from './words.ts';
 import { formatRfc3339Seconds, joinWords } from '../../text/print/words.ts';
+import { reinstallAdvice } from '../../runtime/reinstall.ts';
 
 /**
  * LIMIT: a replica that still serves the old certificate is reported only this long after the Secret changed. Replicas load a new
@@ -91,7 +92,7 @@ export function* certificateProblemsIn(facts: CertsFacts): Generator<string> {
 function* aboutTrust({ entries, external, state, nowMs }: CertsFacts): Generator<string> {
   if (entries === null) return;
   if (entries.length === 0) {
-    yield `the webhook configuration \`${webhookConfigurationName}\` does not exist or has no entries, so nothing is protected: where it exists, the leader fills it in once it can serve, and its log says what keeps it; where it does not, repeat the command that installed lockwarden`;
+    yield `the webhook configuration \`${webhookConfigurationName}\` does not exist or has no entries, so nothing is protected: where it exists, the leader fills it in once it can serve, and its log says what keeps it; where it does not, ${reinstallAdvice()}`;
   }
   const advice =
     external === null

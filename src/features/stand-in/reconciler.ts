@@ -30,6 +30,7 @@ import type { StandInScope } from './scope.ts';
 import { standInScopeOf } from './scope-of-policies.ts';
 import { DerivedFromPolicies } from '../../policy/derived.ts';
 import type { PolicyStore } from '../../policy/store.ts';
+import { reinstallAdvice } from '../../runtime/reinstall.ts';
 
 interface StandInReconcilerOptions {
   readonly config: {
@@ -314,7 +315,6 @@ export class StandInReconciler implements LeaderTask {
   }
 }
 
-const missingReason =
-  'they have been deleted, or are yet to be applied: repeat the command that installed lockwarden to have the API server stand in while lockwarden is down, or serve with --stand-in=false';
+const missingReason = `they have been deleted, or are yet to be applied: ${reinstallAdvice()} to have the API server stand in while lockwarden is down, or serve with --stand-in=false`;
 const unservedReason =
   'the API server has no ValidatingAdmissionPolicies (Kubernetes 1.30 has): while lockwarden is down, nothing stands in for it';

@@ -35,6 +35,7 @@ import { isAbandonedLock, rowProblemsOf, type LockRow } from './rows/lock-rows.t
 import { isDueToOwnOutage } from './rows/row-findings.ts';
 import { firstReadFailure, type ClusterSnapshot } from './snapshot.ts';
 import type { LockSurvey } from './survey.ts';
+import { reinstallAdvice } from '../../runtime/reinstall.ts';
 
 export type IsProtectedAnswer = 'yes' | 'partly' | 'no' | 'not known';
 
@@ -115,8 +116,7 @@ function limiting(
 const failureRemedy =
   'Remove the cause that `lockwarden status` shows under "Failing". lockwarden then recovers by itself.';
 
-const podsRemedy =
-  'Remove the cause that is shown under "Pods", and repeat the command that installed lockwarden.';
+const podsRemedy = `Remove the cause that is shown under "Pods", and ${reinstallAdvice()}.`;
 
 const firewallRemedy =
   'Check that firewalls and NetworkPolicies let the API servers reach the webhook’s port (docs/install.md#managed-clusters). Protection then returns by itself.';
@@ -149,7 +149,7 @@ function terminating({ snapshot: { objects, own } }: ProblemInputs): Found {
     ...(own.state === 'Down'
       ? { ...limiting(own.obstacle?.isUnprovable ? 'not known' : 'no', clause), fails: 'always' }
       : { headline: `${capitalised(clause)}.` }),
-    remedy: 'Wait until the namespace is gone, and repeat the command that installed lockwarden.',
+    remedy: `Wait until the namespace is gone, and ${reinstallAdvice()}.`,
   };
 }
 
@@ -159,11 +159,11 @@ function twoInstallations({ snapshot: { objects } }: ProblemInputs): Found {
   if (isRegisteredGone)
     return {
       headline: `The webhook configuration is left from an installation in ${registered}, and keeps the one in ${bound} from starting.`,
-      remedy: `Run \`kubectl delete validatingwebhookconfiguration lockwarden\`, and repeat the command that installed lockwarden in ${bound}.`,
+      remedy: `Run \`kubectl delete validatingwebhookconfiguration lockwarden\`, and ${reinstallAdvice(bound)}.`,
     };
   return {
     headline: `There are two installations: ${registered} has the webhook, and ${bound} has taken its ClusterRoleBinding.`,
-    remedy: `${pauseAdvice(objects)}Run \`kubectl -n ${bound} delete deployment lockwarden\`, and repeat the command that installed lockwarden in ${registered}. Do not uninstall either, because they share objects (docs/install-options.md#two-installations).`,
+    remedy: `${pauseAdvice(objects)}Run \`kubectl -n ${bound} delete deployment lockwarden\`, and ${reinstallAdvice(registered)}. Do not uninstall either, because they share objects (docs/install-options.md#two-installations).`,
   };
 }
 
@@ -218,7 +218,7 @@ function wordsFor(
         'To see whom it would reject, run `lockwarden preflight`. To install it, follow docs/install.md.',
       );
     case 'TurnedOff':
-      return no('lockwarden is turned off', 'To turn it on, repeat the command that installed it.');
+      return no('lockwarden is turned off', `To turn it on, ${reinstallAdvice()}.`);
     case 'Elsewhere':
       if (objects.configuration.kind === 'unread')
         return {
@@ -502,7 +502,7 @@ function chore({ snapshot, rows, survey, hasCertificateFindings }: ProblemInputs
   const remedy = [
     policy !== undefined && `Correct ${printable(policyToEdit(context.policies, policy.policy))}.`,
     own.failures.length > 0 && failureRemedy,
-    own.standIn === 'Missing' && 'To restore the stand-in, repeat the command that installed lockwarden.',
+    own.standIn === 'Missing' && `To restore the stand-in, ${reinstallAdvice()}.`,
     own.standIn === 'Unproven' && 'To see whether the stand-in works, ask again in half a minute.',
     hasCertificateFindings && 'To see more about the certificates: lockwarden certs status',
     hasProblems && 'To see the problems of the locks: lockwarden locks -A',

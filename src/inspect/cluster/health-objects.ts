@@ -38,6 +38,7 @@ import {
 } from './own-namespace.ts';
 import { resultOrKubeError } from './read.ts';
 import type { ClusterReader } from './reading.ts';
+import { reinstallAdvice } from '../../runtime/reinstall.ts';
 
 export interface HealthObjects {
   /** Where the command expects lockwarden to be installed. */
@@ -144,7 +145,7 @@ async function findLostBinding(
   };
   const review = await create(client, subjectAccessReviews, { spec }).catch(nullOnErrorKind('forbidden'));
   if (review?.status?.allowed !== false) return [];
-  const reason = `the ClusterRoleBinding \`lockwarden\` is for the namespace \`${account.namespace ?? ''}\`, as after a second installation; repeat the command that installed lockwarden in \`${serving}\``;
+  const reason = `the ClusterRoleBinding \`lockwarden\` is for the namespace \`${account.namespace ?? ''}\`, as after a second installation; ${reinstallAdvice(serving)}`;
   return [{ replica: 'every replica', task: 'PodLookups', reason }];
 }
 

@@ -7,10 +7,10 @@
 import { KubeError } from '../../kube-client/errors.ts';
 import { canaryWebhookName, causeWebhookName } from '../registration/webhook-configuration.ts';
 import { canaryWarning } from '../../core/names/canary.ts';
+import { reinstallAdvice } from '../../runtime/reinstall.ts';
 
 export const canaryRemedies = {
-  allowed:
-    'the API server let the attempt pass without asking lockwarden; look at the ValidatingWebhookConfiguration `lockwarden`, and repeat the command that installed lockwarden where it is missing',
+  allowed: `the API server let the attempt pass without asking lockwarden; look at the ValidatingWebhookConfiguration \`lockwarden\`, and if it is missing, ${reinstallAdvice()}`,
   untrusted:
     'the API server does not trust the certificate that answers; look at the caBundle of the ValidatingWebhookConfiguration `lockwarden`, and at who else may answer at its address',
   noClientCertificate:
