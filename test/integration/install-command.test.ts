@@ -6,7 +6,8 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { processIo } from '../../src/commands/cli/io.ts';
 import { runInstallCommand } from '../../src/commands/install/command.ts';
 import { componentNames, componentsIn, foldersOf } from '../../src/commands/install/components.ts';
-import { objectsOf, render } from '../../src/commands/install/kubectl.ts';
+import { kubeconfigOf } from '../../src/inspect/cluster/connect.ts';
+import { kubectl as runPinned, objectsOf, pinCluster, render } from '../../src/commands/install/kubectl.ts';
 import { commandToEnforce, loadPolicies } from '../../src/inspect/cluster/policies.ts';
 import { deploymentPlace } from '../../src/inspect/cluster/rollout.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
@@ -153,6 +154,26 @@ describe.runIf(isInstalled('kubectl'))('lockwarden install', () => {
     );
     expect(said).not.toMatch(/Stored|Keeping/);
     expect((await deployment()).spec).toEqual(before);
+  });
+
+  test('keeps what was edited in the printed manifests', async () => {
+    const manifests = await install({ ...first, print: true });
+    const edited = objectsOf(manifests.replace('replicas: 2', 'replicas: 3')).find(
+      ({ kind }) => kind === 'Deployment',
+    );
+    kubectl('apply -f -', JSON.stringify(edited));
+    expect(await install()).toContain('spec.replicas is 3 (default: 2)');
+    expect((await deployment()).spec!.replicas).toBe(3);
+  });
+
+  test('lets kubectl check the certificate against the name in the kubeconfig', () => {
+    const text = kubectl('config view --raw --flatten').replace(
+      /^( +)server:/m,
+      '$1tls-server-name: tunnel.example\n$&',
+    );
+    const flags = { kubeconfig: fileWith('tunnel', text) };
+    const own = { apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespace } };
+    expect(() => runPinned(pinCluster(flags, kubeconfigOf(flags)), ['get'], [own])).toThrow('tunnel.example');
   });
 
   test('keeps and lists edits, repairs the pod’s security, and names both versions', async () => {

@@ -23,6 +23,11 @@ export interface Former {
   readonly render: () => Promise<readonly KubeObject[]>;
 }
 
+/** Lets a later run tell edits from defaults. */
+export function withDefaults(object: KubeObject): KubeObject {
+  return annotated(object, defaultsKey, object);
+}
+
 /** @throws KubeError */
 export async function writeEditable(run: Run, placed: Placed, former: Former): Promise<void> {
   for (let attempt = 1; ; attempt += 1) {
@@ -37,7 +42,7 @@ export async function writeEditable(run: Run, placed: Placed, former: Former): P
 
 async function write({ client }: Run, { object, place }: Placed, former: Former): Promise<readonly string[]> {
   // With kubectl's annotation, a later `kubectl apply` removes what it no longer names, also the defaults.
-  const applied = annotated(object, defaultsKey, object);
+  const applied = withDefaults(object);
   const wanted = annotated(applied, lastAppliedKey, applied);
   const live = await get(client, place);
   const { merged, edits } =

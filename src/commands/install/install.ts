@@ -15,7 +15,7 @@ import { printable } from '../../text/print/text.ts';
 import { defaultOwnNamespace } from '../cli/command.ts';
 import type { CommandIo } from '../cli/io.ts';
 import { nameOfComponent } from './components.ts';
-import { editableKinds, writeEditable, type Former } from './editable.ts';
+import { editableKinds, withDefaults, writeEditable, type Former } from './editable.ts';
 import { nothingInstalled, readInstalled, requireNoFences, type Installed } from './installed.ts';
 import { kubectl, objectsOf, pinCluster, render, requireKubectl } from './kubectl.ts';
 import { chooseNamespace, requireOwnable } from './namespace.ts';
@@ -56,8 +56,14 @@ export async function printManifests(request: InstallRequest, io: CommandIo): Pr
   const secrets = (program?.parts ?? []).map((part) => formatData(secretOf(part, namespace), 'yaml'));
   // The Secrets need the namespace, and the pods need the Secrets.
   const [ownNamespace = '', ...rest] = manifests.split(/^---\n/m);
-  io.stdout.write([ownNamespace, ...secrets, ...rest].join('---\n'));
+  io.stdout.write([ownNamespace, ...secrets, ...rest.map(markDefaults)].join('---\n'));
   return 0;
+}
+
+/** The user may edit the printed manifests before applying them. */
+function markDefaults(manifest: string): string {
+  const editable = objectsOf(manifest).find(({ kind = '' }) => editableKinds.includes(kind));
+  return editable === undefined ? manifest : formatData(withDefaults(editable), 'yaml');
 }
 
 /** Resolves to 0 once an API server calls the new replicas. @throws LockwardenError; KubeError */

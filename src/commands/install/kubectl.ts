@@ -11,6 +11,8 @@ import { runTool } from './run-tool.ts';
 
 export interface PinnedCluster extends KubeconfigFlags {
   readonly server?: string | undefined;
+  /** With `--server`, kubectl ignores the one in the kubeconfig. */
+  readonly tlsServerName?: string | undefined;
 }
 
 /** LIMIT: the manifests need kustomize 5, which came with kubectl 1.27. */
@@ -19,7 +21,8 @@ const minorMin = 27;
 /** Each call of kubectl reads the kubeconfig again, which may have changed. In a pod without one, kubectl knows no context. */
 export function pinCluster(flags: KubeconfigFlags, config: KubeConfig): PinnedCluster {
   if (!hasKubeconfig(flags.kubeconfig)) return {};
-  return { ...flags, context: config.getCurrentContext(), server: config.getCurrentCluster()?.server };
+  const { server, tlsServerName } = config.getCurrentCluster() ?? {};
+  return { ...flags, context: config.getCurrentContext(), server, tlsServerName };
 }
 
 /** @throws LockwardenError `ToolMissing`, `ToolFailed` */
@@ -58,7 +61,10 @@ export function kubectl(
 ): readonly string[] {
   if (items.length === 0) return [];
   const input = JSON.stringify({ apiVersion: 'v1', kind: 'List', items });
-  const server = cluster.server === undefined ? [] : [`--server=${cluster.server}`];
+  const server = [
+    ...(cluster.server === undefined ? [] : [`--server=${cluster.server}`]),
+    ...(cluster.tlsServerName === undefined ? [] : [`--tls-server-name=${cluster.tlsServerName}`]),
+  ];
   const { stderr } = runTool(
     'kubectl',
     [...args, ...clusterArguments(cluster), ...server, '--filename=-'],

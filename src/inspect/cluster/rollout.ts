@@ -129,7 +129,8 @@ export function obstacleOfPod(pod: unknown, events: readonly unknown[]): Obstacl
 function errorOf(container: unknown, events: readonly unknown[]): string | null {
   if (objectAt(container)['ready'] === true) return null;
   const ends = ['state', 'lastState'].map((key) => objectAt(container, key, 'terminated'));
-  const end = ends.find((each) => 'exitCode' in each);
+  // The reason is `Unknown` after a reboot of the node, which is no crash.
+  const end = ends.find((each) => 'exitCode' in each && each['reason'] !== 'Unknown');
   if (end !== undefined)
     return `${textAt(container, 'name')} has ended with exit code ${String(end['exitCode'])} (${explained(end)})`;
   const waiting = objectAt(container, 'state', 'waiting');

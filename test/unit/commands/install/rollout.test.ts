@@ -115,6 +115,16 @@ describe('the rollout of an installation', () => {
         events: [event(10, 'Normal', 'Pulling', ''), event(9, 'Warning', 'FailedMount', '')],
       },
     ],
+    [
+      'a node that has rebooted',
+      60,
+      {
+        pod: container({
+          state: { running: {} },
+          lastState: { terminated: { exitCode: 255, reason: 'Unknown' } },
+        }),
+      },
+    ],
     ['an API server that restarts', 100, 503],
     ['a status from before the change', 10, { deployment: { ...done.deployment, observedGeneration: 1 } }],
     ['the last old pod', 10, { deployment: { updatedReplicas: 2 } }],
