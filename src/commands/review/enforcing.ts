@@ -16,15 +16,20 @@ import {
   type ExceptionSettings,
   type RejectedWriter,
 } from '../../inspect/locks/exception.ts';
+import type { LogSourceOptions } from '../../inspect/logs/source.ts';
+import { isExcludedNamespace } from '../../policy/built-in.ts';
 import { parsePolicy, type Policy } from '../../policy/policy.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import { resolveEffectivePolicy } from '../../policy/resolve.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import type { LoggedLockName, LoggedViolation } from '../../inspect/logs/entry.ts';
-import { checkRequirements, requesterOf, type EnforcedLock } from './requirements.ts';
+import { checkRequirements, mayBeExempt, requesterOf, type EnforcedLock } from './requirements.ts';
 import { SeenClients } from './seen-clients.ts';
 
 type Violation = LoggedViolation['record'];
+
+/** Without a namespace, the whole cluster would enforce. */
+type Scope = Pick<LogSourceOptions, 'namespace' | 'lockwardenNamespace'>;
 
 export interface RejectionPredictor {
   /** The rules that would reject the write. Empty if it would pass. */
@@ -68,20 +73,20 @@ export const logPredictor: RejectionPredictor = {
 /** Goes by the present policies, without the audit-only settings of the cluster, of whole namespaces and of trials. */
 export class PolicyPredictor implements RejectionPredictor {
   readonly #store: PolicyStore;
-  readonly #ownNamespace: string;
+  readonly #scope: Scope;
   readonly #added: readonly Policy[];
   readonly #clients: SeenClients;
 
   /** @param added policies that do not exist yet, but that the user would apply to start enforcing */
   constructor(
     store: PolicyStore,
-    ownNamespace: string,
+    scope: Scope,
     added: readonly ExceptionPolicy[] = [],
     clients = new SeenClients(),
   ) {
     this.#clients = clients;
     this.#store = store;
-    this.#ownNamespace = ownNamespace;
+    this.#scope = scope;
     this.#added = added.flatMap((each) => policyOf(each) ?? []);
   }
 
@@ -133,8 +138,9 @@ export class PolicyPredictor implements RejectionPredictor {
     const recorded = provenReasons(record).filter(
       (reason) => lock.settings.enforcement[reason] === 'Deny' && !met.includes(reason),
     );
-    // The log does not say who may release locks in spite of policies.
-    const added = newHolder === null ? [] : unmet.map(({ reason }) => reason);
+    // The log does not say who may release locks in spite of policies, or in which groups a person is.
+    const mayPass = newHolder === null || mayBeExempt(requesterOf(record), lock.settings);
+    const added = mayPass ? [] : unmet.map(({ reason }) => reason);
     return [...new Set([...recorded, ...added])];
   }
 
@@ -146,7 +152,7 @@ export class PolicyPredictor implements RejectionPredictor {
   /** Null if the lock is excluded. */
   enforcedFor(lock: LockRef, added?: Policy): EnforcedLock | null {
     const all = [
-      ...this.#store.policiesFor(lock.namespace).map(enforced),
+      ...this.#store.policiesFor(lock.namespace).map((each) => enforced(each, this.#scope.namespace ?? null)),
       ...this.#added,
       ...(added ? [added] : []),
     ];
@@ -156,7 +162,7 @@ export class PolicyPredictor implements RejectionPredictor {
       lock,
       namespaceLabels,
       policies,
-      ownNamespace: this.#ownNamespace,
+      ownNamespace: this.#scope.lockwardenNamespace,
     });
     if (effective === null) return null;
     const covering = policies.filter(({ ref }) => effective.policies.includes(ref));
@@ -172,14 +178,20 @@ function expressionsOf({ spec: { conditions = [], candidates } }: Policy): reado
  * Whether a policy turns enforcement off for all locks in its scope, or tries out requirements with `Audit`. Any other policy that names
  * particular locks is a deliberate exception, and stays when enforcement is turned on.
  */
-export function holdsBackEnforcement(policy: Policy): boolean {
+function holdsBackEnforcement(policy: Policy): boolean {
   const { enforcement = 'Deny' } = policy.layer;
   if (enforcement === 'Audit' && restrictsCandidates(policy)) return true;
   return enforcement !== 'Deny' && (policy.spec.match?.names?.includes('*') ?? true);
 }
 
-function enforced(policy: Policy): Policy {
-  return holdsBackEnforcement(policy)
+/** To enforce in the whole cluster does not mean to enforce every lock of a system namespace that a policy only observes. */
+export function isToEnforce(policy: Policy, namespace: string | null): boolean {
+  const isOfSystem = policy.spec.match?.namespaces?.every((each) => isExcludedNamespace(each)) === true;
+  return holdsBackEnforcement(policy) && !(isOfSystem && namespace === null);
+}
+
+function enforced(policy: Policy, namespace: string | null): Policy {
+  return isToEnforce(policy, namespace)
     ? { ...policy, layer: { ...policy.layer, enforcement: 'Deny' } }
     : policy;
 }

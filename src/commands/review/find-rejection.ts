@@ -52,10 +52,9 @@ export async function findRejectionByUid(
   const ofLock = [...all.entries(), ...summarised].filter(
     (each) => loggedLockKey(each.record) === loggedLockKey(record),
   );
-  const store = sources.cluster
-    ? ((await tryReadPolicies({ ...sources, namespace: record.namespace }, io))?.store ?? null)
-    : null;
-  const enforcing = store === null ? logPredictor : new PolicyPredictor(store, sources.lockwardenNamespace);
+  const scope = { ...sources, namespace: record.namespace };
+  const store = sources.cluster ? ((await tryReadPolicies(scope, io))?.store ?? null) : null;
+  const enforcing = store === null ? logPredictor : new PolicyPredictor(store, scope);
   const found = { rejection, ofLock };
   if (isDuplicateIdentityRejection(record)) return { ...found, wayOut: 'wanted', policy: '' };
   if (enforcing.rejectionsOf(record).length === 0) return { ...found, wayOut: 'passes', policy: '' };

@@ -13,7 +13,7 @@ import { describePolicy } from '../../policy/policy-ref.ts';
 import type { Policy } from '../../policy/policy.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { joinWords } from '../../text/print/words.ts';
-import { holdsBackEnforcement } from './enforcing.ts';
+import { isToEnforce } from './enforcing.ts';
 
 export type ClusterPolicies = Omit<LoadedPolicies, 'errors'>;
 
@@ -51,12 +51,6 @@ export function heldBackIn(
     ...(byDefault === null ? [] : [defaultRemedyInSource(loaded, lockwardenNamespace) ?? byHand[byDefault]]),
   ];
   return { byDefault, policies: names, changes };
-}
-
-/** To enforce in the whole cluster does not mean to enforce every lock of a system namespace that a policy only observes. */
-function isToEnforce(policy: Policy, namespace: string | null): boolean {
-  const isOfSystem = policy.spec.match?.namespaces?.every((each) => isExcludedNamespace(each)) === true;
-  return holdsBackEnforcement(policy) && !(isOfSystem && namespace === null);
 }
 
 /** Whether a namespace needs a new LockPolicy to enforce, because something outside it holds that back. */

@@ -1,14 +1,20 @@
 /** Finds the clients that enforcing would reject although no violation may be recorded, because their last write is older than a policy. Pure. */
 import { isExempt } from '../../core/holder/identity.ts';
-import { describeLock, type RecordWithRequester } from '../../core/lock.ts';
+import { describeLock, type RecordWithRequester, type Requester } from '../../core/lock.ts';
 import { quoteUntrustedText } from '../../core/message.ts';
 import { reasonDescriptions } from '../../core/reasons.ts';
-import { builtInDefaults } from '../../core/settings.ts';
+import { builtInDefaults, type Settings } from '../../core/settings.ts';
 import { checkReelection, type Reelection } from '../../features/lint/lock-out.ts';
 import type { LoggedHolderChange } from '../../inspect/logs/entry.ts';
 import { shortUsername } from '../../inspect/logs/rejections.ts';
 import { lockOf, type PolicyPredictor } from './enforcing.ts';
-import { checkRequirements, mayBeExempt, readsUnknownGroups, type EnforcedLock } from './requirements.ts';
+import {
+  checkRequirements,
+  mayBeExempt,
+  readsUnknownGroups,
+  requesterOf,
+  type EnforcedLock,
+} from './requirements.ts';
 import type { SeenClients } from './seen-clients.ts';
 
 export interface PresentHolder extends RecordWithRequester {
@@ -34,11 +40,16 @@ export function lockoutOfHolder(holder: PresentHolder): Lockout | null {
   const result = reelectionOf(holder);
   if (result.kind !== 'refused') return null;
   const { lock, settings } = holder.enforced;
-  const unknown = holder.requester === null ? 'its user is' : 'its groups are';
-  const unless = mayBeExempt(holder.requester, settings)
-    ? `, unless it is exempt (${unknown} not known)`
-    : '';
-  return { lock: describeLock(lock), policy: result.policy, message: result.why + unless };
+  return {
+    lock: describeLock(lock),
+    policy: result.policy,
+    message: result.why + unlessExempt(holder.requester, settings),
+  };
+}
+
+function unlessExempt(requester: Requester | null, settings: Settings): string {
+  const unknown = requester === null ? 'its user is' : 'its groups are';
+  return mayBeExempt(requester, settings) ? `, unless it is exempt (${unknown} not known)` : '';
 }
 
 export function lockoutOfChange(
@@ -60,6 +71,6 @@ export function lockoutOfChange(
   return {
     lock,
     policy: unmet.policy,
-    message: `${lock}: ${shortUsername(record.requester)} could not ${write}: ${why}`,
+    message: `${lock}: ${shortUsername(record.requester)} could not ${write}: ${why}${unlessExempt(requesterOf(record), enforced.settings)}`,
   };
 }

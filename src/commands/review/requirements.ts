@@ -54,10 +54,9 @@ export function checkRequirements(logged: LoggedWrite, enforced: EnforcedLock): 
     decision.violations.some((each) => each.reason === reason && each.enforcement === 'Deny');
   const policyOf = (reason: ViolationReason): string =>
     decision.violations[0]?.reason === reason ? decision.policy : responsiblePolicyFor(settings, reason);
-  const unmet = mayBeExempt(write.requester, settings) ? [] : known.filter(isBroken);
   return {
     met: [...idle, ...known.filter((reason) => !isBroken(reason))],
-    unmet: unmet.map((reason) => ({ reason, policy: policyOf(reason) })),
+    unmet: known.filter(isBroken).map((reason) => ({ reason, policy: policyOf(reason) })),
   };
 }
 

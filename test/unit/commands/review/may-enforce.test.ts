@@ -273,3 +273,22 @@ it('does not advise enforcing all of kube-system with the rest of the cluster', 
   expect(out).toMatch(/^Yes.*Left out: clusterlockpolicy\/observe/s);
   expect(out).not.toContain('enforcement: Deny');
 });
+
+it('counts the violations in an observed kube-system only if asked about that namespace', async () => {
+  const policies = { observe: { match: { namespaces: ['kube-system'] }, enforcement: 'Audit' } };
+  const cluster = { ...afterRollout({ violations: [row([30], { namespace: 'kube-system' })] }), policies };
+  expect([(await ask(cluster)).code, (await ask(cluster, { namespace: 'kube-system' })).code]).toEqual([
+    0, 3,
+  ]);
+});
+
+it.each([
+  [{ groups: ['sre'] }, /^No:[^]*jane could not take it again.*unless it is exempt/],
+  [{ groups: ['sre'], users: ['jane'] }, /^Yes/],
+])('does not guess that a former holder with a kubeconfig is in a group: %j', async (exempt, text) => {
+  const line = JSON.parse(
+    changeLine('11:50:00', 'a', 'laptop', { requester: 'jane', transition: 'takeover' }),
+  ) as object;
+  const cluster = { ...afterRollout({}, [line]), policies: { all: { ...onlyApp, exempt } } };
+  expect((await ask(cluster)).out).toMatch(text);
+});
