@@ -42,7 +42,9 @@ const strictProfile: Proposal = {
 
 export function suggestExceptions(locks: readonly PreflightLock[], store: PolicyStore): string {
   const denied = locks.filter((lock) => lock.guarded && (lock.denied > 0 || lock.needsPolicy));
-  return policiesFor(denied, store, 'preflight', exceptionFor);
+  return policiesFor(denied, store, 'preflight', (lock) =>
+    keepingExemptions(exceptionFor(lock), lock, store),
+  );
 }
 
 export function suggestStrictPolicies(locks: readonly PreflightLock[], store: PolicyStore): string {
@@ -82,6 +84,22 @@ function exceptionFor(lock: PreflightLock): Proposal {
     'The writers are not known, so these rules are only recorded, whoever breaks them.',
   ];
   return { comments, settings: { rules: reasons.map((reason) => ({ reason, enforcement: 'Audit' })) } };
+}
+
+/** Only one policy's `exempt` applies to a lock, and that may be the new policy or an existing one. */
+function keepingExemptions(proposal: Proposal, lock: PreflightLock, store: PolicyStore): Proposal {
+  const { comments, settings } = proposal;
+  const { usernames = [], groups = [] } = store.resolve(lock)?.settings.exempt ?? {};
+  if (settings.exempt === undefined || usernames.length + groups.length === 0) return proposal;
+  const users = [...new Set([...usernames, ...(settings.exempt.users ?? [])])];
+  return {
+    comments: [
+      ...comments,
+      'It repeats the exemptions of an existing policy, because they do not add up.',
+      'If that policy also lists these locks by name, copy `exempt` into it instead of applying this one.',
+    ],
+    settings: { ...settings, exempt: { users, ...(groups.length > 0 && { groups: [...groups] }) } },
+  };
 }
 
 /** The `tolerance` that would have allowed all rejected writes. Null if it would be too long, or if some had other reasons. */

@@ -17,7 +17,13 @@ import {
   withUpdate,
 } from '../../inspect/support/audit-events.ts';
 import { lease, orders } from '../../inspect/support/leases.ts';
-import { auditReport, clusterPolicy, newHistory, watchReport } from '../../inspect/support/reports.ts';
+import {
+  auditReport,
+  clusterPolicy,
+  newHistory,
+  storeOf,
+  watchReport,
+} from '../../inspect/support/reports.ts';
 
 function bothReports(writes: readonly RecordedWrite[], yaml = ''): [PreflightReport, PreflightReport] {
   return [auditReport(writes.map(eventOf), newHistory(yaml)), watchReport(writes, newHistory(yaml))];
@@ -342,4 +348,15 @@ it.each([
 ])('a lease of %s seconds gets a remark', (seconds, remark) => {
   const writes = replaced(writesOf('go-lease').slice(0, 8), 'Seconds":6', `Seconds":${seconds}`);
   expect(onlyLock(watchReport(writes)).remarks.join('|')).toMatch(remark);
+});
+
+it('an exception keeps the exemptions of the policy that it overrides', () => {
+  const writes = withTheft('go-lease');
+  const before = clusterPolicy('exempt: { users: [jane], groups: [sre] }');
+  const report = auditReport(writes.map(eventOf), newHistory(before));
+  const after = storeOf(`${before}---\n${report.suggestedPolicies}`);
+  expect(after.resolve(onlyLock(report))?.settings.exempt).toEqual({
+    usernames: ['jane', 'eve'],
+    groups: ['sre'],
+  });
 });
