@@ -1,5 +1,5 @@
 /** Tells a leader election from a mutex, a heartbeat and a script, whose locks are often freed by another program than took them. */
-import { emptyLockRecord, type LockState } from '../lock.ts';
+import { emptyLockRecord, type LockRecord, type LockState } from '../lock.ts';
 import { lockRecordOf, renewTimeStampOf } from '../time/stamps.ts';
 
 /** LIMIT: without a pod, nothing proves that the holder has died, so candidates may wait this long. OpenShift's operators use 137 s. */
@@ -26,5 +26,12 @@ export function isRunningElection(state: LockState): boolean {
   // A script takes and renews its lock with kubectl. If kubectl wrote only the renew time, a person has edited a program's lock.
   if (ofKubectl.some((each) => each.ownsRenewTime)) return !ofKubectl.some((each) => each.ownsHolder);
   // The API server appoints the first holder of a coordinated election without an acquire time.
-  return acquireTime === null || (renewTime.at ?? -Infinity) > (acquireTime.at ?? Infinity);
+  return acquireTime === null || showsRenewal(lockRecordOf(state));
+}
+
+/** LIMIT: a client that takes a lock may read its clock once for each time, so a smaller difference proves no renewal. */
+const renewedAfterMs = 1_000;
+
+export function showsRenewal(record: LockRecord | null): boolean {
+  return (record?.renewTime?.at ?? -Infinity) - (record?.acquireTime?.at ?? Infinity) >= renewedAfterMs;
 }

@@ -131,7 +131,7 @@ function isRunningElection({ actor, attempt: { object }, after }: LockWrite): bo
   );
   return (
     Object.keys(after.record).length === 5 &&
-    after.renewedMs > Date.parse(textAt(after.record, 'acquireTime')) &&
+    after.renewedMs - Date.parse(textAt(after.record, 'acquireTime')) >= 1_000 &&
     textAt(stamp, 'time') > textAt(object, 'metadata', 'creationTimestamp')
   );
 }

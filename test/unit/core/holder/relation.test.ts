@@ -64,6 +64,7 @@ describe('a running election', () => {
     ['empties it, whatever the identity', { held: { holder: '1' } }],
     ['empties a lease of 180 s', { held: { durationS: 180 } }],
     ['empties a coordinated one', { held: { acquired: null } }],
+    ['empties it after its first renewal', { held: { acquired: t0 - 1_000 } }],
     ['shortens it', { change: shorter }],
     ['deletes it', { change: 'delete' }],
     ['deletes it from a pod', { change: 'delete', by: pod('cleaner') }],
@@ -89,6 +90,7 @@ describe('a running election', () => {
     ['a longer lease', { held: { durationS: 181 } }],
     ['a heartbeat', { held: { transitions: null } }],
     ['a lock that was never renewed', { held: { acquired: t0 } }],
+    ['a lock whose client read its clock twice', { held: { acquired: t0 - 2 } }],
     ['a restored lock', { createdAt: t0 }],
     ['the lock of a script', { renewedBy: 'kubectl-replace' }],
   ])('is not %s', (_, given) => expect(relationIn(given).relation).toBe('unknown'));
