@@ -21,7 +21,7 @@ export function addOnOffer(
   return [
     `to cover their locks, read ${addOnsManual}, and then`,
     owner === null
-      ? 'run `lockwarden install --component add-ons`'
+      ? 'run `lockwarden install --component add-ons`, with the version that you installed'
       : `add the component add-ons (the Helm value addOns) to ${sourceOf(owner)}`,
   ];
 }
