@@ -157,13 +157,26 @@ async function linesWith(components: readonly string[]): Promise<Lines> {
   );
 }
 
+/**
+ * An anchor outlives an installation, so kubectl may own its labels too. Helm 4 would then refuse to change the version in an upgrade.
+ */
+export function unversionedIfAnchor(object: JsonObject): JsonObject {
+  const { 'app.kubernetes.io/version': _, ...labels } = objectAt(object, 'metadata', 'labels');
+  return labels['app.kubernetes.io/component'] === 'anchor'
+    ? { ...object, metadata: { ...objectAt(object, 'metadata'), labels } }
+    : object;
+}
+
 const knownLines = new WeakMap<JsonObject, readonly string[]>();
 
 function linesOf(object: JsonObject): readonly string[] {
   const known = knownLines.get(object);
   if (known !== undefined) return known;
   // The `{{` of alerts and dashboards are not meant for Helm.
-  const lines = `---\n${stringify(object, yamlOptions)}`.replaceAll('{{', '{{ "{{" }}').trimEnd().split('\n');
+  const lines = `---\n${stringify(unversionedIfAnchor(object), yamlOptions)}`
+    .replaceAll('{{', '{{ "{{" }}')
+    .trimEnd()
+    .split('\n');
   knownLines.set(object, lines);
   return lines;
 }

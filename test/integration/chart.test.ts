@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { ownVersion } from '../../src/runtime/version.ts';
-import { renderedChart, switches } from '../../tools/chart.ts';
+import { renderedChart, switches, unversionedIfAnchor } from '../../tools/chart.ts';
 import { helm } from '../../tools/helm.ts';
 import { objectsIn, objectsWith } from '../../tools/render.ts';
 import { read, root } from '../project/style/tree.ts';
@@ -30,7 +30,7 @@ function ofKind(objects: readonly JsonObject[], kind: string): readonly JsonObje
 
 /** Indexes objects by name, and sorts unordered lists. */
 function comparable(objects: readonly JsonObject[]): JsonObject {
-  const text = JSON.stringify(objects, (key, value: unknown) => {
+  const text = JSON.stringify(objects.map(unversionedIfAnchor), (key, value: unknown) => {
     if (key !== 'env' && key !== 'ports' && key !== 'args') return value;
     return (value as unknown[]).toSorted((one, other) =>
       JSON.stringify(one).localeCompare(JSON.stringify(other)),
@@ -151,6 +151,13 @@ describe('the Helm chart', { timeout: buildTimeoutMs }, () => {
     await expect(chartWith('ha=true', 'replicaCount=2')).rejects.toThrow('would block every drain');
     await expect(chartWith('image.repository=registry.example/lockwarden:1.0')).rejects.toThrow('repository');
     await expect(chartWith(`image.tag=sha256:${'0'.repeat(64)}`)).rejects.toThrow('tag');
+  });
+
+  it('gives anchors no version, over which an upgrade could conflict with kubectl', async () => {
+    const versions = (await chartWith('mutatingAnchor=true'))
+      .filter((each) => textAt(each, 'metadata', 'name') === 'lockwarden-anchor')
+      .map((each) => textAt(each, 'metadata', 'labels', 'app.kubernetes.io/version'));
+    expect(versions).toEqual(['', '', '', '']);
   });
 
   it('keeps policies and anchors when it is uninstalled or pruned', async () => {

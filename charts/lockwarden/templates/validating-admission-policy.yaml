@@ -140,7 +140,6 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.2.0
   name: lockwarden-anchor
 spec:
   failurePolicy: Ignore
