@@ -137,7 +137,8 @@ test.runIf(isTrial)(
 
     const failoverMs = await kill(cured);
     console.log(`${text}\nThe next leader came after ${failoverMs} ms.`);
+    const obstacles = JSON.stringify(await cluster.logged('silent holder not released'));
     // LIMIT: twice the five seconds, so that a busy machine does not fail it. The lease is over ten times as long.
-    expect(failoverMs).toBeLessThan(10_000);
+    expect(failoverMs, obstacles).toBeLessThan(10_000);
   },
 );

@@ -59,6 +59,8 @@ export interface Tenancy {
    * unique.
    */
   readonly isExclusive?: true;
+  /** A replica has watched this identity renew regularly, so it is older than a container that started in the second of its last renewal. */
+  readonly hasRhythm?: boolean;
 }
 
 /**
@@ -210,8 +212,9 @@ function containerEnd(
     return unproven(`container ${other.name} may have taken the lock after it was started again`);
   // Some clients do not update the acquire time when they take the lock again. So a running container that started before the last renewal
   // may be the holder.
+  const slackMs = tenancy.hasRhythm === true ? resolutionMs : 0;
   const mayHaveRenewed = ({ runningSince }: ContainerRunStatus): boolean =>
-    runningSince !== null && runningSince <= (renewedAt ?? Infinity);
+    runningSince !== null && runningSince + slackMs <= (renewedAt ?? Infinity);
   return electors.some(mayHaveRenewed)
     ? unproven('a container that runs may have renewed the lock')
     : { proof: 'ContainerEnded' };

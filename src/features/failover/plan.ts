@@ -113,7 +113,11 @@ function byProof(situation: ReleasePlanInput, deadlines: RenewalDeadlines | null
   const { report, pod, tenancy, deadHolder } = situation;
   if (report === null || pod === null || !isHolderPod(report, pod, tenancy))
     return wait(Infinity, ['pod'], 'nobody has reported that its process has ended');
-  const end = proveProcessEnded(report, { ...tenancy, container: deadHolder.container });
+  const end = proveProcessEnded(report, {
+    ...tenancy,
+    container: deadHolder.container,
+    hasRhythm: deadlines !== null,
+  });
   if (end.proof === null) return wait(Infinity, ['pod'], end.why);
   if (isHeldOnPurpose(report, tenancy))
     return wait(Infinity, [], 'its pod has completed without renewing, and may have locked for later steps');

@@ -57,6 +57,18 @@ describe('a leader that dies', () => {
     ]);
   });
 
+  it.each([
+    ['loses its lock', every(2_000, 6), [], ['released']],
+    ['keeps it if the identity goes on renewing', every(2_000, 6), [12_700, 14_700], []],
+    ['keeps it if the identity may be as new as the container', [10_000], [], []],
+  ])('and starts again in the second of its last renewal %s', async (_, renewals, later, outcomes) => {
+    await bench.lead(renewals, { acquireTime: timeAt(0) });
+    bench.report({ main: { state: running(10_000), lastState: killed(10_000) } });
+    await bench.lead(later);
+    await bench.until(20_000);
+    expect(bench.outcomes).toEqual(outcomes);
+  });
+
   it('has a long lease released at once, also if its pod is removed before it has ever renewed', async () => {
     await bench.lead([0], { leaseDurationSeconds: 137 });
     await bench.until(3_000);
