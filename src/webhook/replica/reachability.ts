@@ -40,6 +40,10 @@ export class Reachability {
     if (this.isCutOff) this.#wasReached = false;
   }
 
+  timedOut(): void {
+    this.failed(Infinity);
+  }
+
   /** The evidence for beginning a withdrawal. */
   get isCutOff(): boolean {
     const { firstAt = 0, count = 0 } = this.#failures ?? {};

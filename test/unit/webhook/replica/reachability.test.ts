@@ -13,7 +13,7 @@ beforeEach(() => {
 function timeOut(count: number, everyMs = 1_000): void {
   for (let probes = 0; probes < count; probes += 1) {
     time.advance(everyMs);
-    reachability.failed(Infinity);
+    reachability.timedOut();
   }
 }
 
