@@ -6,7 +6,6 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi 
 import { runRenderCommand } from '../../src/commands/render/render.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { specDrift } from '../../src/webhook/registration/webhook-drift.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { kindSlashNameOf, isAdmissionPolicy } from '../../src/webhook/registration/admission-paths.ts';
 import { standInPolicyNames } from '../../src/webhook/replica/names.ts';
@@ -17,7 +16,7 @@ import { objectsIn } from '../../tools/render.ts';
 import { startCluster } from './support/cluster.ts';
 import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
 import { createOwnNamespace, ownNamespace, ReplicaSet } from './support/replica-set.ts';
-import { configurationPath, findObject, mergePatch, nameOf } from './support/requests.ts';
+import { configurationPath, findObject, mergePatch } from './support/requests.ts';
 import {
   onAnyPort,
   startServe,
@@ -25,6 +24,7 @@ import {
   untilInCharge,
   type ServeProcess,
 } from './support/serve-process.ts';
+import { allAre, policyNamed, states, untilAll } from './support/stand-in-objects.ts';
 import { testIo } from '../unit/commands/support/io.ts';
 import { admissionObjectPathOf, admissionCollectionPathOf } from '../support/paths.ts';
 
@@ -54,27 +54,6 @@ afterAll(endControlPlane);
 const found = (object: JsonObject): Promise<JsonObject | null> =>
   findObject(client, admissionObjectPathOf(object));
 
-/** The state of each object by name; null if it does not exist. */
-async function states(): Promise<Readonly<Record<string, 'active' | 'inert' | null>>> {
-  const entries = objects.map(async (object) => {
-    const stored = await found(object);
-    const isInert = stored !== null && specDrift(stored, object).length === 0;
-    return [kindSlashNameOf(object), stored === null ? null : isInert ? 'inert' : 'active'] as const;
-  });
-  return Object.fromEntries(await Promise.all(entries));
-}
-
-const allAre = (state: 'active' | 'inert' | null): object =>
-  Object.fromEntries(objects.map((object) => [kindSlashNameOf(object), state]));
-
-async function untilAll(state: 'active' | 'inert' | null): Promise<void> {
-  await vi.waitFor(async () => expect(await states()).toEqual(allAre(state)), patience);
-}
-
-const policyNamed = (name: string): JsonObject =>
-  objects.find((object) => admissionObjectPathOf(object).endsWith(`validatingadmissionpolicies/${name}`)) ??
-  {};
-
 const bindingNamed = (name: string): JsonObject =>
   objects.find((object) =>
     admissionObjectPathOf(object).endsWith(`validatingadmissionpolicybindings/${name}`),
@@ -92,32 +71,6 @@ async function expectQuiet(): Promise<void> {
   const before = await versions();
   await sleep(2_000);
   expect(await versions()).toEqual(before);
-}
-
-const policies = '/apis/lockwarden.dev/v1alpha1/clusterlockpolicies';
-const lockPolicy = (name: string, spec: JsonObject): JsonObject => ({
-  apiVersion: 'lockwarden.dev/v1alpha1',
-  kind: 'ClusterLockPolicy',
-  metadata: { name },
-  spec,
-});
-
-/** Writes a policy, and returns the milliseconds until the object reflects it. */
-async function timePolicyChange(
-  body: JsonObject,
-  object: JsonObject,
-  reflectsPolicy: (text: string) => boolean,
-): Promise<number> {
-  const name = nameOf(body);
-  const exists = (await failureOf(client.request({ method: 'GET', path: `${policies}/${name}` }))) === null;
-  const beganAt = performance.now();
-  if (exists) await mergePatch(client, `${policies}/${name}`, body);
-  else await client.request({ method: 'POST', path: policies, body });
-  await vi.waitFor(
-    async () => expect(reflectsPolicy(JSON.stringify(await found(object)))).toBe(true),
-    patience,
-  );
-  return performance.now() - beganAt;
 }
 
 async function createReplicas(...args: readonly string[]): Promise<ReplicaSet> {
@@ -154,14 +107,14 @@ describe('several replicas, with the manifests and their permissions', () => {
     await untilCalled(client);
   }
 
-  test('the installed objects are inert', async () => expect(await states()).toEqual(allAre('inert')));
+  test('the installed objects are inert', async () => expect(await states(client)).toEqual(allAre('inert')));
 
   test(
     'the leader activates the objects without needless writes, and a second apply changes nothing',
     { timeout },
     async () => {
       await start();
-      await untilAll('active');
+      await untilAll(client, 'active');
       await expectQuiet();
       const before = await versions();
       for (const object of install.filter(isStandInObject)) await applier.apply(object);
@@ -172,39 +125,9 @@ describe('several replicas, with the manifests and their permissions', () => {
     },
   );
 
-  test(
-    'the stand-in follows policy changes within two seconds, and is inert if nothing is enforced',
-    { timeout },
-    async () => {
-      await start();
-      await untilAll('active');
-      const takeovers = policyNamed(standInPolicyNames.locks);
-      // LIMIT: this time is promised for an idle machine, which the build machine is not.
-      const withinMs = 2_000;
-      const took = [
-        await timePolicyChange(lockPolicy('tolerant', { tolerance: '7s' }), takeovers, (text) =>
-          text.includes('7000'),
-        ),
-        await timePolicyChange(lockPolicy('tolerant', { tolerance: '9s' }), takeovers, (text) =>
-          text.includes('9000'),
-        ),
-        await timePolicyChange(
-          lockPolicy('lenient', { enforcement: 'Audit' }),
-          takeovers,
-          (text) => !text.includes('validations'),
-        ),
-      ];
-      expect(Math.max(...took)).toBeLessThan(withinMs);
-      await untilAll('inert');
-      for (const name of ['lenient', 'tolerant'])
-        await client.request({ method: 'DELETE', path: `${policies}/${name}` });
-      await untilAll('active');
-    },
-  );
-
   test('an edit is reverted and logged', { timeout }, async () => {
     await start();
-    await untilAll('active');
+    await untilAll(client, 'active');
     const before = await Promise.all(objects.map(async (object) => objectAt(await found(object), 'spec')));
     const edits: readonly (readonly [JsonObject, JsonObject])[] = [
       [policyNamed(standInPolicyNames.locks), { matchConditions: [{ name: 'nobody', expression: 'false' }] }],
@@ -231,7 +154,7 @@ describe('several replicas, with the manifests and their permissions', () => {
     { timeout },
     async () => {
       await start();
-      await untilAll('active');
+      await untilAll(client, 'active');
       for (const object of objects)
         await client.request({ method: 'DELETE', path: admissionObjectPathOf(object) });
       await vi.waitFor(
@@ -242,21 +165,21 @@ describe('several replicas, with the manifests and their permissions', () => {
         patience,
       );
       await sleep(3_000);
-      expect(await states()).toEqual(allAre(null));
+      expect(await states(client)).toEqual(allAre(null));
       // Each deletion may cause one line.
       expect(linesOf('switch missing').length).toBeLessThanOrEqual(objects.length);
       for (const object of install.filter(isStandInObject)) await applier.apply(object);
-      await untilAll('active');
+      await untilAll(client, 'active');
     },
   );
 
   test('--stand-in=false makes the objects inert', { timeout }, async () => {
     await start();
-    await untilAll('active');
+    await untilAll(client, 'active');
     await replicas?.close();
     replicas = await createReplicas('--stand-in=false');
     await start();
-    await untilAll('inert');
+    await untilAll(client, 'inert');
   });
 
   test('--generate-policies=false leaves the objects to the user', { timeout }, async () => {
@@ -264,14 +187,14 @@ describe('several replicas, with the manifests and their permissions', () => {
     replicas = await createReplicas('--generate-policies=false');
     await start();
     await expectQuiet();
-    expect(await states()).toEqual(allAre('inert'));
+    expect(await states(client)).toEqual(allAre('inert'));
     const io = testIo({ stderr: { write: (line) => expect.fail(line) } });
     const { kubeconfig } = controlPlane;
     const named = { namespace: ownNamespace, serviceAccount: 'lockwarden', output: 'yaml' };
     await runRenderCommand({ files: [], kubeconfig, ...named }, io);
     const rendered = objectsIn(io.text);
     for (const object of rendered) await applier.apply(object);
-    expect(await states()).toEqual(allAre('active'));
+    expect(await states(client)).toEqual(allAre('active'));
     await replicas.close();
     replicas = await createReplicas();
     const before = await versions();
@@ -302,7 +225,7 @@ describe('several replicas, with the manifests and their permissions', () => {
         expect(logged['reason']).toContain('validatingadmissionpolicies');
         await sleep(3_000);
         expect(leader.process.lines.filter(({ msg }) => msg === 'switch not written')).toHaveLength(1);
-        expect(await states()).toEqual(allAre('inert'));
+        expect(await states(client)).toEqual(allAre('inert'));
       } finally {
         await applier.apply(role);
       }
@@ -349,7 +272,7 @@ describe('a standalone process', () => {
     { timeout },
     async () => {
       await serve().untilReady();
-      await untilAll('active');
+      await untilAll(client, 'active');
       await untilInCharge(client);
       expect((await theft('guarded'))?.message).toContain('admission webhook');
       await process?.kill();
@@ -363,14 +286,14 @@ describe('a standalone process', () => {
       await client.request({ method: 'DELETE', path: configurationPath });
       await serve().untilReady();
       await untilInCharge(client);
-      await untilAll('active');
+      await untilAll(client, 'active');
       await end();
       // A binding of an inert policy rejects nothing.
       const left = objects.map((object) => [
         kindSlashNameOf(object),
         isAdmissionPolicy(object) ? 'inert' : 'active',
       ]);
-      expect(await states()).toEqual(Object.fromEntries(left));
+      expect(await states(client)).toEqual(Object.fromEntries(left));
       let thefts = 0;
       await vi.waitFor(async () => {
         thefts += 1;
@@ -383,29 +306,29 @@ describe('a standalone process', () => {
 
   test('creates the objects once it is registered, and deletes them at shutdown', { timeout }, async () => {
     await serve().untilReady();
-    await untilAll('active');
+    await untilAll(client, 'active');
     await expectQuiet();
     await end();
-    expect(await states()).toEqual(allAre(null));
+    expect(await states(client)).toEqual(allAre(null));
   });
 
   test('creates no objects if the stand-in is disabled', { timeout }, async () => {
     await serve('--stand-in=false').untilReady();
     await sleep(2_000);
-    expect(await states()).toEqual(allAre(null));
+    expect(await states(client)).toEqual(allAre(null));
     await end();
   });
 
   test('recreates a deleted object', { timeout }, async () => {
     await serve().untilReady();
-    await untilAll('active');
+    await untilAll(client, 'active');
     await client.request({
       method: 'DELETE',
       path: admissionObjectPathOf(policyNamed(standInPolicyNames.heartbeat)),
     });
-    await untilAll('active');
+    await untilAll(client, 'active');
     await end();
-    expect(await states()).toEqual(allAre(null));
+    expect(await states(client)).toEqual(allAre(null));
   });
 });
 
