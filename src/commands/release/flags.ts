@@ -8,7 +8,8 @@ Examples:
   lockwarden release cm/legacy-lock -n team --reason 'left over' --dry-run
 
 A holder whose lease has not expired keeps the lock, unless its process is known to have ended. --force releases the lock anyway, so there may
-be two leaders until the old one notices. The command also works while lockwarden is down.
+be two leaders until the old one notices. A holder that is named after a node needs --force until its lease has expired. The command also
+works while lockwarden is down.
 
 Exit codes:
   0  the lock was released, or was free already
