@@ -14,6 +14,7 @@ import {
   settingsToAllow,
   auditTakeoverSettings,
   everyWriterNote,
+  exemptionsToKeep,
   formatPolicyAsYaml,
 } from '../../inspect/locks/exception.ts';
 import type { PreflightLock } from './lock-report.ts';
@@ -89,16 +90,16 @@ function exceptionFor(lock: PreflightLock): Proposal {
 /** Only one policy's `exempt` applies to a lock, and that may be the new policy or an existing one. */
 function keepingExemptions(proposal: Proposal, lock: PreflightLock, store: PolicyStore): Proposal {
   const { comments, settings } = proposal;
-  const { usernames = [], groups = [] } = store.resolve(lock)?.settings.exempt ?? {};
-  if (settings.exempt === undefined || usernames.length + groups.length === 0) return proposal;
-  const users = [...new Set([...usernames, ...(settings.exempt.users ?? [])])];
+  const kept = exemptionsToKeep(store.resolve(lock)?.settings).exempt;
+  if (settings.exempt === undefined || kept === undefined) return proposal;
+  const users = [...new Set([kept, settings.exempt].flatMap((each) => each.users ?? []))];
   return {
     comments: [
       ...comments,
       'It repeats the exemptions of an existing policy, because they do not add up.',
       'If that policy also lists these locks by name, copy `exempt` into it instead of applying this one.',
     ],
-    settings: { ...settings, exempt: { users, ...(groups.length > 0 && { groups: [...groups] }) } },
+    settings: { ...settings, exempt: { ...kept, users } },
   };
 }
 

@@ -10,6 +10,7 @@ import { restrictsCandidates } from '../../features/lint/lock-out.ts';
 import {
   exceptionPolicyFor,
   exceptionRefFor,
+  exemptionsToKeep,
   settingsToAllow,
   isViolationReason,
   type ExceptionPolicy,
@@ -120,10 +121,8 @@ export class PolicyPredictor implements RejectionPredictor {
    * an earlier policy of the same name.
    */
   #replacedBy(kind: PolicyRef['kind'], lock: LockRef): ExceptionSettings {
-    const { usernames = [], groups = [] } = this.enforcedFor(lock)?.settings.exempt ?? {};
-    const exempt = { users: [...usernames], ...(groups.length > 0 && { groups: [...groups] }) };
     const rules = this.#store.get(exceptionRefFor(kind, lock))?.inForce?.spec.rules;
-    return { rules, ...(usernames.length + groups.length > 0 && { exempt }) };
+    return { rules, ...exemptionsToKeep(this.enforcedFor(lock)?.settings) };
   }
 
   #rejectionsBy(lock: EnforcedLock | null, record: Violation): readonly ViolationReason[] {
