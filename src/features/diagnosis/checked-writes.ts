@@ -135,7 +135,7 @@ export function addChangeEvidence(evidence: DiagnosisEvidence, change: Change, c
   const lock = loggedLockName(change);
   if (change.transition === 'acquire' || change.transition === 'create-held') {
     const taken = { lock, atMs: changedMs, holder: newHolder, pod: null };
-    evidence.acquisitions.push({ ...taken, isElection: false, isLogged: false });
+    evidence.acquisitions.push({ ...taken, isElection: false, isLogged: false, mayHaveFailed: true });
   }
   const isLastRenewal =
     min !== null && max !== null && max - min <= exactMs && change.evidence !== 'recorded';

@@ -313,6 +313,8 @@ export interface LockAcquisition {
   readonly isElection: boolean;
   /** Whether it comes from the new holder's own log. */
   readonly isLogged: boolean;
+  /** True if the webhook has allowed the write, which does not show that it was stored. */
+  readonly mayHaveFailed?: boolean;
 }
 
 /**

@@ -48,7 +48,8 @@ export function mergeLosses(evidence: DiagnosisEvidence): readonly LockLoss[] {
   return [...new Set([...lossesByLock.keys(), ...takenByLock.keys()])].flatMap((lock) => {
     const own = lossesByLock.get(lock) ?? [];
     const deletions = timelineOf(own.filter(({ releaser }) => releaser === 'deleter'));
-    const taken = timelineOf(distinct(takenByLock.get(lock) ?? [], deletions));
+    const reported = withRacersUnnamed(timelineOf(takenByLock.get(lock) ?? []), timelineOf(own));
+    const taken = timelineOf(distinct(reported, deletions));
     return lossesOfLock(own, taken).map((loss) => pods.completed(loss));
   });
 }
@@ -94,6 +95,29 @@ function withAll(merged: TimeSortedList<LockLoss>, losses: readonly LockLoss[]):
     else merged.replace(known, join(known, loss));
   }
   return merged;
+}
+
+/**
+ * If candidates race for a free lock, the webhook allows all their writes, and the API server stores one. Without their holders, they merge
+ * into one acquisition, and another source may name the winner.
+ */
+function withRacersUnnamed(
+  taken: TimeSortedList<LockAcquisition>,
+  losses: TimeSortedList<LockLoss>,
+): readonly LockAcquisition[] {
+  return taken.all.map((each) => {
+    if (each.mayHaveFailed !== true) return each;
+    const isNear = ({ atMs }: LockAcquisition | LockLoss): boolean => Math.abs(atMs - each.atMs) <= sameMs;
+    const ended = losses
+      .near(each.atMs, neighbours)
+      .filter(isNear)
+      .map(({ holder }) => holder);
+    const isRival = ({ holder }: LockAcquisition): boolean =>
+      !agree(holder, each.holder) && !ended.includes(holder);
+    const hasRaced =
+      !ended.includes(each.holder) && taken.near(each.atMs, neighbours).filter(isNear).some(isRival);
+    return hasRaced ? { ...each, holder: null } : each;
+  });
 }
 
 /** A holder that recreates its deleted lock makes a second acquisition, however soon after the first. */
