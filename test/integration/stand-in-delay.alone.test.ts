@@ -10,13 +10,12 @@ import { standInPolicyNames } from '../../src/webhook/replica/names.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { read } from '../project/style/tree.ts';
 import { admissionObjectPathOf } from '../support/paths.ts';
-import { patience } from '../support/patience.ts';
 import { startCluster } from './support/cluster.ts';
 import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
 import { ReplicaSet } from './support/replica-set.ts';
 import { findObject, mergePatch } from './support/requests.ts';
 import { untilCalled } from './support/serve-process.ts';
-import { policyNamed, untilAll } from './support/stand-in-objects.ts';
+import { patience, policyNamed, untilAll } from './support/stand-in-objects.ts';
 import { logDuration } from './support/timing.ts';
 
 const policies = '/apis/lockwarden.dev/v1alpha1/clusterlockpolicies';

@@ -24,7 +24,7 @@ import {
   untilInCharge,
   type ServeProcess,
 } from './support/serve-process.ts';
-import { allAre, policyNamed, states, untilAll } from './support/stand-in-objects.ts';
+import { allAre, patience, policyNamed, states, untilAll } from './support/stand-in-objects.ts';
 import { testIo } from '../unit/commands/support/io.ts';
 import { admissionObjectPathOf, admissionCollectionPathOf } from '../support/paths.ts';
 
@@ -32,8 +32,6 @@ const objects = noOpStandInObjects;
 const install = objectsIn(read('manifests/install.yaml'));
 const isStandInObject = (object: JsonObject): boolean =>
   textAt(object, 'kind').startsWith('ValidatingAdmission');
-/** LIMIT: what takes a second on an idle machine takes many on one that runs everything else too. */
-const patience = { timeout: 30_000, interval: 50 };
 const timeout = 180_000;
 
 let controlPlane: ControlPlane;

@@ -7,8 +7,10 @@ import type { KubeClient } from '../../../src/kube-client/client.ts';
 import { kindSlashNameOf } from '../../../src/webhook/registration/admission-paths.ts';
 import { specDrift } from '../../../src/webhook/registration/webhook-drift.ts';
 import { admissionObjectPathOf } from '../../support/paths.ts';
-import { patience } from '../../support/patience.ts';
 import { findObject } from './requests.ts';
+
+/** LIMIT: what takes a second on an idle machine takes many on one that runs everything else too. */
+export const patience = { timeout: 30_000, interval: 50 };
 
 /** Null if the object does not exist. */
 type State = 'active' | 'inert' | null;
