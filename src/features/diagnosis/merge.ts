@@ -120,14 +120,14 @@ function withRacersUnnamed(
   });
 }
 
-/** A holder that recreates its deleted lock makes a second acquisition, however soon after the first. */
+/** `acquisitions` are in time order. A holder that recreates its deleted lock makes a second acquisition, however soon after the first. */
 function distinct(
   acquisitions: readonly LockAcquisition[],
   deletions: TimeSortedList<LockLoss>,
 ): readonly LockAcquisition[] {
   const result: LockAcquisition[] = [];
   const stored = acquisitions.find(({ untilMs }) => untilMs !== undefined);
-  for (const each of acquisitions.toSorted((a, b) => a.atMs - b.atMs)) {
+  for (const each of acquisitions) {
     const last = result.at(-1);
     const windowMs = last?.isLogged === true && each.isLogged ? 0 : slowMs;
     // A process that logs an acquisition in the middle of the stored term is taken to share that holder's identity.
