@@ -7,7 +7,11 @@ import { describe, expect, it } from 'vitest';
 import { splitBundle } from '../../src/certificates/bundle.ts';
 import { parseCaSecret } from '../../src/certificates/read-authority.ts';
 import { trustAnchorsOf } from '../../src/certificates/verify.ts';
+import { foldersOf } from '../../src/commands/install/components.ts';
+import { defaultsKey } from '../../src/commands/install/editable.ts';
+import { mergeEdits } from '../../src/commands/install/edits.ts';
 import { holdsPart, programLabels } from '../../src/commands/install/program.ts';
+import { annotationOf, recordIn } from '../../src/commands/install/record.ts';
 import { keptSource } from '../../src/commands/install/source.ts';
 import { hasSuspensionCheck, suspensionRbacRule } from '../../src/webhook/registration/suspension.ts';
 import {
@@ -259,5 +263,24 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
   it('the Deployment, which runs that program on the default image of Node', () => {
     const shipped = { image: 'registry.example/lockwarden:1', isPublished: true };
     expect(keptSource(object('Deployment-lockwarden'), shipped)).toEqual({ kind: 'program', image: null });
+  });
+
+  if (format < 11) return;
+
+  it('the installer’s record of its choices', () =>
+    expect(recordIn(object('ClusterRoleBinding-lockwarden'), 'lockwarden-system')).toMatchObject({
+      components: foldersOf(['audit-only', 'fences', 'ha']),
+      source: { kind: 'program', image: null },
+      pullSecrets: [],
+    }));
+
+  it.each([
+    ['Deployment', { replicas: 7 }, 'spec.replicas'],
+    ['NetworkPolicy', { egress: [{}] }, 'spec.egress'],
+  ])('the defaults of the %s, which show an edit', (kind, edit, path) => {
+    const stored = object(`${kind}-lockwarden`);
+    const former = annotationOf(stored, defaultsKey);
+    const live = { ...stored, spec: { ...objectAt(stored, 'spec'), ...edit } };
+    expect(mergeEdits({ former, live, wanted: former }).edits).toMatchObject([{ path }]);
   });
 });

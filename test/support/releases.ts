@@ -16,15 +16,15 @@ export interface Release {
    * The version of its stored format. Version 2 adds LockFences, `deadHolder`, and the enforcement label of lockwarden's namespace.
    * Version 3 adds suspensions, and the Events and log lines of incidents. Version 4 adds the summary, version 5 the bypasses,
    * version 6 the failing tasks, version 7 the CAs that each replica needs, version 8 the marks of tests, version 9 their namespaces,
-   * and version 10 the Secrets with the program.
+   * version 10 the Secrets with the program, and version 11 the installer's record and defaults.
    */
-  readonly format: 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10;
+  readonly format: 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10 | 11;
 }
 
 export const lastRelease: Release = {
-  name: '9cd75512',
-  commit: '9cd75512b0f057d447b870917de08242d74cf968',
-  format: 10,
+  name: 'ab94a9b3',
+  commit: 'ab94a9b3c7aa255922e0f320923ce3999e684d8a',
+  format: 11,
 };
 
 /** The releases from which an upgrade must work, oldest first. A rollback must work to the last one. */
@@ -38,6 +38,7 @@ export const releases: readonly Release[] = [
   { name: '64b93ffd', commit: '64b93ffd3fbdc90c251a387ffc800b5f5af03573', format: 7 },
   { name: 'a5f0ad41', commit: 'a5f0ad417f38f373d25d89d2daf866bdf4a67070', format: 8 },
   { name: 'df65d006', commit: 'df65d00682c111689010c0021abe070aca4ede48', format: 9 },
+  { name: '9cd75512', commit: '9cd75512b0f057d447b870917de08242d74cf968', format: 10 },
   lastRelease,
 ];
 

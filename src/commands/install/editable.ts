@@ -12,7 +12,7 @@ import type { Run } from './waits.ts';
 export const editableKinds = ['NetworkPolicy', 'Deployment'];
 
 /** The object without edits. Unlike kubectl's annotation, it follows `kubectl rollout undo`, and survives the apply of an edited copy. */
-const defaultsKey = 'lockwarden.dev/defaults';
+export const defaultsKey = 'lockwarden.dev/defaults';
 /** LIMIT: during a rollout, the controller writes the Deployment's status a few times in a row. */
 const attemptsMax = 8;
 
