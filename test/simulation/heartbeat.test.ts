@@ -145,3 +145,32 @@ test('the last replica releases the heartbeat although a report of another one i
     expect(roster.filter((line) => !String(line).includes('"leaves":true'))).toEqual([]);
     expect(readingOf(scenario.own('Lease', heartbeatLeaseName)).holder).toBe('');
   }));
+
+function delayHeartbeat({ cluster: { network } }: Scenario, delayMs: () => number): void {
+  const { onSend } = network;
+  network.onSend = (peer, request) =>
+    onSend(peer, request) + (request.path.endsWith(`/${heartbeatLeaseName}`) ? delayMs() : 0);
+}
+
+test('the heartbeat stays live if each request for it waits three seconds for the watch cache', () =>
+  play(async (scenario) => {
+    const ages = followAges(scenario);
+    delayHeartbeat(scenario, () => 3_000);
+    await scenario.wait(60_000);
+    expect(ages.length).toBeGreaterThan(10);
+    expect(ages.filter(({ beforeMs }) => beforeMs > 10_000)).toEqual([]);
+  }));
+
+test('the only replica renews the heartbeat in time although one request hangs', () =>
+  play(
+    async (scenario) => {
+      const ages = followAges(scenario);
+      const delays = [60_000];
+      delayHeartbeat(scenario, () => delays.pop() ?? 0);
+      await scenario.wait(20_000);
+      const oldestMs = Math.max(...ages.map(({ beforeMs }) => beforeMs));
+      expect(oldestMs).toBeGreaterThan(5_000);
+      expect(oldestMs).toBeLessThan(9_000);
+    },
+    { replicas: 1 },
+  ));
