@@ -32,7 +32,7 @@ const binaries = ['kube-apiserver', 'etcd'] as const;
 type Binary = (typeof binaries)[number];
 
 const versionPatterns = {
-  'kube-apiserver': /Kubernetes v(\d+\.\d+\.\d+)/,
+  'kube-apiserver': /Kubernetes v(\d+\.\d+\.\d+(?:-(?:alpha|beta|rc)\.\d+)?)/,
   etcd: /etcd Version: (\d+\.\d+\.\d+)/,
 };
 

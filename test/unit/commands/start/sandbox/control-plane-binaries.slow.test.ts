@@ -85,6 +85,11 @@ describe('KUBEBUILDER_ASSETS', () => {
     expect(machine.builds).toBe(0);
   });
 
+  it('may hold a release candidate', async () => {
+    machine.script('assets/kube-apiserver', versionScript('1.38.0-rc.0'));
+    expect(await ensure()).toMatchObject({ version: '1.38.0-rc.0' });
+  });
+
   it('must have both binaries', async () => {
     await fs.rm(join(folder, 'kube-apiserver'));
     const message = `\`KUBEBUILDER_ASSETS\` names \`${folder}\`, which has no executable \`kube-apiserver\`; point it to a folder with kube-apiserver and etcd, or unset it`;
