@@ -263,7 +263,6 @@ test('a leader that hung past its lease steps down, and cannot release its succe
   }
 });
 
-// These need an elector of client-go 0.36. Version 0.38 compares the holder first, and sends no such release.
 test.for([...identityForms.entries()].map(([index, [form, identityOf]]) => ({ index, form, identityOf })))(
   'a leader that has not noticed its successor cannot release the lock, with identities of the form $form',
   async ({ index, identityOf }) => {
@@ -275,7 +274,8 @@ test.for([...identityForms.entries()].map(([index, [form, identityOf]]) => ({ in
     const slow = { leaseDurationMs: 600_000, renewDeadlineMs: 500_000, retryPeriodMs: 400_000 };
     const { kubeconfig } = await namespace.pod(first.pod.name, 'candidate');
     const options = { ...slow, binary: inject('elector'), kubeconfig, namespace: namespace.name, name: lock };
-    const old = new CandidateProcess({ ...options, identity: identityOf(first), releaseOnCancel: true });
+    const release = { releaseOnCancel: true, command: ['--blind-release'] };
+    const old = new CandidateProcess({ ...options, ...release, identity: identityOf(first) });
     electors.all.push(old);
     await old.until('started-leading');
     await untilStored(2);

@@ -40,6 +40,7 @@ type options struct {
 	renewDeadline   time.Duration
 	retryPeriod     time.Duration
 	releaseOnCancel bool
+	blindRelease    bool
 	impatience      time.Duration
 	unique          bool
 	numbers         string
@@ -78,6 +79,7 @@ func parse(args []string) (options, error) {
 	flags.DurationVar(&o.renewDeadline, "renew-deadline", 10*time.Second, "how long the holder keeps trying to renew")
 	flags.DurationVar(&o.retryPeriod, "retry-period", 2*time.Second, "pause between tries")
 	flags.BoolVar(&o.releaseOnCancel, "release-on-cancel", false, "release the lock on SIGTERM")
+	flags.BoolVar(&o.blindRelease, "blind-release", false, "release the lock without looking at its holder, as older clients do")
 	flags.DurationVar(&o.impatience, "impatience", 0, "take every lease for one of this length, whatever its holder promised: a bug, to be rejected")
 	flags.BoolVar(&o.unique, "unique", false, "add a UUID to the identity that this process makes up, as controller-runtime does")
 	flags.StringVar(&o.numbers, "numbers", "", "while it leads, hand out numbers, and keep the last one in this ConfigMap")
@@ -108,6 +110,9 @@ func run(ctx context.Context, o options, events *eventWriter) error {
 	}
 	if o.impatience > 0 {
 		lock = impatientLock{Interface: lock, seconds: int(o.impatience / time.Second)}
+	}
+	if o.blindRelease {
+		lock = blindLock{Interface: lock, running: ctx}
 	}
 	work := func(context.Context) {}
 	if o.numbers != "" {
