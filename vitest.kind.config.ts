@@ -1,4 +1,5 @@
 import { defineConfig } from 'vitest/config';
+import { selection } from './test/support/effort.ts';
 import { isolate } from './test/support/environment.ts';
 
 isolate(process.env);
@@ -6,6 +7,7 @@ isolate(process.env);
 // A project of its own, since it needs a cluster that `npm run kind:up` has made. One test after another: they share it.
 export default defineConfig({
   test: {
+    ...selection,
     reporters: ['default', ['json', { outputFile: 'reports/kind.json' }]],
     name: 'kind',
     include: ['test/kind/**/*.test.ts'],

@@ -23,15 +23,15 @@ test('the page has the steps that this file knows', ({ expect }) =>
     expect.arrayContaining([...withoutReplicas, 'Delete the webhook configuration']),
   ));
 
-/** Each step needs a control plane of its own, so CI tries only the usual one and the last resort. */
+/** Each step needs a control plane of its own, so CI tries only the usual one and the last resort, and the trials try the others. */
 const inCi = ['Suspend lockwarden', 'Delete the stand-in too'];
 
 // Concurrent, because they mostly wait. They start one after another, so that each control plane gets the processor.
 let started: Promise<unknown> = Promise.resolve();
 
-test.concurrent.for([...steps].filter(([title]) => isTrial || inCi.includes(title)))(
+test.concurrent.for([...steps].filter(([title]) => inCi.includes(title) !== isTrial))(
   '%s: a takeover passes at once, and 30 s later',
-  { timeout: 400_000 },
+  { tags: 'also-trial', timeout: 400_000 },
   async ([title, commands], { expect }) => {
     const starting = started.then(() => Installation.start());
     started = starting.catch(() => undefined);

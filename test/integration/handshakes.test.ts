@@ -28,6 +28,7 @@ import {
   type Spec,
 } from '../support/chains.ts';
 import { isTrial } from '../support/effort.ts';
+import { seed } from '../support/seed.ts';
 import { buildGoProgramIfNotCached } from '../../tools/go-program.ts';
 
 interface Case {
@@ -192,7 +193,7 @@ function* arrangements(): Generator<Case> {
 
 /** Two roots and two intermediates with random changes, so that there may be several paths. */
 function* mixtures(count: number): Generator<Case> {
-  const random = new Random(1);
+  const random = new Random(seed);
   for (let index = 0; index < count; index += 1) {
     const picked = [0, 1, 2, 3, 4].map((place) =>
       random.chance(0.4) ? changes[0]! : random.pick([...changes, ...(place === 4 ? names : constraints)]),
@@ -233,7 +234,7 @@ test.each([
   ['one change', singleChanges],
   ['several paths', arrangements],
   ['random changes', () => mixtures(isTrial ? 900 : 40)],
-])('lockwarden and Go agree on chains with %s', async (_, generate) => {
+])('lockwarden and Go agree on chains with %s', { tags: 'also-trial' }, async (_, generate) => {
   const cases = [...generate()].map(({ what, chain, trusted }) => ({ what, files: filesOf(chain, trusted) }));
   const ports = await Promise.all(cases.map(({ files }) => serve(files)));
   const results = await askGo(

@@ -35,7 +35,7 @@ const causes: Readonly<Partial<Record<string, RegExp>>> = {
   'Role configmaps': /may not (create|update) configmaps/,
 };
 
-const usual = isTrial ? Object.keys(causes) : ['ClusterRole pods'];
+const usual = Object.keys(causes).filter((name) => (name === 'ClusterRole pods') !== isTrial);
 
 const install = objectsIn(read('manifests/install.yaml'));
 const wanted = process.env['LOCKWARDEN_RULES'];
@@ -149,7 +149,7 @@ async function steal(): Promise<readonly string[]> {
 
 test.for(rules)(
   'no theft passes against the claims without $name',
-  { timeout: 240_000 },
+  { tags: 'also-trial', timeout: 240_000 },
   async ({ name, role, reduced }) => {
     const applier = new Applier(client);
     const cause = causes[name];

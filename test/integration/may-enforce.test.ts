@@ -10,7 +10,6 @@ import { getOrThrow, patch } from '../../src/kube-client/requests.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { isInstalled } from '../../tools/run.ts';
 import { filesOnPage, read, root } from '../project/style/tree.ts';
-import { isTrial } from '../support/effort.ts';
 import { createTestNamespace } from '../support/identities.ts';
 import { failureOf, microTime } from '../unit/kube-client/support/cluster.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
@@ -66,9 +65,9 @@ async function handOver(lock: string, from: Candidate, to: Candidate, leaseDurat
   return (await failureOf(to.locks.patch('leases', lock, 'merge', { spec })))?.message ?? null;
 }
 
-test.runIf(isTrial && isInstalled('kubectl'))(
+test.runIf(isInstalled('kubectl'))(
   'the answer is no until all clients fit, and then they go on leading',
-  { timeout: 300_000 },
+  { tags: 'trial', timeout: 300_000 },
   async () => {
     const cluster = await startCluster();
     const { controlPlane, client } = cluster;

@@ -29,7 +29,6 @@ import {
   type LogLine,
   type ServeProcess,
 } from './support/serve-process.ts';
-import { isTrial } from '../support/effort.ts';
 
 /** LIMIT: what takes seconds on an idle machine takes ten times that on one that runs everything else too. */
 const patience = { timeout: 60_000, interval: 250 };
@@ -221,10 +220,10 @@ test('a change of holder is logged with the evidence that allowed it', async () 
 /** Each rejection has its own identity. There are as many writers as an API server serves at once. */
 const storm = { rejections: 10_000, locks: 1_000, writers: 8 };
 
-test.runIf(isTrial)(
+test(
   'ten thousand rejections keep memory flat and the log short, and do not disturb renewals',
   // LIMIT: the rejections take two minutes of CPU time, most of it in the API server, and two other suites run meanwhile.
-  { timeout: 600_000 },
+  { tags: 'trial', timeout: 600_000 },
   async () => {
     const leader = await electors.start('steady', 'steady-0', {
       leaseDurationMs: 15_000,

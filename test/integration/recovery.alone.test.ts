@@ -30,7 +30,6 @@ import { Load } from './support/load.ts';
 import { createOwnNamespace, ownNamespace, ReplicaSet, type Replica } from './support/replica-set.ts';
 import { untilCalled, type LogLine } from './support/serve-process.ts';
 import { Witness } from './support/witness.ts';
-import { isTrial } from '../support/effort.ts';
 
 /** Locks here are of no worth without lockwarden, and here lockwarden's absence changes nothing. */
 const closed = 'closed';
@@ -415,7 +414,7 @@ describe('with three replicas', () => {
     );
   });
 
-  describe.runIf(isTrial)('etcd', () => {
+  describe('etcd', { tags: 'trial' }, () => {
     /** Everybody lives, and goes on serving what it served before. */
     async function expectAlive(): Promise<void> {
       for (const { name, process } of replicas.replicas) {
@@ -573,7 +572,7 @@ async function clearAway(): Promise<void> {
 }
 
 // Certificates must expire on a real clock. The simulation does this too.
-describe.runIf(isTrial)('certificates that live for seconds', () => {
+describe('certificates that live for seconds', { tags: 'trial' }, () => {
   beforeAll(async () => {
     await furnish();
     await clearAway();

@@ -66,7 +66,7 @@ async function counted(entry: string): Promise<{ calls: number; failed: number }
   };
 }
 
-describe('under failurePolicy Fail', () => {
+describe('under failurePolicy Fail', { tags: 'also-trial' }, () => {
   let replicas: ReplicaSet;
   let authority: ClusterAuthority;
   let load: Load;
@@ -138,9 +138,9 @@ describe('under failurePolicy Fail', () => {
   );
 
   // Each step takes half a minute. test/unit/certificates/simulation.slow.test.ts kills leaders too.
-  test.runIf(isTrial)(
+  test(
     'a leader that is killed at any step of a rotation fails no call, and the next one finishes it',
-    { timeout: 400_000 },
+    { tags: 'trial', timeout: 400_000 },
     async () => {
       for (const [message, step] of steps) {
         const leader = await vi.waitUntil(() => replicas.leader(), patience);
@@ -166,7 +166,7 @@ describe('under failurePolicy Fail', () => {
   );
 
   // Each replica waits for idle connections. upgrade.alone.test.ts replaces replicas under load too.
-  test.runIf(isTrial)('a rolling restart fails no call', { timeout: 500_000 }, async () => {
+  test('a rolling restart fails no call', { tags: 'trial', timeout: 500_000 }, async () => {
     for (const { name } of replicas.replicas) {
       await replicas.start(1);
       await replicas.untilReady();

@@ -10,9 +10,9 @@ import type { ControlPlane } from '../../src/commands/start/sandbox/control-plan
 import { objectAt } from '../../src/core/locks/json.ts';
 import { readFrozenViews } from '../../src/webhook/heartbeat/frozen-view.ts';
 import { heartbeatLeaseName } from '../../src/webhook/heartbeat/heartbeat-record.ts';
-import { isTrial } from '../support/effort.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
+import { minorVersion } from './support/binaries.ts';
 import { startCluster } from './support/cluster.ts';
 import { createOwnNamespace, ownNamespace } from './support/requests.ts';
 import { runLockwarden, startServe, type ServeProcess } from './support/serve-process.ts';
@@ -91,13 +91,12 @@ async function whileDown(): Promise<unknown> {
 }
 
 /** From 1.36 on, the mutating anchor of a standalone process keeps the view alive. */
-const mayFreeze = (): boolean => Number(/1\.(\d+)/.exec(controlPlane.version)?.[1]) < 36;
+const mayFreeze = minorVersion < 36;
 
-test(
+test.runIf(mayFreeze)(
   'with an old heartbeat in view, the webhook decides, and `status` says what is lost',
-  slow,
-  async ({ skip }) => {
-    skip(!mayFreeze());
+  { tags: 'also-trial', ...slow },
+  async () => {
     await uninstall({ withHeartbeat: false });
     await install();
     await lockwarden.untilLine(found);
@@ -109,16 +108,18 @@ test(
   },
 );
 
-test('after a restart of the API server, the stand-in is back without lockwarden', slow, async ({ skip }) => {
-  skip(!mayFreeze());
-  await lockwarden.kill();
-  await controlPlane.apiserver.stop();
-  await controlPlane.apiserver.start();
-  await untilTheft('lockwarden is down');
-});
+test.runIf(mayFreeze)(
+  'after a restart of the API server, the stand-in is back without lockwarden',
+  { tags: 'also-trial', ...slow },
+  async () => {
+    await lockwarden.kill();
+    await controlPlane.apiserver.stop();
+    await controlPlane.apiserver.start();
+    await untilTheft('lockwarden is down');
+  },
+);
 
-test.runIf(isTrial)('the next leader ends the finding', slow, async ({ skip }) => {
-  skip(!mayFreeze());
+test.runIf(mayFreeze)('the next leader ends the finding', { tags: 'trial', ...slow }, async () => {
   await install();
   await vi.waitFor(async () => expect(await noted()).toEqual([]), patience);
   expect(await run('status')).not.toContain('frozen');
@@ -126,11 +127,10 @@ test.runIf(isTrial)('the next leader ends the finding', slow, async ({ skip }) =
   expect(await whileDown()).toBe('Switch');
 });
 
-test.runIf(isTrial)(
+test.runIf(mayFreeze)(
   'with no heartbeat in view, nothing claims that the stand-in protects',
-  slow,
-  async ({ skip }) => {
-    skip(!mayFreeze());
+  { tags: 'trial', ...slow },
+  async () => {
     await uninstall({ withHeartbeat: true });
     await install();
     await lockwarden.untilLine('switch written');

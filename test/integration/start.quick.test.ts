@@ -5,7 +5,7 @@ import { createServer, type AddressInfo, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 
-import { afterAll, beforeAll, describe, expect, inject, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 
 import { startControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { formatKubeconfig } from '../../src/commands/start/sandbox/kubeconfig.ts';
@@ -13,11 +13,11 @@ import { quoteForShell } from '../../src/text/print/shell.ts';
 import { packageFilePath } from '../../src/runtime/version.ts';
 import { read } from '../project/style/tree.ts';
 import { isQuick } from '../support/effort.ts';
+import { binaries, minorVersion } from './support/binaries.ts';
 import { runPageCommands } from './support/doc-commands.ts';
 import { configurationPath, clientFor } from './support/requests.ts';
 import { runLockwarden, startServe, sourceProgram, type ServeProcess } from './support/serve-process.ts';
 
-const binaries = inject('binaries');
 /** LIMIT: the demonstration takes less than a minute; a busy machine takes several times that. */
 const patience = { timeout: 300_000, interval: 100 };
 
@@ -174,7 +174,7 @@ describe('lockwarden start, kept running', () => {
         const theft = `kubectl patch lease orders -n demo --dry-run=server --type=merge -p '{"spec":{"holderIdentity":"x"}}'`;
         expect((await run(theft)).output).toContain('admission webhook');
         // Kubernetes 1.38 no longer freezes the view.
-        if (Number(binaries.version.split('.')[1]) < 38) expect(status.output).toMatch(/fences\s+are\s+lost/);
+        if (minorVersion < 38) expect(status.output).toMatch(/fences\s+are\s+lost/);
       },
       // `status` reports the frozen view.
       differing: /lockwarden status/,

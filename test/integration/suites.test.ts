@@ -20,7 +20,6 @@ import { startInProcessServer, type InProcessServer } from './support/in-process
 import { runLockwarden } from './support/serve-process.ts';
 import { ownNamespace } from './support/requests.ts';
 import { testMarkKey, testMarkValue } from '../../src/webhook/policies/test-marks.ts';
-import { isTrial } from '../support/effort.ts';
 
 const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
 const policies = '/apis/lockwarden.dev/v1alpha1/clusterlockpolicies';
@@ -123,9 +122,9 @@ describe('the shipped suites', () => {
   });
 
   // It takes three minutes. CI runs one of these suites in kind.
-  it.runIf(isTrial)(
+  it(
     'give the same results on a cluster as offline, and leave nothing behind',
-    { timeout: 400_000 },
+    { tags: 'trial', timeout: 400_000 },
     async () => {
       const offline = await run({ paths: shipped });
       const live = await onCluster(shipped);
@@ -180,7 +179,7 @@ describe('a suite on a cluster', () => {
     ]);
   });
 
-  it.runIf(isTrial)('repeats a test if the cluster was too slow', { timeout: 120_000 }, async () => {
+  it('repeats a test if the cluster was too slow', { tags: 'trial', timeout: 120_000 }, async () => {
     const network = await FaultyProxy.start(admin.server);
     const kubeconfig = join(folder, 'slow.kubeconfig');
     const direct = await readFile(plane.kubeconfig, 'utf8');

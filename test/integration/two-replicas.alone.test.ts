@@ -134,7 +134,7 @@ describe.for(['leases', 'configmaps', 'endpoints'] as const)('%s', (plural) => {
     }
   });
 
-  test(`thefts without pauses win 0 of ${attempts} times`, { timeout }, async () => {
+  test(`thefts without pauses win 0 of ${attempts} times`, { tags: 'also-trial', timeout }, async () => {
     const before = [...router.calls];
     const unrejected: string[] = [];
     for (let round = 0; round < attempts / thefts.length; round++)

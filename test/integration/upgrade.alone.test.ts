@@ -50,7 +50,7 @@ test.skip.each(absent ?? [])(
   () => undefined,
 );
 
-describe.each(available ?? [])('an upgrade from $name', (release) => {
+describe.each(available ?? [])('an upgrade from $name', { tags: 'also-trial' }, (release) => {
   let controlPlane: ControlPlane;
   let client: KubeClient;
   let authority: ClusterAuthority;
@@ -179,7 +179,7 @@ describe.each(available ?? [])('an upgrade from $name', (release) => {
 
   // Only successive releases promise a rollback (docs/compatibility.md), and it takes most of this test's time.
   if (release === lastRelease)
-    test.runIf(isTrial)('fails no call when it is rolled back', { timeout }, async () => {
+    test('fails no call when it is rolled back', { tags: 'trial', timeout }, async () => {
       await rollTo(previous);
       expect(await Promise.all(exits)).toEqual([0, 0, 0, 0]);
       await expectHealthy();

@@ -12,7 +12,6 @@ import { resultOf } from '../unit/commands/support/io.ts';
 import { Applier } from '../integration/support/manifests.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates, holderOf } from './support/electors.ts';
-import { isTrial } from '../support/effort.ts';
 
 const namespace = 'diagnose';
 const polling = { timeout: 180_000, interval: 3_000 };
@@ -129,7 +128,7 @@ test('names what happened to the container or the pod of each leader', async () 
 });
 
 // Kubernetes takes a minute to notice it, and the cluster another one to recover.
-test.runIf(isTrial)('names a node that has stopped', async () => {
+test('names a node that has stopped', { tags: 'trial' }, async () => {
   const { node } = await leaderOf('stranded');
   await docker('pause', node);
   try {

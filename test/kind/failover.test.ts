@@ -179,6 +179,8 @@ function summaryOf(trials: readonly Trial[]): Readonly<Record<'trials' | 'early'
 
 test(
   'a dead leader is replaced within seconds, and no living one loses its lock',
+  // LIMIT: a trial takes up to 45 s, and five run at a time.
+  { tags: 'also-trial', timeout: 180_000 + trials * 15_000 },
   async () => {
     const done: Trial[] = [];
     const names = Object.keys(ways);
@@ -208,6 +210,4 @@ test(
     expect(summaryOf(fast.filter(({ way }) => way === 'kill')).medianMs).toBeLessThan(leaseMs / 2);
     if (process.env['LOCKWARDEN_TRIALS'] !== undefined) await writeResult('failover-kind', figures);
   },
-  // LIMIT: a trial takes up to 45 s, and five run at a time.
-  180_000 + trials * 15_000,
 );

@@ -5,7 +5,6 @@ import { runStatusCommand } from '../../src/commands/status/status.ts';
 import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
 import { Applier } from '../integration/support/manifests.ts';
-import { isTrial } from '../support/effort.ts';
 import { resultOf } from '../unit/commands/support/io.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates, holderOf } from './support/electors.ts';
@@ -110,7 +109,7 @@ test('a killed leader gets a successor while a NetworkPolicy closes the webhookâ
 });
 
 // It costs lockwarden its leader.
-test.runIf(isTrial)('readiness ends the calls if all replicas hang', async () => {
+test('readiness ends the calls if all replicas hang', { tags: 'trial' }, async () => {
   const replicas = await cluster.replicas();
   onTestFinished(async () => {
     await Promise.all(replicas.map((each) => signal('CONT', ownNamespace, each)));

@@ -131,7 +131,7 @@ afterAll(async () => {
   cluster.close();
 });
 
-describe.each(rounds)('elections that ran before the installation, round %d', () => {
+describe.each(rounds)('elections that ran before the installation, round %d', { tags: 'also-trial' }, () => {
   beforeAll(() =>
     inEachElection(async (election) => {
       await election.kubectl('scale', `deployment/${election.name}`, '--replicas=2');

@@ -13,10 +13,9 @@ import { run } from '../../tools/kind/engine.ts';
 import { Applier } from '../integration/support/manifests.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates, holderOf } from './support/electors.ts';
-import { isTrial } from '../support/effort.ts';
 import { admissionCollectionPathOf } from '../support/paths.ts';
 
-const terms = Number(process.env['LOCKWARDEN_TERMS'] ?? (isTrial ? 6 : 1));
+const terms = Number(process.env['LOCKWARDEN_TERMS'] ?? 6);
 const namespace = 'healthy-terms';
 const locks = ['a', 'b', 'c', 'd', 'e', 'f'].slice(0, Math.ceil(terms / 3)).map((each) => `steady-${each}`);
 /** LIMIT: the rhythm is known after six seconds, so half of a term is spent before that and half after it. */
@@ -99,8 +98,11 @@ async function freeze(holder: string): Promise<void> {
   await run('docker', ['exec', textAt(pod, 'spec', 'nodeName'), 'sh', '-c', script], env);
 }
 
+// It mostly waits. test/simulation/failover.test.ts has healthy and frozen leaders too.
 test(
   'no leader that renews on time is released, and a frozen one is',
+  // LIMIT: a term and the start of a pod take up to a minute on a busy machine.
+  { tags: 'trial', timeout: 180_000 + (terms / locks.length) * 60_000 },
   async () => {
     const startedAt = new Date();
     const interrupted: string[] = [];
@@ -146,6 +148,4 @@ test(
       JSON.stringify({ terms, releasedAfterDeletion: released, frozen: await releases(frozenAfter) }),
     );
   },
-  // LIMIT: a term and the start of a pod take up to a minute on a busy machine.
-  180_000 + (terms / locks.length) * 60_000,
 );

@@ -18,7 +18,6 @@ import { KeptThefts } from './support/kept-thefts.ts';
 import { exerciseRelease, uninstall } from './support/lifecycle.ts';
 import { candidates, holderOf, impatient, rogue } from './support/electors.ts';
 import { underLoad } from './support/under-load.ts';
-import { isTrial } from '../support/effort.ts';
 
 /** LIMIT: a cluster on two cores is about ten times slower than an idle machine. */
 const polling = { timeout: 120_000, interval: 500 };
@@ -249,7 +248,7 @@ describe('under load', () => {
   let kept: KeptThefts;
 
   // In a rollout or a drain, each replica waits up to 90 s for idle connections.
-  test.runIf(isTrial)('an upgrade and its roll-back fail no write', { timeout: 1_200_000 }, async () => {
+  test('an upgrade and its roll-back fail no write', { tags: 'trial', timeout: 1_200_000 }, async () => {
     kept = new KeptThefts(cluster, elections);
     await kept.attempt(5);
     await underLoad(cluster, 500, async () => {
@@ -261,9 +260,9 @@ describe('under load', () => {
     });
   });
 
-  test.runIf(isTrial).for(['worker', 'worker2'])(
+  test.for(['worker', 'worker2'])(
     'draining the node %s fails no write',
-    { timeout: 1_200_000 },
+    { tags: 'trial', timeout: 1_200_000 },
     async (worker) => {
       const node = `${cluster.state.cluster}-${worker}`;
       await kept.attempt(4);
@@ -287,12 +286,14 @@ describe('under load', () => {
     },
   );
 
-  test.runIf(isTrial)(
+  test(
     'the rejections from before the upgrade and the drains are still counted, each once',
+    { tags: 'trial' },
     () => vi.waitFor(() => kept.expectCounted(), polling),
   );
 
-  test('rotating certificates fails no write', async () => {
+  // It waits for the default times. test/integration/rotation.alone.test.ts has shorter ones.
+  test('rotating certificates fails no write', { tags: 'trial' }, async () => {
     const authority = new ClusterAuthority(cluster.client);
     const before = { leaf: await authority.leaf(), ca: await authority.text('ca.crt') };
     const options = ['--wait', '--timeout=5m', `--kubeconfig=${cluster.state.kubeconfig}`];
@@ -364,7 +365,8 @@ describe('with other workloads', () => {
     );
   });
 
-  test('the stand-in takes over if a NetworkPolicy blocks the webhook', async () => {
+  // firewall.test.ts closes only the webhook's port.
+  test('the stand-in takes over if a NetworkPolicy blocks the webhook', { tags: 'trial' }, async () => {
     const rules = await cluster.kubectl('-n', ownNamespace, 'get', 'networkpolicy/lockwarden', '-o', 'json');
     const { ingress } = objectAt(JSON.parse(rules), 'spec');
     const patch = (spec: object): Promise<string> =>
@@ -389,7 +391,7 @@ describe('with other workloads', () => {
     console.log(`kind: the stand-in woke ${(awakeMs / 1_000).toFixed(1)} s after the webhook was cut off`);
   });
 
-  test('uninstalling with running replicas leaves only the anchor', async () => {
+  test('uninstalling with running replicas leaves only the anchor', { tags: 'also-trial' }, async () => {
     const holder = await holderOf(cluster, elections, lock);
     await uninstall(cluster);
     const left = await cluster.kubectl(
@@ -407,34 +409,37 @@ describe('with other workloads', () => {
   });
 
   // test/integration/helm.test.ts does this on an API server.
-  test.runIf(isTrial)('Helm installs, upgrades, rolls back and removes it in another namespace', () =>
+  test('Helm installs, upgrades, rolls back and removes it in another namespace', { tags: 'trial' }, () =>
     exerciseRelease(cluster),
   );
 
-  test('installed into a cluster in use, it protects the leaders that were there first', async ({
-    onTestFinished,
-  }) => {
-    const leaders = new EarlyLeaders(cluster);
-    onTestFinished(() => leaders.remove());
-    await leaders.elect();
-    await cluster.kubectl('apply', '-k', join(stateFolder, 'overlay'));
-    await cluster.untilRolledOut();
-    const status = await runLockwarden([
-      'status',
-      '--wait',
-      '--enforcing',
-      `--kubeconfig=${cluster.state.kubeconfig}`,
-    ]);
-    expect(status, status.stdout + status.stderr).toMatchObject({ code: 0 });
-    await leaders.expectTheftsRejected('client-go');
-    await leaders.expectTheftsRejected('controller-runtime');
-    await leaders.expectUndisturbed();
-    await leaders.expectOwnReleasePasses('retiring');
-    await leaders.expectOwnReleasePasses('on-the-host');
-  });
+  test(
+    'installed into a cluster in use, it protects the leaders that were there first',
+    { tags: 'also-trial' },
+    async ({ onTestFinished }) => {
+      const leaders = new EarlyLeaders(cluster);
+      onTestFinished(() => leaders.remove());
+      await leaders.elect();
+      await cluster.kubectl('apply', '-k', join(stateFolder, 'overlay'));
+      await cluster.untilRolledOut();
+      const status = await runLockwarden([
+        'status',
+        '--wait',
+        '--enforcing',
+        `--kubeconfig=${cluster.state.kubeconfig}`,
+      ]);
+      expect(status, status.stdout + status.stderr).toMatchObject({ code: 0 });
+      await leaders.expectTheftsRejected('client-go');
+      await leaders.expectTheftsRejected('controller-runtime');
+      await leaders.expectUndisturbed();
+      await leaders.expectOwnReleasePasses('retiring');
+      await leaders.expectOwnReleasePasses('on-the-host');
+    },
+  );
 
-  test('no election of the control plane was disturbed by any of this', async () =>
-    expect(await controlPlaneElections()).toEqual(controlPlane));
+  test('no election of the control plane was disturbed by any of this', { tags: 'also-trial' }, async () =>
+    expect(await controlPlaneElections()).toEqual(controlPlane),
+  );
 });
 
 const standInMessage = 'lockwarden is down';

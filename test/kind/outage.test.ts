@@ -10,7 +10,6 @@ import { resultOf } from '../unit/commands/support/io.ts';
 import { Applier } from '../integration/support/manifests.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates, holderOf } from './support/electors.ts';
-import { isTrial } from '../support/effort.ts';
 
 const [namespace, lock] = ['outage', 'orders'];
 const outageMs = 60_000;
@@ -105,8 +104,9 @@ afterAll(async () => {
 });
 
 // It takes five minutes, and restarts the control plane's leaders.
-test.runIf(isTrial)(
+test(
   'after the remedy, a leader outlasts an outage of a minute, and a dead one is replaced within seconds',
+  { tags: 'trial' },
   async () => {
     const first = await untilRenewed();
     // A few renewals show that the Lease is an election.

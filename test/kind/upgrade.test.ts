@@ -17,7 +17,6 @@ import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates, holderOf } from './support/electors.ts';
 import { uninstall } from './support/lifecycle.ts';
 import { underLoad } from './support/under-load.ts';
-import { isTrial } from '../support/effort.ts';
 
 const timeout = 1_200_000;
 const [namespace, lock] = ['upgrade', 'orders'];
@@ -132,7 +131,7 @@ async function leaderAndAuthority(): Promise<object> {
 }
 
 // It takes ten minutes. test/integration/upgrade.alone.test.ts covers the replicas.
-describe.runIf(isTrial)(`an upgrade from ${lastRelease.name} and its rollback`, () => {
+describe(`an upgrade from ${lastRelease.name} and its rollback`, { tags: 'trial' }, () => {
   beforeAll(async () => {
     cluster = await KindCluster.open();
     await loadLastRelease();

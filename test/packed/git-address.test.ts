@@ -7,10 +7,9 @@ import { expect, it, onTestFinished } from 'vitest';
 
 import { ownVersion } from '../../src/runtime/version.ts';
 import { root } from '../project/style/tree.ts';
-import { isTrial } from '../support/effort.ts';
 import { run, systemPath } from './support.ts';
 
-it.runIf(isTrial)('npm builds and installs a command that works', { timeout: 900_000 }, async () => {
+it('npm builds and installs a command that works', { tags: 'trial', timeout: 900_000 }, async () => {
   const folder = await mkdtemp(join(tmpdir(), 'lockwarden-git-'));
   onTestFinished(() => rm(folder, { recursive: true, force: true }));
   const variables = [`PATH=${systemPath}`, `LOCKWARDEN_CACHE=${folder}`];

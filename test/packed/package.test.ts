@@ -14,7 +14,6 @@ import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { killProcessOnExit } from '../../src/commands/start/sandbox/parent-watch.ts';
 import { root } from '../project/style/tree.ts';
-import { isTrial } from '../support/effort.ts';
 import { run, systemPath, type ExitResult } from './support.ts';
 
 let folder: string;
@@ -136,7 +135,7 @@ describe('in an empty project', () => {
   });
 
   // test/integration/start.quick.test.ts runs it from the same bundle.
-  it.runIf(isTrial)('the demonstration runs, with a control plane of its own', async () => {
+  it('the demonstration runs, with a control plane of its own', { tags: 'trial' }, async () => {
     const { code, stdout, stderr } = await bin('start', '--once');
     expect(stdout).toMatch(/^5\. /m);
     expect({ code, stderr }).toMatchObject({ code: 0 });

@@ -7,7 +7,6 @@ import {
 } from '../../src/commands/start/sandbox/control-plane-binaries.ts';
 import { startControlPlane, type ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { showProgress, type ProgressOptions } from '../../src/text/print/progress.ts';
-import { isQuick } from './effort.ts';
 import { buildGoProgramIfNotCached } from '../../tools/go-program.ts';
 
 /** Shared by all integration tests: a control plane, the binaries to start another, and client-go's elector. */
@@ -27,7 +26,7 @@ export async function startIntegration(): Promise<IntegrationEnvironment> {
   try {
     const binaries = await ensureControlPlaneBinaries(options);
     progress(`the tests use kube-apiserver ${binaries.version}`);
-    const elector = isQuick ? 'client-go-elector-is-not-built' : await buildElector(options);
+    const elector = await buildElector(options);
     return { controlPlane: await startControlPlane({ binaries, audit: true }), binaries, elector };
   } finally {
     done();

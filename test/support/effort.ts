@@ -3,5 +3,16 @@
 /** True in `npm test`, which builds nothing and must pass on a busy machine. */
 export const isQuick = process.env['LOCKWARDEN_QUICK'] === '1';
 
-/** True in `npm run trials`, which adds the repetitions and the long waits. */
+/** True in `npm run trials`, which has the repetitions and the long waits. */
 export const isTrial = process.env['LOCKWARDEN_LONG'] === '1';
+
+export const trialTags = [
+  { name: 'trial', description: 'Only the trials run it.' },
+  { name: 'also-trial', description: 'The trials run it too: with other cases, or as a step of a trial.' },
+];
+
+/** A part of each configuration of vitest. */
+export const selection = {
+  tags: [{ name: 'costly', description: '`npm test` runs it only with `--changed`.' }, ...trialTags],
+  tagsFilter: isTrial ? [] : ['!trial'],
+};

@@ -1,7 +1,7 @@
 /** The seed of all property tests. It is fixed, so that a run fails only because of a change. LOCKWARDEN_SEED tries other cases. */
 
 /** LIMIT: fast-check keeps 32 bits of a seed, with a sign. */
-const seedMax = 2 ** 31 - 1;
+export const seedMax = 2 ** 31 - 1;
 
 export function parseSeed(text: string | undefined): number {
   if (text === undefined || text === '') return 1;

@@ -1,6 +1,6 @@
 /**
  * Everything that users may rely on, as lines of text, made from the source. `node tools/interface/list.ts` adds the new lines to the list
- * of all releases, with which test/compatibility/interface.test.ts compares later versions.
+ * of all releases, with which test/compatibility/interface.slow.test.ts compares later versions.
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

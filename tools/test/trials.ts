@@ -1,32 +1,49 @@
 /**
- * `npm run trials`: all tests, with the repetitions and long waits that CI leaves out, first on an API server and then in kind. The
- * argument `local` or `kind` runs only that part.
+ * `npm run trials`: the repetitions and long waits that CI leaves out, and the property tests with a new seed. The argument `local` or
+ * `kind` runs only that part.
  */
 import { spawnSync } from 'node:child_process';
+import { randomInt } from 'node:crypto';
+import { resolve } from 'node:path';
+import { trialTags } from '../../test/support/effort.ts';
+import { seed as givenSeed, seedMax } from '../../test/support/seed.ts';
+import { propertyFiles, trialFiles } from './trial-files.ts';
 
-const env = { ...process.env, LOCKWARDEN_LONG: '1' };
+const seed = process.env['LOCKWARDEN_SEED'] ? givenSeed : randomInt(2, seedMax);
+const env = {
+  NODE_COMPILE_CACHE: resolve('node_modules/.cache/node'),
+  ...process.env,
+  LOCKWARDEN_LONG: '1',
+  LOCKWARDEN_SEED: String(seed),
+};
+const onlyTrials = `--tags-filter=${trialTags.map(({ name }) => name).join(' or ')}`;
 
 function passes(command: string, ...args: readonly string[]): boolean {
   return spawnSync(command, args, { stdio: 'inherit', env }).status === 0;
 }
 
-const script = (name: string): boolean => passes('npm', 'run', '-s', name);
+const script = (name: string, ...args: readonly string[]): boolean =>
+  passes('npm', 'run', '-s', name, '--', ...args);
 
-function inKind(): boolean {
-  const isPassed = script('kind:up') && script('test:kind');
+function local(): boolean {
+  const isPassed = passes('vitest', 'run', ...propertyFiles());
+  return script('kubernetes:newest') && passes('vitest', 'run', onlyTrials, ...trialFiles()) && isPassed;
+}
+
+function kind(): boolean {
+  const isPassed = script('kind:up') && script('test:kind', onlyTrials, ...trialFiles());
   return script('kind:down') && isPassed;
 }
 
-const parts = {
-  local: () => script('kubernetes:newest') && passes('vitest', 'run'),
-  kind: inKind,
-};
+const parts = { local, kind };
 
 const asked = process.argv.slice(2);
 if (asked.every((name) => Object.hasOwn(parts, name))) {
+  console.log(`LOCKWARDEN_SEED=${seed}`);
   const results = Object.entries(parts)
     .filter(([name]) => asked.length === 0 || asked.includes(name))
     .map(([name, run]) => [name, run()] as const);
+  console.log(`LOCKWARDEN_SEED=${seed}; test/README.md#trials says how to repeat a file`);
   console.log(results.map(([name, isPassed]) => `${name}: ${isPassed ? 'passed' : 'FAILED'}`).join(', '));
   process.exitCode = results.every(([, isPassed]) => isPassed) ? 0 : 1;
 } else {

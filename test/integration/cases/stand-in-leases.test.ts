@@ -1,5 +1,12 @@
-/** While lockwarden is down, the stand-in allows the Lease writes of well-behaved clients. */
-import { allowedLeases } from './support/allowed-leases.ts';
+/** While lockwarden is down, the stand-in allows the Lease writes of well-behaved clients, and rejects the violations that stamps show. */
+import { builtInDefaults } from '../../../src/core/settings.ts';
+import { stampResolutionMs } from '../../../src/core/time/time.ts';
+import { allowedLeases, coordinationFlags } from './support/allowed-leases.ts';
+import { rejectedByStamps } from './support/rejected-by-stamps.ts';
 import { startStandInCluster } from './support/stand-in-cluster.ts';
+import { useCluster } from './support/test-cluster.ts';
 
-allowedLeases(startStandInCluster);
+const cluster = useCluster(() => startStandInCluster('cases', coordinationFlags));
+
+allowedLeases(cluster);
+rejectedByStamps(cluster, builtInDefaults.toleranceMs + stampResolutionMs);

@@ -1,3 +1,4 @@
+// @module-tag costly
 /** Flags behave alike. These tests walk the tree of commands, so they also hold for a new flag. */
 import type { Command } from 'commander';
 import { afterEach, describe, expect, it, vi } from 'vitest';

@@ -4,14 +4,15 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { afterAll, beforeAll, describe, expect, inject, it, vi } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 
 import { objectAt, textAt } from '../../../../src/core/locks/json.ts';
 import { isQuick } from '../../../support/effort.ts';
 import { microTime } from '../../../unit/kube-client/support/cluster.ts';
 import { gateLabel, startGate } from './gate.ts';
 import { awaitedS, liveS } from './held.ts';
-import type { TestCluster, startTestCluster } from './test-cluster.ts';
+import { minorVersion } from '../../support/binaries.ts';
+import type { TestCluster } from './test-cluster.ts';
 import {
   bonny,
   clientGo,
@@ -33,26 +34,20 @@ import { objectOf } from './writer.ts';
 const hourMs = 3_600_000;
 const timeoutMs = 90_000;
 
-/** Declares the cases for the cluster that `open` starts. */
-export function allowedLeases(open: typeof startTestCluster): void {
-  // Most of a case's time is waiting until a lease has expired.
-  vi.setConfig({ maxConcurrency: 16 });
+/** SOURCE: KEP-4355; LeaseCandidates are v1beta1 since Kubernetes 1.33, and elections are as here since then. */
+const isCoordinated = minorVersion >= 33;
 
+/** With these flags, the API server coordinates elections itself, as case 21 needs. */
+export const coordinationFlags = isCoordinated
+  ? ['--feature-gates=CoordinatedLeaderElection=true', '--runtime-config=coordination.k8s.io/v1beta1=true']
+  : [];
+
+export function allowedLeases(clusterOf: () => TestCluster): void {
   let cluster: TestCluster;
 
-  /** SOURCE: KEP-4355; LeaseCandidates are v1beta1 since Kubernetes 1.33, and elections are as here since then. */
-  const isCoordinated = Number(inject('binaries').version.split('.')[1]) >= 33;
-
-  beforeAll(async () => {
-    // The API server coordinates elections itself for case 21.
-    const flags = [
-      '--feature-gates=CoordinatedLeaderElection=true',
-      '--runtime-config=coordination.k8s.io/v1beta1=true',
-    ];
-    cluster = await open('allowed-leases', isCoordinated ? flags : []);
+  beforeAll(() => {
+    cluster = clusterOf();
   });
-
-  afterAll(() => cluster.stop());
 
   // First, since a coordinated election takes longest.
   describe.concurrent('what the API server does on its own', () => {

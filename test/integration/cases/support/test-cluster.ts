@@ -1,7 +1,7 @@
 /** A control plane with lockwarden and candidate pods. Each test file needs its own, because the webhook configuration has a fixed name. */
 import { Agent } from 'node:https';
 
-import { inject, vi } from 'vitest';
+import { afterAll, beforeAll, vi } from 'vitest';
 
 import {
   startControlPlane,
@@ -10,6 +10,7 @@ import {
 import type { Plural } from '../../../unit/kube-client/support/cluster.ts';
 import { createTestNamespace } from '../../../support/identities.ts';
 import { patience } from '../../../support/patience.ts';
+import { binaries } from '../../support/binaries.ts';
 import { startInProcessServer, type InProcessServer, type LogLine } from '../../support/in-process-server.ts';
 import { TestLock, type TestLockPorts } from './test-lock.ts';
 import { Writer, type Place } from './writer.ts';
@@ -53,6 +54,18 @@ export interface TestClusterOptions extends Pick<ControlPlaneOptions, 'audit'> {
   readonly createLock?: (place: Place, ports: TestLockPorts) => TestLock;
 }
 
+/** Keeps one cluster for all cases of a file. */
+export function useCluster(start: () => Promise<TestCluster>): () => TestCluster {
+  // Most of a case's time is waiting until a lease has expired.
+  vi.setConfig({ maxConcurrency: 16 });
+  let cluster: TestCluster;
+  beforeAll(async () => {
+    cluster = await start();
+  });
+  afterAll(() => cluster.stop());
+  return () => cluster;
+}
+
 /** `flags` are passed to the API server. */
 export async function startTestCluster(
   prefix: string,
@@ -61,7 +74,6 @@ export async function startTestCluster(
 ): Promise<TestCluster> {
   const { audit = false, protectWith = startInProcessServer } = options;
   const { createLock = (place: Place, ports: TestLockPorts) => new TestLock(place, ports) } = options;
-  const binaries = inject('binaries');
   const controlPlane = await startControlPlane({ binaries, apiserverFlags: flags, audit });
   const { kubeconfig } = controlPlane;
   const agent = new Agent({ keepAlive: true });

@@ -1,3 +1,4 @@
+// @module-tag costly
 import { describe, expect, it } from 'vitest';
 import { createKubeClient } from '../../../../src/kube-client/client.ts';
 import { objectPath } from '../../../../src/kube-client/paths.ts';

@@ -1,3 +1,4 @@
+// @module-tag costly
 /** What `locks`, `explain` and `status` say of the locks of unusual programs. */
 import { describe, expect, it, vi } from 'vitest';
 import { parse } from 'yaml';

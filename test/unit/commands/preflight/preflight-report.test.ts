@@ -1,3 +1,4 @@
+// @module-tag costly
 /** Preflight reports about the writes of real clients, with and without thefts. */
 import { describe, expect, it } from 'vitest';
 import { monotonicMs } from '../../../../src/core/time/time.ts';

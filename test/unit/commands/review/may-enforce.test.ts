@@ -81,65 +81,69 @@ const onlyApp = { candidates: { serviceAccounts: ['team/app'] } };
 const condition = (expression: string) => ({ conditions: [{ name: 'ours', expression }] });
 const app: Client = { account: 'app', suffix: '', durationS: 600 };
 
-it('says yes exactly if every client is elected again after enforcing', { timeout: 300_000 }, async () => {
-  const maybe = (...specs: object[]) => fc.oneof(fc.constant({}), fc.constantFrom(...specs));
-  const merged = (...parts: fc.Arbitrary<object>[]) =>
-    fc.tuple(...parts).map((all) => all.reduce((a, b) => ({ ...a, ...b })));
-  const requirement = maybe(
-    minute,
-    onlyApp,
-    { leaseDuration: { min: '30s', max: '1h' } },
-    { candidates: { holder: 'PodName' } },
-    { candidates: { holderExpression: 'after.holder.startsWith("app")' } },
-    condition('after.leaseDurationSeconds < 100.0'),
-    condition('requester.pod != "job-0"'),
-    { exempt: { users: ['system:serviceaccount:team:job'] } },
-    { exempt: { groups: ['system:serviceaccounts:team'] } },
-  );
-  const relaxed = { rules: [{ reason: 'LeaseDurationOutOfBounds', enforcement: 'Audit' }] };
-  const spec = merged(
-    requirement,
-    requirement,
-    maybe(named),
-    maybe({ enforcement: 'Audit' }, { enforcement: 'Warn' }, relaxed),
-  );
-  const clientOf = (account: string) =>
-    fc.record({
-      account: fc.constant(account),
-      suffix: fc.constantFrom('', '_1f'),
-      durationS: fc.constantFrom(15, 60, 600),
-    });
-  const situation = fc.record({
-    clients: fc
-      .tuple(clientOf('app'), clientOf('job'))
-      .chain((all) => fc.shuffledSubarray(all, { minLength: 1 })),
-    earlier: fc.record({ all: spec, 'team/p': spec }),
-    present: fc.record({ all: merged(spec, maybe({ floor: { enforcement: 'Deny' } })), 'team/p': spec }),
-    namespace: fc.constantFrom(undefined, 'team'),
-  });
-  const answers = new Set<string>();
-  const property = fc.asyncProperty(situation, async ({ clients, earlier, present, namespace }) => {
-    const { out } = await ask(afterElections(clients, earlier, present), { output: 'json', namespace });
-    const { answer, heldBackBy } = JSON.parse(out) as MayEnforceReport;
-    const enforced: Record<string, object> =
-      namespace === undefined ? {} : { 'team/enforce': { enforcement: 'Deny' } };
-    for (const [path, each] of Object.entries(present)) {
-      const isAdvised =
-        heldBackBy!.policies.includes(describePolicy(refOf(path))) && path.startsWith(namespace ?? '');
-      enforced[path] = isAdvised ? { ...each, enforcement: 'Deny' } : each;
-    }
-    const byDefault = namespace === undefined ? 'Deny' : 'Audit';
-    const areElected = clients.every(
-      (client) => elect(client, enforced, byDefault).decision.outcome === 'Allow',
+it(
+  'says yes exactly if every client is elected again after enforcing',
+  { tags: 'costly', timeout: 300_000 },
+  async () => {
+    const maybe = (...specs: object[]) => fc.oneof(fc.constant({}), fc.constantFrom(...specs));
+    const merged = (...parts: fc.Arbitrary<object>[]) =>
+      fc.tuple(...parts).map((all) => all.reduce((a, b) => ({ ...a, ...b })));
+    const requirement = maybe(
+      minute,
+      onlyApp,
+      { leaseDuration: { min: '30s', max: '1h' } },
+      { candidates: { holder: 'PodName' } },
+      { candidates: { holderExpression: 'after.holder.startsWith("app")' } },
+      condition('after.leaseDurationSeconds < 100.0'),
+      condition('requester.pod != "job-0"'),
+      { exempt: { users: ['system:serviceaccount:team:job'] } },
+      { exempt: { groups: ['system:serviceaccounts:team'] } },
     );
-    // The answer for a namespace also allows for a floor that begins to hold when the cluster enforces.
-    if (!areElected || namespace === undefined || !('floor' in present.all))
-      expect(answer).toBe(areElected ? 'yes' : 'no');
-    answers.add(answer);
-  });
-  await fc.assert(property, { numRuns: isTrial ? 1_000 : 60 });
-  expect(answers).toEqual(new Set(['yes', 'no']));
-});
+    const relaxed = { rules: [{ reason: 'LeaseDurationOutOfBounds', enforcement: 'Audit' }] };
+    const spec = merged(
+      requirement,
+      requirement,
+      maybe(named),
+      maybe({ enforcement: 'Audit' }, { enforcement: 'Warn' }, relaxed),
+    );
+    const clientOf = (account: string) =>
+      fc.record({
+        account: fc.constant(account),
+        suffix: fc.constantFrom('', '_1f'),
+        durationS: fc.constantFrom(15, 60, 600),
+      });
+    const situation = fc.record({
+      clients: fc
+        .tuple(clientOf('app'), clientOf('job'))
+        .chain((all) => fc.shuffledSubarray(all, { minLength: 1 })),
+      earlier: fc.record({ all: spec, 'team/p': spec }),
+      present: fc.record({ all: merged(spec, maybe({ floor: { enforcement: 'Deny' } })), 'team/p': spec }),
+      namespace: fc.constantFrom(undefined, 'team'),
+    });
+    const answers = new Set<string>();
+    const property = fc.asyncProperty(situation, async ({ clients, earlier, present, namespace }) => {
+      const { out } = await ask(afterElections(clients, earlier, present), { output: 'json', namespace });
+      const { answer, heldBackBy } = JSON.parse(out) as MayEnforceReport;
+      const enforced: Record<string, object> =
+        namespace === undefined ? {} : { 'team/enforce': { enforcement: 'Deny' } };
+      for (const [path, each] of Object.entries(present)) {
+        const isAdvised =
+          heldBackBy!.policies.includes(describePolicy(refOf(path))) && path.startsWith(namespace ?? '');
+        enforced[path] = isAdvised ? { ...each, enforcement: 'Deny' } : each;
+      }
+      const byDefault = namespace === undefined ? 'Deny' : 'Audit';
+      const areElected = clients.every(
+        (client) => elect(client, enforced, byDefault).decision.outcome === 'Allow',
+      );
+      // The answer for a namespace also allows for a floor that begins to hold when the cluster enforces.
+      if (!areElected || namespace === undefined || !('floor' in present.all))
+        expect(answer).toBe(areElected ? 'yes' : 'no');
+      answers.add(answer);
+    });
+    await fc.assert(property, { numRuns: isTrial ? 1_000 : 60 });
+    expect(answers).toEqual(new Set(['yes', 'no']));
+  },
+);
 
 describe('a holder of which no log tells', () => {
   const under = (spec: object): Installation => ({

@@ -128,7 +128,7 @@ describe('lockwarden review', () => {
     expect(await print({ isTTY: true, env: { NO_COLOR: '1' } })).toBe(await print());
   });
 
-  it('keeps the newest of many unordered lines', async () => {
+  it('keeps the newest of many unordered lines', { tags: 'also-trial' }, async () => {
     const count = isTrial ? 100_000 : 10_000;
     const numbers = Array.from({ length: count }, (_, index) => (index * 7) % count);
     const lines = numbers.map((n) => rejectionLine('', { time: new Date(n * 1_000), reviewUid: String(n) }));
@@ -155,17 +155,21 @@ describe('lockwarden review -f', () => {
     return child;
   }
 
-  it.each(['SIGINT', 'SIGTERM'] as const)('exits with 0 on %s while its input is open', async (signal) => {
-    const child = start(tempFile(first), '-');
-    await once(child.stdout, 'data');
-    child.kill(signal);
-    expect(await once(child, 'exit')).toEqual([0, null]);
-  });
+  it.each(['SIGINT', 'SIGTERM'] as const)(
+    'exits with 0 on %s while its input is open',
+    { tags: 'costly' },
+    async (signal) => {
+      const child = start(tempFile(first), '-');
+      await once(child.stdout, 'data');
+      child.kill(signal);
+      expect(await once(child, 'exit')).toEqual([0, null]);
+    },
+  );
 
   it.each([
     ['missing.log', 1],
     ['--output=xml', 2],
-  ])('does not wait for its other inputs with %s', async (argument, code) => {
+  ])('does not wait for its other inputs with %s', { tags: 'costly' }, async (argument, code) => {
     expect(await once(start(tempFile(first), '-', argument), 'exit')).toEqual([code, null]);
   });
 });

@@ -1,3 +1,4 @@
+// @module-tag costly
 /** `lockwarden ui`: what its pages show, and to whom. */
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';

@@ -102,7 +102,7 @@ function logOf(steps: readonly Deviation[]): readonly AuditEvent[] {
   });
 }
 
-describe('the short and the full way give the same result', () => {
+describe('the short and the full way give the same result', { tags: 'costly' }, () => {
   it('for a leader that only renews, and all but its first two writes take the short one', () =>
     expect(compareWays(logOf(Array.from({ length: 20 }, () => ({}))))).toBe(18));
 

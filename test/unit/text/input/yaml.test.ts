@@ -61,7 +61,7 @@ describe('readYaml', () => {
 
   it('limits the number of errors', () => expect(faults('a: 1\n'.repeat(100))).toHaveLength(yamlFaultsMax));
 
-  it('parses a megabyte of keys', () => {
+  it('parses a megabyte of keys', { tags: 'costly' }, () => {
     const keys = Array.from({ length: 100_000 }, (_, index) => `k${index}: 1`).join('\n');
     expect(Object.keys(documents(keys)[0]?.value as object)).toHaveLength(100_000);
   });
@@ -76,7 +76,7 @@ describe('aliases', () => {
   it('refer to the last anchor of their name', () =>
     expect(documents('[&x 1, *x, &x 2, *x]')[0]?.value).toEqual([1, 1, 2, 2]));
 
-  it('take linear time: 20,000 would take hours otherwise', () => {
+  it('take linear time: 20,000 would take hours otherwise', { tags: 'costly' }, () => {
     const text = Array.from({ length: 20_000 }, (_, index) => `- [&a${index} x, *a${index}]\n`).join('');
     expect(documents(text)[0]?.value).toHaveLength(20_000);
   });

@@ -1,3 +1,4 @@
+// @module-tag costly
 /** kubectl reads what lockwarden prints, and lockwarden reads what kubectl reads. */
 import { spawnSync } from 'node:child_process';
 import fc from 'fast-check';

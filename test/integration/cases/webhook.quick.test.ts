@@ -1,0 +1,12 @@
+/** lockwarden allows the writes of well-behaved clients, and rejects those that break lease semantics. */
+import { allowedLeases, coordinationFlags } from './support/allowed-leases.ts';
+import { deniedLeases } from './support/denied-leases.ts';
+import { recordsAndDeletion } from './support/records-and-deletion.ts';
+import { startTestCluster, useCluster } from './support/test-cluster.ts';
+
+const cluster = useCluster(() => startTestCluster('cases', coordinationFlags));
+
+allowedLeases(cluster);
+recordsAndDeletion(cluster);
+// These come last, because they leave a server that inspects renewals.
+deniedLeases(cluster);

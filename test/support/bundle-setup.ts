@@ -1,0 +1,15 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+
+import { bundle, root } from '../../tools/image/bundle.ts';
+
+/**
+ * The tests start hundreds of processes, and the bundle that users get starts with a third of the CPU time that the sources need. Like
+ * `dist`, its folder must be right below the checkout.
+ */
+export default async function setup(): Promise<() => Promise<void>> {
+  const folder = await mkdtemp(join(root, '.bundle-'));
+  await bundle(folder);
+  process.env['BUNDLED_LOCKWARDEN'] = join(folder, 'lockwarden.js');
+  return () => rm(folder, { recursive: true });
+}
