@@ -11,6 +11,7 @@ import type { ControlPlane } from '../../src/commands/start/sandbox/control-plan
 import type { CandidateProcess } from '../../src/commands/start/demo/elector.ts';
 import { Namespace } from '../unit/kube-client/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
+import { minorVersion } from './support/binaries.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';
 import { startElector } from './support/pod-elector.ts';
@@ -30,8 +31,11 @@ let leader: CandidateProcess;
 let a: Candidate;
 let b: Candidate;
 
-beforeAll(async () => {
-  ({ controlPlane, client } = await startCluster());
+beforeAll(() => start());
+afterAll(stop);
+
+async function start(apiserverFlags: readonly string[] = []): Promise<void> {
+  ({ controlPlane, client } = await startCluster({ apiserverFlags }));
   await Namespace.create(client, 'lockwarden-system');
   lockwarden = startServe({ kubeconfig: controlPlane.kubeconfig });
   namespace = await createTestNamespace(controlPlane.kubeconfig, 'restore');
@@ -44,14 +48,14 @@ beforeAll(async () => {
   const times = { leaseDurationMs: 90_000, renewDeadlineMs: 80_000, retryPeriodMs: 500 };
   leader = await startElector(namespace, 'elected', 'leader-0', times);
   await leader.until('started-leading');
-});
+}
 
-afterAll(async () => {
+async function stop(): Promise<void> {
   await leader.kill();
   await lockwarden.kill();
   for (const each of [a, b, client]) each.close();
   await controlPlane.stop();
-});
+}
 
 const folder = (name: string): string => join(dirname(controlPlane.kubeconfig), name);
 
@@ -126,6 +130,11 @@ test('elections continue, and only premature takeovers are rejected', { timeout:
 });
 
 test('legitimate writes pass if the API server was not restarted', { timeout: 120_000 }, async () => {
+  // By default, 1.38 would go on reading each Lease from its outdated cache. No election works then, with or without lockwarden.
+  if (minorVersion >= 38) {
+    await stop();
+    await start(['--feature-gates=ConsistentGetFromCache=false']);
+  }
   expect(await a.create('held', 600)).toBeNull();
   await backUp();
   for (let i = 0; i < lostWrites; i += 1) await a.locks.post('configmaps', `lost-again-${i}`);
