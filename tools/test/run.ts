@@ -30,8 +30,7 @@ const args = process.argv.slice(isAll ? 3 : 2);
 const { filter, options } = parseCLI(['vitest', 'run', ...args]);
 if (filter.length === 0) {
   if (isAll) await requireGo();
-  else process.env['LOCKWARDEN_QUICK'] = '1';
-  if (!isAll && options.changed === undefined) args.push('--tags-filter=!costly and !trial');
+  else process.env['LOCKWARDEN_QUICK'] = options.changed === undefined ? '1' : 'changed';
 }
 // Many tests start the command from its source, and this cache halves the time of each start.
 process.env['NODE_COMPILE_CACHE'] ??= resolve('node_modules/.cache/node');

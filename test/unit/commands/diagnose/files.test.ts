@@ -1,4 +1,3 @@
-// @module-tag costly
 /** The incidents that `diagnose` finds in an audit log, and the locks that a question covers. */
 import { describe, expect, it } from 'vitest';
 import { runDiagnoseCommand, type DiagnoseOptions } from '../../../../src/commands/diagnose/diagnose.ts';

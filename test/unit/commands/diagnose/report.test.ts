@@ -1,4 +1,3 @@
-// @module-tag costly
 import { describe, expect, it } from 'vitest';
 import { createKubeClient } from '../../../../src/kube-client/client.ts';
 import { objectPath } from '../../../../src/kube-client/paths.ts';

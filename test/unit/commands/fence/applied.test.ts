@@ -1,4 +1,3 @@
-// @module-tag costly
 /** What `fence prove` and `explain` say of a fence that is applied, on an API server in memory. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

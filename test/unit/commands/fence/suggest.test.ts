@@ -1,4 +1,3 @@
-// @module-tag costly
 /** How `fence suggest` reads an election from an audit log, and what it does without one. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';

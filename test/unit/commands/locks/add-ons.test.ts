@@ -1,4 +1,3 @@
-// @module-tag costly
 /** `status` and `locks` tell add-ons in kube-system from the control plane, and lead to a policy for them. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';

@@ -1,4 +1,3 @@
-// @module-tag costly
 /** The findings of `locks` that come from the candidates of a lock, each beside the nearest healthy cases. */
 import { describe, expect, it } from 'vitest';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';

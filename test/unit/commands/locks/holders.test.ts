@@ -1,4 +1,3 @@
-// @module-tag costly
 /** `locks`, `explain` and `diagnose` name the same pod for a holder, and none that never existed. */
 import { describe, expect, it } from 'vitest';
 import { runDiagnoseCommand, type DiagnoseOptions } from '../../../../src/commands/diagnose/diagnose.ts';

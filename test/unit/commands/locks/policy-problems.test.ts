@@ -1,4 +1,3 @@
-// @module-tag costly
 /** A team that may read only its namespace learns from `locks` what is wrong with its policies, and with its check. */
 import { expect, it } from 'vitest';
 import { runLocksCommand, type LocksCommandOptions } from '../../../../src/commands/locks/locks.ts';

@@ -1,4 +1,3 @@
-// @module-tag costly
 /** What `locks`, `explain` and `status` say of the locks of unusual programs. */
 import { describe, expect, it, vi } from 'vitest';
 import { parse } from 'yaml';

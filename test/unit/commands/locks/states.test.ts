@@ -1,4 +1,3 @@
-// @module-tag costly
 /** The text of the commands about locks, in every state of lockwarden. A change of wording shows in the snapshot files. */
 import { describe, expect, it, vi } from 'vitest';
 import { objectPath } from '../../../../src/kube-client/paths.ts';

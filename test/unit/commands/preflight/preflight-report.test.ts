@@ -1,4 +1,3 @@
-// @module-tag costly
 /** Preflight reports about the writes of real clients, with and without thefts. */
 import { describe, expect, it } from 'vitest';
 import { monotonicMs } from '../../../../src/core/time/time.ts';

@@ -1,4 +1,3 @@
-// @module-tag costly
 /** `lockwarden preflight` as it is called: files good and bad, formats, exit codes, and API servers that say no. */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';

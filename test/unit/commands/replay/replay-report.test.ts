@@ -1,4 +1,3 @@
-// @module-tag costly
 /** Replays of audit logs: writes of real clients, thefts among them, and writes that cannot be checked. */
 import { describe, expect, it } from 'vitest';
 import type { ReplayReport } from '../../../../src/commands/replay/replay-report.ts';

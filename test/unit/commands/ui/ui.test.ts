@@ -1,4 +1,3 @@
-// @module-tag costly
 /** `lockwarden ui`: what its pages show, and to whom. */
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';

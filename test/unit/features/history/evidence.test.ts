@@ -1,4 +1,3 @@
-// @module-tag costly
 /** Less evidence gives a vaguer answer, never another one. Each source shows the same true story, and what it reports is compared with that. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';

@@ -342,7 +342,7 @@ describe('a permission', () => {
     expect(allowedTtlMs + reauthorizeMs + 1_000 + 2 * reviewTimeoutMs).toBeLessThanOrEqual(60_000);
   });
 
-  it('is evicted from a full cache', { tags: 'costly' }, async () => {
+  it('is evicted from a full cache', async () => {
     const caller = await newCaller();
     const { cacheEntriesMax } = readApiLimits;
     for (let index = 0; index <= cacheEntriesMax; index += 1)

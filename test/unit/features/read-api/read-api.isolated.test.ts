@@ -127,7 +127,7 @@ describe('a list of locks', () => {
     expect((await serving.get(`${locks}?namespace=secret`, token)).status).toBe(403);
   });
 
-  it('is sorted with 100,000 locks', { tags: 'costly' }, async () => {
+  it('is sorted with 100,000 locks', async () => {
     for (let index = 0; index < 100_000; index += 1)
       serving.locks.push(refOf('team', `lock-${(index * 7_919) % 100_000}`));
     const reply = await serving.get(`${locks}?namespace=team&limit=500`, token);
@@ -378,7 +378,7 @@ describe('a watch', () => {
     expect(await streams()).toBe(0);
   });
 
-  it('disconnects a client that does not read', { tags: 'costly' }, async () => {
+  it('disconnects a client that does not read', async () => {
     const { response } = await serving.follow(path, token);
     response.pause();
     const detail = 'x'.repeat(1_000);

@@ -88,7 +88,7 @@ const lines = fc.oneof(
 );
 
 describe('the short way', () => {
-  it('gives the same events, counts and caveats as the tolerant reader', { tags: 'costly' }, async () => {
+  it('gives the same events, counts and caveats as the tolerant reader', async () => {
     const filters = fc.constantFrom(lockEventFilter, auditFilterForUser('eve'));
     const logs = fc.array(lines, { maxLength: 30, size: 'max' });
     const property = fc.asyncProperty(

@@ -1,4 +1,3 @@
-// @module-tag costly
 /** The first `npm start` on a new machine: the official addresses, and no variable of lockwarden. */
 import { execFileSync } from 'node:child_process';
 import { hash } from 'node:crypto';

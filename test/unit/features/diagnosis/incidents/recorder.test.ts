@@ -315,25 +315,21 @@ describe('the incident recorder', () => {
     expect([world.lines, world.requests]).toEqual([[], []]);
   });
 
-  it(
-    'counts every lock that an outage costs, with a bounded number of requests, lines and Events',
-    { tags: 'costly' },
-    async () => {
-      const world = new World();
-      const names = Array.from({ length: 2_000 }, (_, index) => `lock-${index}`);
-      for (const name of names) world.renewing.set(name, `${name}-a`);
-      await world.pass(6);
-      world.renewing.clear();
-      world.isAway = true;
-      await world.pass(40);
-      expect(world.requests.length).toBeLessThanOrEqual(40);
-      world.isAway = false;
-      for (const name of names) world.write(name, `${name}-b`);
-      await world.pass(14);
-      expect(await metricOf(world.context, 'incidents_total{cause="ControlPlaneUnavailable"}')).toBe(2_000);
-      expect(world.requests.length).toBeLessThan(200);
-      expect(world.lines.length).toBeLessThan(1_050);
-      expect(world.events.length).toBeLessThan(110);
-    },
-  );
+  it('counts every lock that an outage costs, with a bounded number of requests, lines and Events', async () => {
+    const world = new World();
+    const names = Array.from({ length: 2_000 }, (_, index) => `lock-${index}`);
+    for (const name of names) world.renewing.set(name, `${name}-a`);
+    await world.pass(6);
+    world.renewing.clear();
+    world.isAway = true;
+    await world.pass(40);
+    expect(world.requests.length).toBeLessThanOrEqual(40);
+    world.isAway = false;
+    for (const name of names) world.write(name, `${name}-b`);
+    await world.pass(14);
+    expect(await metricOf(world.context, 'incidents_total{cause="ControlPlaneUnavailable"}')).toBe(2_000);
+    expect(world.requests.length).toBeLessThan(200);
+    expect(world.lines.length).toBeLessThan(1_050);
+    expect(world.events.length).toBeLessThan(110);
+  });
 });

@@ -1,4 +1,3 @@
-// @module-tag costly
 import { describe, expect, it } from 'vitest';
 import { emptyEvidence } from '../../../../../src/features/diagnosis/evidence.ts';
 import { CandidateLogReader } from '../../../../../src/features/diagnosis/logs/candidate-log.ts';
