@@ -1,13 +1,14 @@
-# Sourced by .ci/run: the steps of the kind suite, which needs a Docker engine or a lab.
+# Sourced by .ci/run: runs the kind suite if a Docker engine or a lab is available. `kind_code` is not 0 if the suite fails or
+# the cluster does not start.
 if docker info >/dev/null 2>&1 || [ -n "$lab" ]; then
   # Use a separate cluster, so that a developer's cluster is not changed.
   export LOCKWARDEN_KIND_CLUSTER=lockwarden-ci
-  kind_up() { npm run kind:up; }
-  kind_tests() { npm run test:kind; }
-  kind_down() { npm run kind:down; }
+  phase 'npm run kind:up' npm run kind:up && phase 'npm run test:kind' npm run test:kind
+  kind_code=$?
+  phase 'npm run kind:down' npm run kind:down || echo 'kind:down failed; see above'
 else
-  kind_up() { echo 'neither a Docker engine nor a lab is available: the kind suite is skipped'; }
+  echo 'neither a Docker engine nor a lab is available: the kind suite is skipped'
   # Skip every test, so that the totals include them.
-  kind_tests() { npm run test:kind -- --testNamePattern '^$'; }
-  kind_down() { :; }
+  npx vitest run --config vitest.kind.config.ts --testNamePattern '^$'
+  kind_code=$?
 fi
