@@ -70,11 +70,8 @@ function returned(known: LeadershipTerm, between: readonly LeadershipTerm[], eve
   }
   const candidates = between.filter((each) => isSameUser(each.client, known.client));
   if (candidates.length === 0) return { own: renewed, changes: lateRenewalChanges(known, renewed, event) };
-  // A candidate that wrote twice in between may have taken and released the lock. This gap is then no renewal interval, so the intervals
-  // are measured anew.
-  const mayHaveLost =
-    !known.isShared && candidates.some((each) => writeTimesSince(each, known.renewedMs).length > 1);
-  return { own: mayHaveLost ? { ...renewed, renewals: 0, gapsMs: [] } : renewed, changes: [] };
+  // A candidate that wrote in between may have held the lock. This gap is then no renewal interval, so the intervals are measured anew.
+  return { own: known.isShared ? renewed : { ...renewed, renewals: 0, gapsMs: [] }, changes: [] };
 }
 
 function asShared(term: LeadershipTerm): LeadershipTerm {

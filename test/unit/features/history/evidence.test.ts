@@ -66,6 +66,29 @@ describe.each(Object.entries(sources))('%s', (_name, source) =>
     )),
 );
 
+it.each([0, 1])(
+  'a leader that releases after %i renewals, and at once robs its successor, has not paused',
+  (count) => {
+    const { requests } = storyOf({
+      verb: 'update',
+      durations: { everyMs: 15_000, leaseMs: 60_000 },
+      renewsAtOnce: false,
+      acts: [
+        {
+          renewals: Array.from({ length: count }, () => null),
+          fate: 'empties',
+          meanwhile: null,
+          podsAhead: 2,
+        },
+        { renewals: [], fate: 'isRobbed', meanwhile: null, podsAhead: 1 },
+      ],
+    });
+    expect(sources['an audit log without objects'](requests, 0).map(({ how }) => how)).not.toContain(
+      'paused',
+    );
+  },
+);
+
 // A source that reported nothing would never be wrong.
 describe('a source that has seen the whole story', () => {
   const endingsIn = (changes: readonly TermChange[]): readonly string[] =>
