@@ -208,6 +208,17 @@ const floor = cluster('floor', { floor: { enforcement: 'Deny' } });
 const note = team({ match: { names: ['orders'] }, message: 'ask us' }, 'note');
 const theft = { ageMs: 2_000 };
 
+it.each<[ViolationReason, LockPolicySpec]>([
+  ['HolderMismatch', { candidates: { holder: 'PodName' } }],
+  ['CandidateNotAllowed', { candidates: { serviceAccounts: ['team/candidate'] } }],
+  ['LeaseDurationOutOfBounds', { leaseDuration: { max: '10s' } }],
+])('a shorter tolerance does not let a stranger put a deleted lock back against %s', (reason, spec) => {
+  const platform = cluster('platform', { ...spec, tolerance: '8s' });
+  const write = { operation: 'create', ageMs: 12_000, holder: 'a', skewMs: -18_000, requester: ci };
+  expect(verdictOf(write, platform)).toBe(`Deny ${reason} platform`);
+  expect(verdictOf(write, platform, floor, team({ tolerance: '0s' }))).toBe(`Deny ${reason} platform`);
+});
+
 describe.each<[ViolationReason, LockPolicySpec, LockPolicySpec, Partial<Write>]>([
   ['LiveLockDeleted', { deletion: 'Deny' }, { deletion: 'Tombstone' }, { ...theft, operation: 'delete' }],
   [
