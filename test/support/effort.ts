@@ -7,7 +7,7 @@ export const skipsCostly = process.env['LOCKWARDEN_QUICK'] === '1';
 export const isQuick = skipsCostly || process.env['LOCKWARDEN_QUICK'] === 'changed';
 
 /** True in `npm run trials`, which has the repetitions and the long waits. */
-export const isTrial = process.env['LOCKWARDEN_LONG'] === '1';
+export const isTrial = !['', '0'].includes(process.env['LOCKWARDEN_LONG'] ?? '');
 
 export const trialTags = [
   { name: 'trial', description: 'Only the trials run it.' },
