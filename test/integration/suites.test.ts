@@ -16,9 +16,14 @@ import { ApiServerModel, type SimulatedLockRequest } from '../../src/commands/te
 import type { Actor } from '../../src/commands/test/test-case.ts';
 import { files, read, root } from '../project/style/tree.ts';
 import { FaultyProxy } from '../support/faulty-proxy.ts';
-import { startInProcessServer, type InProcessServer } from './support/in-process-server.ts';
-import { runLockwarden } from './support/serve-process.ts';
-import { ownNamespace } from './support/requests.ts';
+import {
+  onAnyPort,
+  runLockwarden,
+  startServe,
+  untilInCharge,
+  type ServeProcess,
+} from './support/serve-process.ts';
+import { createOwnNamespace, ownNamespace } from './support/requests.ts';
 import { testMarkKey, testMarkValue } from '../../src/webhook/policies/test-marks.ts';
 
 const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
@@ -28,7 +33,7 @@ const eventually = { timeout: 30_000, interval: 100 };
 
 let plane: ControlPlane;
 let admin: KubeClient;
-let server: InProcessServer;
+let server: ServeProcess;
 
 beforeAll(async () => {
   plane = await startControlPlane({ binaries: inject('binaries') });
@@ -37,11 +42,15 @@ beforeAll(async () => {
     await admin.request({ method: 'POST', path: definitions, body: parse(read(path)) });
   }
   await vi.waitFor(() => admin.request({ method: 'GET', path: policies }), eventually);
-  server = await startInProcessServer(plane.kubeconfig);
+  await createOwnNamespace(admin);
+  // It needs its own process, because the command computes for seconds in this one, and calls would time out meanwhile.
+  server = startServe({ kubeconfig: plane.kubeconfig, args: [...onAnyPort, '--log-level=debug'] });
+  await server.untilReady();
+  await untilInCharge(admin);
 });
 
 afterAll(async () => {
-  await server.stop();
+  await server.kill();
   admin.close();
   await plane.stop();
 });
@@ -219,16 +228,13 @@ describe('a suite on a cluster', () => {
     onTestFinished(async () => {
       await label(ownNamespace, { 'lockwarden.dev/enforcement': null });
     });
-    const logged = server.lines().length;
+    const logged = server.lines.length;
     const { code, progress } = await onCluster(await suite('staged', rejected));
     expect(code).toBe(0);
     expect(progress).toContain('this cluster is audit-only');
-    expect(
-      server
-        .lines()
-        .slice(logged)
-        .filter((line) => JSON.stringify(line).includes('locktest-')),
-    ).toEqual([]);
+    expect(server.lines.slice(logged).filter((line) => JSON.stringify(line).includes('locktest-'))).toEqual(
+      [],
+    );
     const { body } = await admin.request({ method: 'GET', path: `/api/v1/namespaces/${ownNamespace}` });
     expect(Object.keys(objectAt(body, 'metadata', 'labels')).join()).not.toContain('test.lockwarden.dev');
   });
