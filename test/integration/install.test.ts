@@ -15,6 +15,7 @@ import { objectsIn } from '../../tools/render.ts';
 import { failureOf, Namespace } from '../unit/kube-client/support/cluster.ts';
 import { read } from '../project/style/tree.ts';
 import { configurationPath } from './support/authority.ts';
+import { minorVersion } from './support/binaries.ts';
 import { startCluster } from './support/cluster.ts';
 import { Load } from './support/load.ts';
 import {
@@ -301,9 +302,8 @@ test('`kubectl delete -f` leaves nothing behind, and the next installation works
 
   await apply(install);
   await untilUp();
-  const [, minor] = /1\.(\d+)/.exec(controlPlane.version) ?? [];
   // Later API servers may still find the heartbeat.
-  if (Number(minor) < 37) await vi.waitFor(() => expect(logs()).toContain('has a frozen view'), patience);
+  if (minorVersion < 37) await vi.waitFor(() => expect(logs()).toContain('has a frozen view'), patience);
   await vi.waitFor(async () => expect(await theft()).toContain('admission webhook'), patience);
   await expectProgress();
 });

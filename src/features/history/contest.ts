@@ -68,8 +68,8 @@ function returned(known: LeadershipTerm, between: readonly LeadershipTerm[], eve
     const own = asShared(renewed);
     return { own, partner, changes: [{ how: 'shared', from: partner, to: own, atMs: event.atMs }] };
   }
-  const candidates = between.filter((each) => isSameUser(each.client, known.client));
-  if (candidates.length === 0) return { own: renewed, changes: lateRenewalChanges(known, renewed, event) };
+  const hasCandidate = between.some((each) => isSameUser(each.client, known.client));
+  if (!hasCandidate) return { own: renewed, changes: lateRenewalChanges(known, renewed, event) };
   // A candidate that wrote in between may have held the lock. This gap is then no renewal interval, so the intervals are measured anew.
   return { own: known.isShared ? renewed : { ...renewed, renewals: 0, gapsMs: [] }, changes: [] };
 }
