@@ -43,7 +43,9 @@ function isTrue({ endings, sharings }: Story, change: TermChange): boolean {
   const { how, from, to, atMs } = change;
   if (how === 'passed') return true;
   const isInSharing = sharings.some(({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs);
-  if (how === 'shared') return isInSharing;
+  // Without content, pods that rob each other in turn write exactly like twins. Both lead in either case.
+  const isRobbed = endings.some((each) => each.how === 'taken' && each.atMs === atMs && isEndOf(from, each));
+  if (how === 'shared') return isInSharing || (to.record === null && isRobbed);
   // A log that begins with the last write of a twin shows only that this pod has stopped.
   if (how === 'silent' && from.fromMs === -Infinity && from.writes === 1 && isInSharing) return true;
   const index = endings.findIndex(
