@@ -17,7 +17,7 @@ import type { ReplicaComponents } from './replica/components.ts';
 import type { KubernetesEventSink, ReplicaDependencies } from './replica/context.ts';
 import type { LockWatches } from './replica/lock-watch.ts';
 import type { ReplicaRoster } from './replica/roster.ts';
-import type { WebhookWriter } from './replica/webhook-writer.ts';
+import type { WebhookWatch } from './replica/webhook-watch.ts';
 
 export interface Replica extends Pick<ReplicaComponents, 'add' | 'lead'> {
   readonly context: ReplicaDependencies;
@@ -28,7 +28,7 @@ export interface Replica extends Pick<ReplicaComponents, 'add' | 'lead'> {
   readonly recent: RecentRejectionsStore;
   readonly lockEvents: KubernetesEventSink;
   readonly roster: ReplicaRoster;
-  readonly webhookWriter: WebhookWriter;
+  readonly webhookWatch: Pick<WebhookWatch, 'configuration'>;
   readonly heartbeat: HeartbeatRenewer | null;
   readonly canary: ApiServerProber;
 

@@ -23,12 +23,14 @@ import { ReplicaComponents } from './replica/components.ts';
 import type { ServeConfig } from './replica/config.ts';
 import { connectAtStartup } from './replica/connect.ts';
 import { createReplicaDependencies, type ReplicaDependencies } from './replica/context.ts';
+import { DesiredWebhook } from './replica/desired-webhook.ts';
 import { createEventRecorder } from './replica/events.ts';
 import { Leadership } from './replica/leadership.ts';
 import { LockWatches } from './replica/lock-watch.ts';
 import { createNodeJsPlatform, type Platform, type WebhookListener } from './replica/platform.ts';
 import { ReplicaCertificates } from './replica/replica-certificates.ts';
 import { ReplicaRoster } from './replica/roster.ts';
+import { WebhookWatch } from './replica/webhook-watch.ts';
 import { WebhookWriter } from './replica/webhook-writer.ts';
 import { shutdownDeadline, leaveService } from './shutdown.ts';
 import { SuspensionWatch } from './suspension-watch.ts';
@@ -158,8 +160,11 @@ function addTasks(
   const forCertificates = { ...context, servers, events, leadership, roster, issuer: platform.issuer };
   const certificates = lead(add('background', new ReplicaCertificates(forCertificates)));
   const heartbeat = config.standIn ? new HeartbeatRenewer(context) : null;
+  const webhookWatch = add('background', new WebhookWatch(context));
+  webhookWatch.on('change', () => certificates.observe(webhookWatch.configuration));
+  const desired = new DesiredWebhook({ ...context, store });
   const webhookWriter = lead(
-    add('background', new WebhookWriter({ ...context, store, certificates, heartbeat })),
+    new WebhookWriter({ ...context, desired, webhookWatch, certificates, heartbeat }),
   );
 
   let started: HeartbeatRenewer | null = null;
@@ -173,7 +178,7 @@ function addTasks(
     );
   add('service', { stop });
 
-  const canary = add('checks', new ApiServerProber({ ...context, webhookWriter, heartbeat }));
+  const canary = add('checks', new ApiServerProber({ ...context, webhookWatch, webhookWriter, heartbeat }));
   const statuses = add('background', new PolicyStatusWriter({ ...context, policies, leadership }));
   const refreshStatuses = (): void => void statuses.refresh();
   add('background', periodicTask(tickMs, context.sleep, refreshStatuses));
@@ -185,7 +190,7 @@ function addTasks(
     refreshStatuses();
   };
   add('background', new SuspensionWatch({ ...context, events, onChange }));
-  add('checks', new TurnOffWatch({ ...context, webhookWriter, heartbeat, onChange }));
+  add('checks', new TurnOffWatch({ ...context, webhookWatch, heartbeat, onChange }));
 
   add('checks', { start: (stopping) => Promise.race([webhookWriter.registered, untilAborted(stopping)]) });
   add('checks', { start: () => logger.info({}, 'lockwarden registered') });
@@ -194,7 +199,7 @@ function addTasks(
     onUnregister: (remove) => void removals.push(remove),
     describePolicies: (conditions) => statuses.describeWith(conditions),
   };
-  return { roster, webhookWriter, heartbeat, canary, ...hooks };
+  return { roster, webhookWatch, heartbeat, canary, ...hooks };
 }
 
 type State = ReturnType<typeof addState>;

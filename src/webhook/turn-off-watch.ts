@@ -6,10 +6,10 @@ import { Loop } from '../runtime/loop.ts';
 import { messageOf } from '../runtime/errors.ts';
 import type { HeartbeatRenewer } from './heartbeat/heartbeat.ts';
 import type { PickDependencies } from './replica/context.ts';
-import type { WebhookWriter } from './replica/webhook-writer.ts';
+import type { WebhookWatch } from './replica/webhook-watch.ts';
 
 interface Options extends PickDependencies<'clock' | 'controls' | 'logger' | 'serverTime' | 'sleep'> {
-  readonly webhookWriter: Pick<WebhookWriter, 'isDeleted'>;
+  readonly webhookWatch: Pick<WebhookWatch, 'isDeleted'>;
   readonly heartbeat: Pick<HeartbeatRenewer, 'proven'> | null;
   readonly onChange: () => void;
 }
@@ -33,9 +33,9 @@ export class TurnOffWatch extends Loop {
   }
 
   async #check(signal: AbortSignal): Promise<number> {
-    const { controls, clock, serverTime, logger, webhookWriter, heartbeat, onChange } = this.#options;
+    const { controls, clock, serverTime, logger, webhookWatch, heartbeat, onChange } = this.#options;
     const [sentAt, serverAt] = [clock.monotonicMs(), serverTime.atLeastMs];
-    const isDeleted = await webhookWriter.isDeleted(signal);
+    const isDeleted = await webhookWatch.isDeleted(signal);
     // Two checks must agree, because a process that may create the configuration restores it at once.
     const isOff = isDeleted && this.#wasDeleted;
     this.#wasDeleted = isDeleted;

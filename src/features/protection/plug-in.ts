@@ -4,14 +4,14 @@ import { HolderRounds } from './holder-rounds.ts';
 import { ProtectionReporter } from './protection-report.ts';
 
 export function addProtection(replica: Replica, standInKeeper: StandInReconciler): ProtectionReporter {
-  const { context, store, holders, roster, webhookWriter, heartbeat, canary } = replica;
+  const { context, store, holders, roster, webhookWatch, heartbeat, canary } = replica;
   const protection = new ProtectionReporter({
     ...context,
     store,
     holders,
     rounds: replica.lead(new HolderRounds(context)),
     roster,
-    webhookWriter,
+    webhookWatch,
     standInKeeper,
     heartbeat,
     canary,

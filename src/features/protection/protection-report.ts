@@ -30,7 +30,7 @@ import type { ReplicaRoster } from '../../webhook/replica/roster.ts';
 import type { PickDependencies } from '../../webhook/replica/context.ts';
 import type { HolderPodResolver } from '../../webhook/facts/holders.ts';
 import { TimeSlicer } from '../../runtime/pacer.ts';
-import type { WebhookWriter } from '../../webhook/replica/webhook-writer.ts';
+import type { WebhookWatch } from '../../webhook/replica/webhook-watch.ts';
 
 interface Options extends PickDependencies<
   'clock' | 'controls' | 'logger' | 'memories' | 'metrics' | 'nowMs' | 'sleep'
@@ -39,7 +39,7 @@ interface Options extends PickDependencies<
   readonly holders: Pick<HolderPodResolver, 'holdingOf'>;
   readonly rounds: Pick<HolderRounds, 'processOf'>;
   readonly roster: Pick<ReplicaRoster, 'failures'>;
-  readonly webhookWriter: Pick<WebhookWriter, 'configuration'>;
+  readonly webhookWatch: Pick<WebhookWatch, 'configuration'>;
   readonly standInKeeper: Pick<StandInReconciler, 'activeScope'>;
   readonly heartbeat: Pick<HeartbeatRenewer, 'record' | 'isIntermittent'> | null;
   readonly canary: Pick<ApiServerProber, 'isProven' | 'servers'>;
@@ -139,9 +139,9 @@ export class ProtectionReporter implements LeaderTask {
   }
 
   #facts() {
-    const { controls, nowMs, webhookWriter, standInKeeper, heartbeat, canary, store } = this.#options;
+    const { controls, nowMs, webhookWatch, standInKeeper, heartbeat, canary, store } = this.#options;
     return {
-      configuration: webhookWriter.configuration,
+      configuration: webhookWatch.configuration,
       heartbeat: heartbeat?.record ?? null,
       isIntermittent: heartbeat?.isIntermittent === true,
       isProven: canary.isProven,

@@ -21,6 +21,7 @@ import {
 import { CachedCanaryLease } from './canary-kept.ts';
 import { ownElectionLeaseName } from '../replica/names.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../replica/context.ts';
+import type { WebhookWatch } from '../replica/webhook-watch.ts';
 import type { WebhookWriter } from '../replica/webhook-writer.ts';
 import { ProbeResultReporter } from './result-reporter.ts';
 import {
@@ -55,7 +56,8 @@ interface Options extends PickDependencies<
   | 'sync',
   'canaryFailsOpen' | 'election' | 'namespace' | 'standIn'
 > {
-  readonly webhookWriter: Pick<WebhookWriter, 'recheck' | 'registered' | 'configuration' | 'isWithdrawn'>;
+  readonly webhookWriter: Pick<WebhookWriter, 'recheck' | 'registered' | 'isWithdrawn'>;
+  readonly webhookWatch: Pick<WebhookWatch, 'configuration'>;
   readonly heartbeat: Pick<
     HeartbeatRenewer,
     'proven' | 'failed' | 'surveyed' | 'isInDoubt' | 'report'
@@ -243,10 +245,10 @@ export class ApiServerProber {
 
   /** While another server is failing, the first working one is probed without a pause, to show that the webhook is not at fault. */
   async #probeOn(id: number, connection: ProbeConnection): Promise<void> {
-    const { controls, webhookWriter } = this.#options;
+    const { controls, webhookWatch } = this.#options;
     for (let probes = 0; probes < proofsToBlameOther; probes += 1) {
       const asksSuspension =
-        controls.suspension === null && skipsCanaryWhileSuspended(webhookWriter.configuration);
+        controls.suspension === null && skipsCanaryWhileSuspended(webhookWatch.configuration);
       const attempt = this.#canary.attempt({
         asksSuspension,
         mayRenew: this.#view.spread === null || this.isProven !== true,

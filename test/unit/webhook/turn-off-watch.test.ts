@@ -10,7 +10,7 @@ async function start() {
   const [isDeleted, proven, onChange] = [vi.fn(() => Promise.resolve(false)), vi.fn(), vi.fn()];
   const watch = new TurnOffWatch({
     ...context,
-    webhookWriter: { isDeleted },
+    webhookWatch: { isDeleted },
     heartbeat: { proven },
     onChange,
   });

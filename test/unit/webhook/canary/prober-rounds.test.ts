@@ -16,11 +16,16 @@ async function start() {
   const webhookWriter = {
     recheck: vi.fn(),
     registered: Promise.resolve(undefined),
-    configuration: null,
     isWithdrawn: false,
   };
   const config = { ...context.config, standIn: true };
-  const prober = new ApiServerProber({ ...context, config, webhookWriter, heartbeat: null });
+  const prober = new ApiServerProber({
+    ...context,
+    config,
+    webhookWriter,
+    webhookWatch: { configuration: null },
+    heartbeat: null,
+  });
   const tick = async (count: number): Promise<void> => {
     for (let ticks = 0; ticks < count; ticks += 1) {
       servers.time.advance(probeLoopIntervalMs);

@@ -42,7 +42,13 @@ beforeEach(() => {
   const client: KubeClient = { ...server.client, request, close: vi.fn(), another: () => client };
   const writer = { recheck, registered: Promise.resolve(undefined), configuration: null, isWithdrawn: false };
   const heartbeat = { proven, failed: vi.fn(), surveyed: vi.fn(), isInDoubt: false, report: null };
-  canary = new ApiServerProber({ ...context, client, webhookWriter: writer, heartbeat });
+  canary = new ApiServerProber({
+    ...context,
+    client,
+    webhookWriter: writer,
+    webhookWatch: writer,
+    heartbeat,
+  });
   canary.start();
 });
 

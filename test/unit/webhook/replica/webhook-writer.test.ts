@@ -1,5 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { DesiredWebhook } from '../../../../src/webhook/replica/desired-webhook.ts';
+import { WebhookWatch } from '../../../../src/webhook/replica/webhook-watch.ts';
 import { WebhookWriter } from '../../../../src/webhook/replica/webhook-writer.ts';
 import { listAt, objectAt, textAt } from '../../../../src/core/locks/json.ts';
 import { Store } from '../../kube-client/support/store.ts';
@@ -27,11 +29,11 @@ let policies: PolicyStore;
 let term: AbortController;
 let running: Promise<void>;
 let writer: WebhookWriter;
+let webhookWatch: WebhookWatch;
 let caBundle: string | null;
 const certificates = {
   isServing: true,
   serving: { caBundle: () => caBundle },
-  observe: () => undefined,
   refresh: () => Promise.resolve(),
 };
 
@@ -39,14 +41,25 @@ beforeEach(async () => {
   store = new Store(server);
   policies = new PolicyStore('own');
   caBundle = 'one';
-  writer = new WebhookWriter({ ...configure(standalone), store: policies, certificates });
+  createWriter();
   // The watch is stopped, so that the tests decide when the writer notices a change.
   context.identity.port = 4711;
-  writer.start();
-  await Promise.all([writer.stop(), untilListed(context)]);
+  webhookWatch.start();
+  await Promise.all([webhookWatch.stop(), untilListed(context)]);
 });
 
 afterEach(endTerm);
+
+function createWriter(): void {
+  const options = { ...configure(standalone), store: policies };
+  webhookWatch = new WebhookWatch(options);
+  writer = new WebhookWriter({
+    ...options,
+    desired: new DesiredWebhook(options),
+    webhookWatch,
+    certificates,
+  });
+}
 
 function endTerm(): Promise<void> {
   term.abort();
@@ -98,7 +111,7 @@ describe('the webhook writer', () => {
   });
 
   it('waits for the initial sync', async () => {
-    writer = new WebhookWriter({ ...configure(standalone), store: policies, certificates });
+    createWriter();
     await lead();
     expect(store.object).toBeNull();
     await untilListed(context);

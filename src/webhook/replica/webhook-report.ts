@@ -1,0 +1,83 @@
+/** Says in the log and in `/readyz` whether the webhook is registered. */
+import { splitBundle } from '../../certificates/bundle.ts';
+import { NotLeading } from '../../election/term.ts';
+import { KubeError } from '../../kube-client/errors.ts';
+import type { ReconcileResult } from '../../kube-client/object-reconciler.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import { reinstallAdvice } from '../../runtime/reinstall.ts';
+import { webhookConfigurationName as configuration } from '../registration/webhook-configuration.ts';
+import type { PickDependencies } from './context.ts';
+import type { WithdrawalState } from './withdrawal.ts';
+
+type Options = PickDependencies<'isStandalone' | 'logger' | 'metrics' | 'readiness'>;
+
+const missingReason = `the ValidatingWebhookConfiguration \`${configuration}\` does not exist: ${reinstallAdvice()} to have locks protected, or let it create one`;
+
+export class WebhookReport {
+  readonly #options: Options;
+  readonly #registered = Promise.withResolvers<undefined>();
+  readonly registered = this.#registered.promise;
+  /** The last `caBundle` that this replica has written in its current term, or null. */
+  #published: string | null = null;
+  #isMissing = false;
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  termBegan(): void {
+    this.#published = null;
+  }
+
+  /** A standalone process waits for its own write, because the stored configuration may be left over from a dead process. */
+  watched(hasEntries: boolean): void {
+    if (!this.#options.isStandalone) this.#set(hasEntries);
+  }
+
+  reconciled(result: ReconcileResult, caBundle: string, withdrawal: WithdrawalState): void {
+    const { logger } = this.#options;
+    if (result.kind === 'missing') {
+      const reason = `${missingReason} (${result.rejection?.message ?? ''})`;
+      if (!this.#isMissing) logger.error({ reason }, 'webhook configuration missing');
+      this.#isMissing = true;
+      this.#set(false, reason);
+      return;
+    }
+    this.#isMissing = false;
+    this.#set(result.kind === 'kept');
+    if (result.kind === 'contested') return;
+    const { changed, wasEdited } = result;
+    if (wasEdited) logger.warn({ configuration, changed }, 'webhook configuration put back');
+    if (this.#published === null) logger.info({ configuration, written: changed }, 'webhook registered');
+    else if (this.#published !== caBundle)
+      logger.info({ authorities: splitBundle(caBundle).length }, 'trust published');
+    this.#published = caBundle;
+    if (withdrawal === 'withdrawing')
+      logger.warn({ reason: 'every call times out, which holds up elections' }, 'webhook withdrawn');
+    if (withdrawal === 'resuming') logger.info({}, 'webhook no longer withdrawn');
+  }
+
+  failed(error: unknown, retryInMs: number, isRepair: boolean): void {
+    const { logger, metrics } = this.#options;
+    const reason = messageOf(error);
+    const defect = error instanceof KubeError || error instanceof NotLeading ? {} : { err: error };
+    const fields = { reason, ...defect, retryInMs };
+    if (isRepair) logger.error(fields, 'webhook configuration not put back');
+    else logger.warn(fields, 'webhook not registered');
+    this.#set(false, reason);
+    metrics.certificates.failures.inc();
+  }
+
+  removed(): void {
+    this.#set(false);
+    this.#options.logger.info({ configuration }, 'webhook removed');
+  }
+
+  #set(isRegistered: boolean, reason = 'not registered'): void {
+    const { isStandalone, readiness } = this.#options;
+    const why = isRegistered ? 'ok' : reason;
+    if (isStandalone) readiness.set('webhook', isRegistered, why);
+    else readiness.setDetail('webhook', isRegistered, why);
+    if (isRegistered) this.#registered.resolve(undefined);
+  }
+}

@@ -1,0 +1,43 @@
+/** Decides when the leader stops the calls that only make clients wait, and when it resumes them (docs/decisions/0017-withdrawal.md). Pure. */
+
+/** In `withdrawing` and `resuming`, the leader has decided, and has yet to store that. */
+export type WithdrawalState = 'calling' | 'withdrawing' | 'withdrawn' | 'resuming';
+
+export interface WithdrawalEvidence {
+  /** Some replica has a proof that calls arrive, and the stand-in sleeps. */
+  readonly isHeartbeatLive: boolean;
+  /** The Service sends no calls to a replica that is not ready, so that one cannot tell a storm from a firewall. */
+  readonly isReady: boolean;
+  /** From `reachability.ts`. */
+  readonly isCutOff: boolean;
+  readonly staysCutOff: boolean;
+}
+
+export type WithdrawalEvent =
+  /** A new leader has read the configuration. */
+  | { readonly kind: 'found'; readonly isWithdrawn: boolean }
+  | ({ readonly kind: 'checked' } & WithdrawalEvidence)
+  | { readonly kind: 'stored' };
+
+export function nextWithdrawal(state: WithdrawalState, event: WithdrawalEvent): WithdrawalState {
+  switch (event.kind) {
+    case 'found':
+      return event.isWithdrawn ? 'withdrawn' : 'calling';
+    case 'stored':
+      return wantsWithdrawal(state) ? 'withdrawn' : 'calling';
+    case 'checked': {
+      const isStored = state === 'withdrawn' || state === 'resuming';
+      if (shouldWithdraw(state, event)) return isStored ? 'withdrawn' : 'withdrawing';
+      return isStored ? 'resuming' : 'calling';
+    }
+  }
+}
+
+export function wantsWithdrawal(state: WithdrawalState): boolean {
+  return state === 'withdrawing' || state === 'withdrawn';
+}
+
+function shouldWithdraw(state: WithdrawalState, evidence: WithdrawalEvidence): boolean {
+  if (evidence.isHeartbeatLive) return false;
+  return wantsWithdrawal(state) ? evidence.staysCutOff : evidence.isCutOff && evidence.isReady;
+}
