@@ -21,7 +21,7 @@ import { objectAt, type JsonObject } from '../src/core/locks/json.ts';
 import { startServe, untilInCharge, type ServeProcess } from '../test/integration/support/serve-process.ts';
 import { ownNamespace } from '../test/integration/support/stand-in.ts';
 import { Namespace, withRecord, type Plural } from '../test/unit/kube-client/support/cluster.ts';
-import { callCounts, type CallCounts } from './support/call-counts.ts';
+import { callCounts, conditionSeconds, type CallCounts } from './support/call-counts.ts';
 import { installCrds, startPlane } from './support/control-plane.ts';
 import { enforceByHand, untilEnforcedByHand } from './support/hand-written.ts';
 import { startControllerRuntime } from './support/peer.ts';
@@ -144,9 +144,18 @@ async function measure(operation: Operation, lockwarden: ServeProcess): Promise<
   const turns = Math.ceil(Number(flags.turns) * operation.share);
   const warmUp = Math.ceil(turns / 10);
   const before = await callCounts(kubeconfig, lockwarden);
+  const spent = await conditionSeconds(kubeconfig);
   const rows = await takeTurns(ways, { turns, warmUp });
   verifyCalls(operation, turns + warmUp, before, await callCounts(kubeconfig, lockwarden));
-  return { operation: operation.name, turns, rows: rows.map(printRow) };
+  const [openMs, closedMs] = (await conditionSeconds(kubeconfig)).map(
+    (seconds, index) => (1_000 * (seconds - (spent[index] ?? NaN))) / (turns + warmUp),
+  );
+  return {
+    operation: operation.name,
+    turns,
+    rows: rows.map(printRow),
+    conditions: printRow({ openMs, closedMs }),
+  };
 }
 
 try {

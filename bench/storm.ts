@@ -1,7 +1,7 @@
 /**
  * Measures how many takeovers a second a webhook answers in time: lockwarden, its last release, controller-runtime, and a Node server that
- * only parses. Then pairs of storms of 500 takeovers a second hit new replicas, with and without the holders' pods. The exit code is 1 if a theft
- * passes in one of those, or a takeover is rejected.
+ * only parses. Then pairs of storms of 500 takeovers a second hit new replicas, with and without the holders' pods. Last, thefts go
+ * through a real API server to starved replicas. The exit code is 1 if a theft passes lockwarden in these storms, or a takeover is rejected.
  *
  *   node bench/storm.ts [--runs 2] [--storms 10] [--only lockwarden,release,controller-runtime,floor] [--label storm]
  */
@@ -22,6 +22,7 @@ import { storm, stormLeaseSeconds, stormSeconds } from './support/renewals/storm
 import { shareFacts } from './support/renewals/takeovers.ts';
 import { program } from './support/replica.ts';
 import { printRow, writeResult } from './support/result.ts';
+import { starvedStorm } from './support/starved.ts';
 
 const { values: flags } = parseArgs({
   options: {
@@ -155,6 +156,14 @@ try {
 } finally {
   await plane.stop();
 }
+const starved: object[] = [];
+for (const name of names.filter(checksThefts)) {
+  const result = await starvedStorm(
+    name === 'release' ? (await buildRelease(lastRelease)).program : undefined,
+  );
+  if (name === 'lockwarden' && result.stored > 0) process.exitCode = 1;
+  starved.push(printRow({ webhook: name, ...result }));
+}
 console.log('\nThe highest rates that were answered in time:');
 rates.forEach(printRow);
-await writeResult(flags.label, { rates, storms });
+await writeResult(flags.label, { rates, storms, starved });

@@ -1,4 +1,5 @@
 /** Reads from the metrics how often each webhook was called, to verify that a benchmark measured what it should. */
+import { theftWebhookName } from '../../src/webhook/registration/webhook-configuration.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { sumOf, type ServeProcess } from '../../test/integration/support/serve-process.ts';
 import { textOf } from '../../test/unit/kube-client/support/cluster.ts';
@@ -38,4 +39,12 @@ export async function callCounts(kubeconfig: string, lockwarden: ServeProcess): 
     failedOpen: sum('webhook_fail_open_count', ownEntries),
     violations: (await decided('Warn')) + (await decided('Deny')),
   };
+}
+
+/** The seconds that the API server has spent on the match conditions of each of lockwarden's webhooks for Leases. It times only the writes that they exclude. */
+export async function conditionSeconds(kubeconfig: string): Promise<readonly number[]> {
+  const text = await textOf(loadKubeconfig({ file: kubeconfig }), '/metrics');
+  return [leasesEntryName, theftWebhookName].map(
+    (name) => sumOf(text, 'apiserver_admission_match_condition_evaluation_seconds_sum', { name }) ?? 0,
+  );
 }

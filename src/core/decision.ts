@@ -23,7 +23,7 @@ export interface Violation {
  */
 export type LeaseEndedBy = 'holder' | 'system' | 'other' | 'unknown';
 
-/** `suspected` holds while the lookup of the holder's pod has no result. It becomes `other` if the holder's process turns out to run. */
+/** `suspected`: the lookup of the holder's pod had no result. It counts as `other` if a later one finds the holder's process running. */
 export type Attribution = LeaseEndedBy | 'suspected';
 
 /** The object and resource version that a write replaces. The API server stores the write only if that version is still current. */

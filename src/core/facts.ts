@@ -1,4 +1,4 @@
-/** What a replica knows about a lock when it decides on a write. Every field has a value for "unknown", which never causes a rejection. */
+/** What a replica knows about a lock when it decides on a write. Every field has a value for "unknown". */
 import type { LockKind, LockState } from './lock.ts';
 import type { HolderProcessState, Tenancy } from './holder/process.ts';
 import type { ResourceVersion } from './memory/resource-version.ts';
@@ -27,12 +27,12 @@ export interface PodRef {
 /**
  * The last lease of a lock that was deleted, released or shortened, which keeps other candidates out until it expires. `attribution` says
  * who ended it. `other`: provably neither the holder nor the system. `suspected`: counts as `other` if the holder's process still runs.
- * `unknown`: there is no proof, so early takeovers only cause warnings.
+ * `awaited`: the same, until another replica has said who deleted a running election. `unknown`: there is no proof, so early takeovers only cause warnings.
  */
 export interface LeaseTombstone {
   readonly state: LockState;
   readonly observation: RenewalObservation | null;
-  readonly attribution: 'other' | 'suspected' | 'unknown';
+  readonly attribution: 'other' | 'suspected' | 'awaited' | 'unknown';
   readonly holderPod: PodRef | null;
   /** This replica may have missed a later holder that took and released the lock, so an early takeover only causes a warning. */
   readonly mayBeOver?: true;
@@ -58,6 +58,9 @@ export interface ProcessLookup {
   readonly needsConfirmation?: true;
 }
 
+/** `unread`: the read of the pod was too slow, or has failed in a way that may pass. */
+export type LookupResult = HolderProcessState | 'unread';
+
 export interface KnownHolderPods {
   /** The pod that last took or renewed the lock for the current holder. Null if it is unknown. */
   readonly holderPod: PodRef | null;
@@ -65,6 +68,8 @@ export interface KnownHolderPods {
   readonly takenBy: PodRef | null;
   /** `unasked` until a decision has requested a lookup of the holder's pod. */
   readonly holderProcess: HolderProcessState | 'unasked';
+  /** The process is `unknown` only because its pod could not be read in time. */
+  readonly isUnread?: true;
   /** The holder identity that the requester's pod last wrote into this lock. */
   readonly requesterAsserted: string | null;
   /** Whether the requester's pod once took or renewed the lock under the current holder identity, and another pod has since. */

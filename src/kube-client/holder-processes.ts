@@ -1,9 +1,8 @@
 /**
  * Checks whether a holder's process still runs, by reading its pod. An admission request waits for the check, so it gets an answer within a
- * deadline, "unknown" at worst. A later answer is still useful: if a thief has released or deleted the lock, its next write can still be
- * rejected.
+ * deadline, `unread` at worst.
  */
-import type { ProcessLookup } from '../core/facts.ts';
+import type { LookupResult, ProcessLookup } from '../core/facts.ts';
 import {
   isHeldOnPurpose,
   isHolderPod,
@@ -12,36 +11,33 @@ import {
   type HolderProcessState,
 } from '../core/holder/process.ts';
 import type { KubeClient } from './client.ts';
-import { isObjectNotFound } from './errors.ts';
+import { isObjectNotFound, isPermanentRejection } from './errors.ts';
 import { podProcessesOf, watchHolderPod } from './pod-reports.ts';
 import { getOrThrow } from './requests.ts';
 import { pods } from './resources.ts';
 import { abortAfter, timerSleep, type Sleep } from '../runtime/ports.ts';
-
-/** `soon` resolves by the deadline, and `late` when the check has finished. Neither rejects. */
-export interface HolderProcessAnswer {
-  readonly soon: Promise<HolderProcessState>;
-  readonly late: Promise<HolderProcessState>;
-}
 
 /**
  * LIMIT: how long an admission request waits for a read. The API server gives the webhook two seconds, of which a decision may take one
  * (`requestLimits`). Ordinary renewals need no read.
  */
 export const lookupDeadlineMs = 800;
-/** LIMIT: a later answer would be too late to reject the takeover after a thief's release or deletion. */
+/** LIMIT: a read outlasts its admission request, so that the client's next attempt can share its answer. */
 const lateMs = 5_000;
 /** LIMIT: the API server replays a pod's past deletion at once, so watching longer gains nothing. */
 const replayMs = 1_000;
 /** LIMIT: ordinary renewals cause no reads, so it takes many restarting controllers and a slow API server to reach this. */
 const inFlightMax = 64;
 
+/** Null if the API server has answered, but shows no such pod. */
+type Found = PodProcessStatus | 'unread' | null;
+
 export class HolderProcessChecker {
   readonly #client: KubeClient;
   readonly #deadlineMs: number;
   readonly #sleep: Sleep;
   /** By pod uid. Concurrent checks of one pod share a request, even for different locks. */
-  readonly #inFlight = new Map<string, Promise<PodProcessStatus | null>>();
+  readonly #inFlight = new Map<string, Promise<Found>>();
   /** The uids of pods that are gone, and whose DELETED event a watch is still looking for. */
   readonly #replaying = new Set<string>();
 
@@ -51,24 +47,32 @@ export class HolderProcessChecker {
     this.#deadlineMs = deadlineMs;
   }
 
-  lookUp(question: ProcessLookup, deadlineMs = this.#deadlineMs): HolderProcessAnswer {
-    const late = this.report(question).then((report) => answerTo(question, report));
+  /** Never rejects. */
+  lookUp(question: ProcessLookup, deadlineMs = this.#deadlineMs): Promise<LookupResult> {
+    const read = this.#read(question).then((found) =>
+      found === 'unread' ? found : answerTo(question, found),
+    );
     const answered = new AbortController();
     const overdue = this.#sleep(deadlineMs, answered.signal).then(() => this.#stateWhenOverdue(question));
-    const soon = Promise.race([late, overdue]).finally(() => answered.abort());
-    return { soon, late };
+    return Promise.race([read, overdue]).finally(() => answered.abort());
   }
 
   /** The pod's state, or its last one if it was deleted. Null if it is unknown. Never rejects. */
-  report(question: ProcessLookup): Promise<PodProcessStatus | null> {
+  async report(question: ProcessLookup): Promise<PodProcessStatus | null> {
+    const found = await this.#read(question);
+    return found === 'unread' ? null : found;
+  }
+
+  #read(question: ProcessLookup): Promise<Found> {
     const { namespace, name, uid } = question.pod;
     // With an empty pod name, the GET would list all pods of the namespace.
     if (namespace === '' || name === '' || uid === '') return Promise.resolve(null);
     const shared = this.#inFlight.get(uid);
     if (shared !== undefined) return shared;
-    if (this.#inFlight.size >= inFlightMax) return Promise.resolve(null);
+    if (this.#inFlight.size >= inFlightMax) return Promise.resolve('unread');
     const lookup = this.#find(question)
-      .catch(() => null)
+      // Without the permission, no holder could ever be proven dead. `status` reports that gap.
+      .catch((error: unknown) => (isPermanentRejection(error) ? null : ('unread' as const)))
       .finally(() => this.#inFlight.delete(uid));
     this.#inFlight.set(uid, lookup);
     return lookup;
@@ -78,8 +82,9 @@ export class HolderProcessChecker {
    * A watch that starts at the last renewal would show a later deletion at once. So if the pod is gone and that watch has no event, it was
    * gone before the renewal. If several pods may share the identity, another one has then renewed the lock: "outlived".
    */
-  #stateWhenOverdue({ pod, mayBeCarriedOn }: ProcessLookup): HolderProcessState {
-    return mayBeCarriedOn === true && this.#replaying.has(pod.uid) ? 'outlived' : 'unknown';
+  #stateWhenOverdue({ pod, mayBeCarriedOn }: ProcessLookup): LookupResult {
+    if (!this.#replaying.has(pod.uid)) return 'unread';
+    return mayBeCarriedOn === true ? 'outlived' : 'unknown';
   }
 
   async #find(question: ProcessLookup): Promise<PodProcessStatus | null> {
@@ -94,7 +99,9 @@ export class HolderProcessChecker {
     }
     const { uid } = question.pod;
     this.#replaying.add(uid);
-    return this.#findDeleted(question).finally(() => this.#replaying.delete(uid));
+    return this.#findDeleted(question)
+      .catch(() => null)
+      .finally(() => this.#replaying.delete(uid));
   }
 
   /**

@@ -15,6 +15,7 @@ import type { PolicyConditions } from './policies/policy-status.ts';
 import type { TestedLocks } from './policies/tested-locks.ts';
 import type { ReplicaComponents } from './replica/components.ts';
 import type { KubernetesEventSink, ReplicaDependencies } from './replica/context.ts';
+import type { CertainTheftSource } from './replica/desired-webhook.ts';
 import type { LockWatches } from './replica/lock-watch.ts';
 import type { ReplicaRoster } from './replica/roster.ts';
 import type { WebhookWatch } from './replica/webhook-watch.ts';
@@ -40,6 +41,8 @@ export interface Replica extends Pick<ReplicaComponents, 'add' | 'lead'> {
   onRecord(listener: RecordListener): void;
   /** `remove` runs when a standalone process stops, after the webhook configuration is gone. It must not throw. */
   onUnregister(remove: (hurry: AbortSignal) => Promise<void>): void;
+  /** Has API servers reject these writes if no replica answers. */
+  failClosedFor(thefts: CertainTheftSource): void;
   /** Gives a listener the webhook's certificate. */
   serveTls(listener: HttpsListener): void;
   warnOnPolicies(warn: PolicyWarnings): void;

@@ -1,5 +1,6 @@
 /** Wires the webhook's components together. Each is created once, gets the earlier ones that it needs, and joins a group of `components.ts`. */
 import type { ReloadableTlsServer } from '../certificates/serving-certificate.ts';
+import type { LockWrite } from '../core/lock.ts';
 import type { Clock } from '../runtime/clock.ts';
 import { periodicTask, untilAborted } from '../runtime/ports.ts';
 import { ApiServerProber } from './canary/prober.ts';
@@ -23,7 +24,7 @@ import { ReplicaComponents } from './replica/components.ts';
 import type { ServeConfig } from './replica/config.ts';
 import { connectAtStartup } from './replica/connect.ts';
 import { createReplicaDependencies, type ReplicaDependencies } from './replica/context.ts';
-import { DesiredWebhook } from './replica/desired-webhook.ts';
+import { DesiredWebhook, type CertainTheftSource } from './replica/desired-webhook.ts';
 import { createEventRecorder } from './replica/events.ts';
 import { Leadership } from './replica/leadership.ts';
 import { LockWatches } from './replica/lock-watch.ts';
@@ -102,7 +103,7 @@ function addReports(context: ReplicaDependencies, { add }: ReplicaComponents, st
   };
   return {
     recent,
-    report,
+    reporter: { report, reportLate: (write: LockWrite) => reporter.reportLate(write) },
     onDecision,
     onRecord: (listener: RecordListener) => void listeners.push(listener),
   };
@@ -113,20 +114,13 @@ function addPorts(
   { add }: ReplicaComponents,
   platform: Platform,
   { store, tested }: State,
-  report: DecisionListener,
+  reporter: Pick<DecisionReporter, 'report' | 'reportLate'>,
 ) {
   const { config, client, logger } = context;
   const warners: PolicyWarnings[] = [];
   const warn: PolicyWarnings = (request) => warners.flatMap((each) => each(request));
   const health = platform.createHealthServer(context.readiness, context.metrics.registry);
-  const webhook = createWebhookServer(
-    context,
-    store,
-    { report },
-    platform.createWebhookListener,
-    warn,
-    tested,
-  );
+  const webhook = createWebhookServer(context, store, reporter, platform.createWebhookListener, warn, tested);
   const listen = async (): Promise<void> => {
     logger.info(
       { healthPort: await health.listen(config.healthPort, config.bindAddress) },
@@ -162,7 +156,8 @@ function addTasks(
   const heartbeat = config.standIn ? new HeartbeatRenewer(context) : null;
   const webhookWatch = add('background', new WebhookWatch(context));
   webhookWatch.on('change', () => certificates.observe(webhookWatch.configuration));
-  const desired = new DesiredWebhook({ ...context, store });
+  const theftSources: CertainTheftSource[] = [];
+  const desired = new DesiredWebhook({ ...context, store, certainThefts: () => theftSources[0]?.() ?? null });
   const webhookWriter = lead(
     new WebhookWriter({ ...context, desired, webhookWatch, certificates, heartbeat }),
   );
@@ -194,7 +189,8 @@ function addTasks(
 
   add('checks', { start: (stopping) => Promise.race([webhookWriter.registered, untilAborted(stopping)]) });
   add('checks', { start: () => logger.info({}, 'lockwarden registered') });
-  const hooks: Pick<Replica, 'serveTls' | 'onUnregister' | 'describePolicies'> = {
+  const hooks: Pick<Replica, 'serveTls' | 'onUnregister' | 'describePolicies' | 'failClosedFor'> = {
+    failClosedFor: (source) => void theftSources.push(source),
     serveTls: (listener) => void servers.push(listener),
     onUnregister: (remove) => void removals.push(remove),
     describePolicies: (conditions) => statuses.describeWith(conditions),
@@ -232,8 +228,8 @@ export class Server<Features = unknown> {
     const context = { ...plain, client: plain.failures.observe(client) };
     const components = this.#components;
     const state = addState(context, components);
-    const { report, ...reports } = addReports(context, components, state);
-    const { webhook, warnOnPolicies } = addPorts(context, components, platform, state, report);
+    const { reporter, ...reports } = addReports(context, components, state);
+    const { webhook, warnOnPolicies } = addPorts(context, components, platform, state, reporter);
     const tasks = addTasks(context, components, platform, state, webhook);
     const { add, lead } = components;
     this.features = options.addFeatures({

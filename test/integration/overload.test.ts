@@ -149,7 +149,7 @@ test('without a free seat, a replica can still ask an API server for its name', 
 });
 
 test(
-  'a foreign release that holds the last seat is rejected, and passes without the FlowSchema',
+  'a foreign release that holds the last seat is rejected, and without the FlowSchema its lookup is late',
   { timeout },
   async () => {
     await saturate(1);
@@ -161,6 +161,9 @@ test(
       method: 'DELETE',
       path: '/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas/lockwarden-lookups',
     });
-    await vi.waitFor(async () => expect(await tryRelease()).toBeNull(), { ...patience, timeout: 15_000 });
+    await vi.waitFor(
+      async () => expect((await tryRelease())?.message).toContain('could not be read in time'),
+      { ...patience, timeout: 15_000 },
+    );
   },
 );

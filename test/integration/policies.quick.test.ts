@@ -139,6 +139,8 @@ describe('enforcement', () => {
       cluster.lines().filter(({ msg, name }) => msg === 'lock write audited' && name === lock.name),
     ).not.toEqual([]);
     await vi.waitFor(async () => {
+      // Until the configuration leaves the namespace out, the key has the name of the webhook for certain thefts.
+      await tryTheft(lock);
       const events = (await readFile(cluster.auditLog, 'utf8'))
         .split('\n')
         .filter((line) => line.includes(lock.name));
@@ -295,6 +297,7 @@ describe('the webhook configuration', () => {
     const before = await entries();
     expect(Object.keys(before)).toEqual([
       'leases.lockwarden.dev',
+      'not-expired.leases.lockwarden.dev',
       'records.lockwarden.dev',
       'policies.lockwarden.dev',
       'canary.lockwarden.dev',

@@ -168,6 +168,7 @@ describe('serving', () => {
     const entries = (await registered()) ?? [];
     expect(entries.map((entry) => [textAt(entry, 'name'), entry['failurePolicy']])).toEqual([
       ['leases.lockwarden.dev', 'Ignore'],
+      ['not-expired.leases.lockwarden.dev', 'Fail'],
       ['records.lockwarden.dev', 'Ignore'],
       ['policies.lockwarden.dev', 'Ignore'],
       ['canary.lockwarden.dev', 'Fail'],
@@ -323,7 +324,7 @@ describe('next to an installation', () => {
     const before = await install({});
     const lockwarden = serve({ kubeconfig: administrator.kubeconfig });
     await lockwarden.untilReady();
-    expect(await registered()).toHaveLength(4);
+    expect(await registered()).toHaveLength(5);
     lockwarden.signal('SIGTERM');
     await lockwarden.exit;
     expect(await registered()).toEqual([]);

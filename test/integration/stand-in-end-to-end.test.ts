@@ -16,7 +16,7 @@ import { runLockwarden, startServe, untilCalled, type ServeProcess } from './sup
 /** LIMIT: the heartbeat lasts ten seconds, and a busy machine adds to that. */
 const patience = { timeout: 90_000, interval: 250 };
 const standInMessage = 'lockwarden is down';
-const webhookMessage = 'admission webhook "leases.lockwarden.dev" denied the request';
+const webhookMessage = 'admission webhook "not-expired.leases.lockwarden.dev" denied the request';
 
 let controlPlane: ControlPlane;
 let client: KubeClient;
@@ -98,7 +98,7 @@ test('after a kill, the stand-in rejects thefts and allows legitimate writes', a
   console.log(
     `stand-in: awake ${(tookMs / 1_000).toFixed(1)} s after kill -9; ${passed} thefts passed before`,
   );
-  expect(passed).toBeGreaterThan(0);
+  expect(passed).toBe(0);
   expect(await bob.take('due')).toBeNull();
   const released = { holderIdentity: '', leaseDurationSeconds: 1 };
   expect(

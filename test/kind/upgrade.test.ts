@@ -14,6 +14,7 @@ import { Applier } from '../integration/support/manifests.ts';
 import { runLockwarden } from '../integration/support/serve-process.ts';
 import { buildRelease, checkOutRelease, lastRelease } from '../support/releases.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
+import { DeadWebhook } from './support/dead-webhook.ts';
 import { candidates, holderOf } from './support/electors.ts';
 import { uninstall } from './support/lifecycle.ts';
 import { underLoad } from './support/under-load.ts';
@@ -163,5 +164,21 @@ describe(`an upgrade from ${lastRelease.name} and its rollback`, { tags: 'trial'
       await expectProtectedBy(last);
     });
     expect(await leaderAndAuthority()).toEqual(before);
+  });
+
+  test('and in between, frozen and killed replicas let no theft through', { timeout }, async () => {
+    const elections = new DeadWebhook(cluster, namespace);
+    const entries = () =>
+      cluster.kubectl('get', 'validatingwebhookconfiguration/lockwarden', '-o=jsonpath={.webhooks[*].name}');
+    await Promise.all([uninstall(cluster), elections.startElections()]);
+    for (const version of [last, present]) {
+      await kustomize(version);
+      await expectProtectedBy(version);
+    }
+    await elections.expectOneLeader();
+    await expectProtectedBy(present);
+    await kustomize(last);
+    await expectProtectedBy(last);
+    expect(await entries()).not.toContain('not-expired');
   });
 });

@@ -109,6 +109,9 @@ export const fixedSearches: readonly FixedSearch[] = [
       proven(`a person and ${name}`, { ...change, thief: 'person' }, depth),
     ),
   ),
+  ...thieves.map((thief) =>
+    proven(`the ${thief} and an outage`, { thief, hasOutage: true }, depthOf(1, 1, 2, 0)),
+  ),
   proven('a moving acquire time', { identities: 'UUID', movesAcquireTime: true }, depthOf(1, 0, 0, 1)),
   proven('Strict', { settings: { ...builtInDefaults, enforcement: strictProfile } }, depthOf(0, 3, 1, 0)),
   proven('honest pods and faults', {}, depthOf(0, 2, 1, 1)),

@@ -68,10 +68,10 @@ export function describeStory({ broken, steps }: Counterexample): string {
 }
 
 /** Leaves out the steps that need not be followed, before the costly comparison with all states. */
-function goesOn({ world: old }: Node, { world, story }: Node, { decision }: Result): boolean {
+function goesOn({ world: old }: Node, { world, story }: Node, { decision, isUnanswered }: Result): boolean {
   const step = story?.step;
   if (step?.kind !== 'write') return true;
-  if (step.isSlow && world[step.side].lateAnswer === old[step.side].lateAnswer) return false;
+  if (step.isSlow && isUnanswered !== true) return false;
   // A write that leaves no trace in its replica has the same result at the other one, if it is allowed there.
   if (decision === null && step.side === 'B') return false;
   return world.object !== old.object || decision?.effect != null || world.truth !== old.truth;

@@ -41,6 +41,8 @@ const faults: readonly ReplicaChange[] = ['watch falls behind', 'facts fall behi
 export function spend(left: Depth, step: SearchStep): Depth {
   const less = (sort: keyof Depth, depth = left): Depth => ({ ...depth, [sort]: depth[sort] - 1 });
   switch (step.kind) {
+    case 'unanswered':
+      return { ...left, faults: -1 };
     case 'wait':
       return less('waits');
     case 'leader ends':
@@ -62,6 +64,7 @@ export function stepsIn(world: World, left: Depth, setup: Setup): readonly Searc
   if (setup.thief === 'stranger' && world.object === null && world.cached.previous !== null)
     for (const write of strangerTakes({ ...world, program: setup }))
       steps.push(...atEachReplica({ kind: 'write', write, isApplied: true }));
+  if (setup.hasOutage) steps.push(...writes.map((write) => ({ kind: 'unanswered', write }) as const));
   if (left.waits > 0) steps.push(...waitsMs.map((ms) => ({ kind: 'wait', ms }) as const));
   if (left.honest > 0 && !world.hasLeaderEnded) steps.push({ kind: 'leader ends' });
   if (left.faults > 0) steps.push(...faultyWrites(world, writes, setup));
@@ -114,11 +117,10 @@ function atEachReplica(step: Omit<WriteStep, 'side'>): WriteStep[] {
 }
 
 function changesOf(world: World, side: Side): readonly ReplicaChange[] {
-  const { lateEvents, areFactsLate, lateAnswer } = world[side];
+  const { lateEvents, areFactsLate } = world[side];
   const changes: ReplicaChange[] = ['process restarts', areFactsLate ? 'facts arrive' : 'facts fall behind'];
   if (lateEvents === null) changes.push('watch falls behind');
   else if (lateEvents.length > 0) changes.push('watch shows an event', 'watch lists again');
-  if (lateAnswer !== null) changes.push('lookup is answered');
   return changes;
 }
 
@@ -130,6 +132,8 @@ const lostWords = {
 
 export function describeStep(step: SearchStep): string {
   switch (step.kind) {
+    case 'unanswered':
+      return `the ${step.write.actor} ${step.write.text}, and no replica answers`;
     case 'wait':
       return `${step.ms / 1_000} s pass`;
     case 'leader ends':

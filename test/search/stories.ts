@@ -136,13 +136,9 @@ export const knownStories: readonly KnownStory[] = [
     rejection: 'C3',
   },
   {
-    name: 'a late answer stops the takeover after a release',
-    lines: [
-      'the stranger empties the holder at A, and the lookup is slow',
-      'A’s lookup is answered',
-      'the stranger takes the lock at B',
-    ],
-    rejection: 'U3',
+    name: 'a slow lookup excuses no release',
+    lines: ['the stranger empties the holder at A, and the lookup is slow'],
+    rejection: 'U11',
   },
   {
     name: 'a lock that was taken back and released is free at a replica that has seen neither',

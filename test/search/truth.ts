@@ -21,6 +21,8 @@ export interface Truth {
   readonly isDisturbed: boolean;
   /** A stranger has released the lock or cut it short, because a lookup was slow. */
   readonly wasEmptied: boolean;
+  /** The holder has deleted the lock, and it is gone. */
+  readonly isUnlocked?: boolean;
   /** The holder has deleted the lock, and only a finalizer keeps it. */
   readonly hasLetGo: boolean;
   /** The claim was made on a lock whose deletion had begun. Each replica sees that for itself, and none tells of it. */
@@ -33,7 +35,9 @@ export interface Truth {
  * - `late fact`: a replica has waited in vain for a fact or for its watch, or one of them has been late for seconds.
  * - `outdated fact`: a stranger has ended a promise, and a replica rejects because it has yet to hear that the holder has let go since.
  * - `restart`: a replica has restarted or lost its watch during a theft. It had not told of a step, or finds a lock that looks released.
- * - `slow lookup`: a step has passed without an answer about the holder's pod, or the proof of its end did not come in time.
+ * - `slow lookup`: a step has passed without an answer about the pod behind a bare UUID, or the proof of its end did not come in time.
+ * - `lost fact`: the holder has deleted its lock, and the replica that checked that has restarted or lost its watch before it told the other.
+ * - `outage`: no replica answers, and the Lease does not show that its holder leads, or has died.
  * - `stamps alone`: a replica has not seen the last renewal, and the renew time does not agree with its stamp.
  * - `no stamps`: the lock has lost its stamps while it showed no live promise.
  * - `appointed`: the stranger has stored the leader's identity itself, when the lock was free.
@@ -45,6 +49,8 @@ export type Exception =
   | 'outdated fact'
   | 'restart'
   | 'slow lookup'
+  | 'lost fact'
+  | 'outage'
   | 'stamps alone'
   | 'no stamps'
   | 'appointed'
@@ -102,7 +108,7 @@ export function afterWrite(
   // A deletion that waits for a finalizer leaves the record, and so the claim, as it is.
   if (letsGo(write))
     return now.holder === null
-      ? { ...noTruth, wasEmptied: before.wasEmptied }
+      ? { ...noTruth, wasEmptied: before.wasEmptied, ...(object === null && { isUnlocked: true }) }
       : { ...before, hasLetGo: true };
   if (object === null || now.holder === null) {
     const isGivenUp = before.hasLetGo && object === null;
@@ -121,7 +127,11 @@ export function afterWrite(
     return truth;
   const untilMs = time.nowMs + (now.durationS ?? 0) * 1_000;
   const claim = { holder: now.holder, untilMs };
-  const renewed = { hasLetGo: false, isAfterDeletion: object.terminating };
+  const renewed = {
+    hasLetGo: false,
+    ...(before.isUnlocked === true && { isUnlocked: false }),
+    isAfterDeletion: object.terminating,
+  };
   const { actor } = write;
   if (isCandidate(actor)) {
     // A new term owes nothing to earlier steps.

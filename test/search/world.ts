@@ -12,6 +12,7 @@ import {
 import { holderPodsOf } from '../../src/core/memory/stored.ts';
 import { monotonicMs } from '../../src/core/time/time.ts';
 import { fieldsOf, isSent, kubectlManager, outcome, proposed, stateOf, type LockObject } from './object.ts';
+import { unanswered } from './outage.ts';
 import * as replicas from './replica.ts';
 import type { Replica, Review, WatchEvent } from './replica.ts';
 import { afterWrite, isRightful, isTheft, letsGo, noTruth, type Exception, type Truth } from './truth.ts';
@@ -39,6 +40,8 @@ export interface Setup extends Program {
   readonly leaderPod: 'seen' | 'found';
   /** The story begins before the lock exists, so that a watch can be behind its creation. */
   readonly isNew?: true;
+  /** A story may end with a write that no replica answers. Only for a Lease under the default settings. */
+  readonly hasOutage?: true;
 }
 
 export interface World {
@@ -74,12 +77,12 @@ export type ReplicaChange =
   | 'watch lists again'
   | 'facts fall behind'
   | 'facts arrive'
-  | 'lookup is answered'
   | 'process restarts';
 
 export type SearchStep =
   | WriteStep
   | { readonly kind: 'wait'; readonly ms: number }
+  | { readonly kind: 'unanswered'; readonly write: Write }
   | { readonly kind: 'leader ends' }
   | { readonly kind: 'replica'; readonly side: Side; readonly change: ReplicaChange };
 
@@ -92,6 +95,8 @@ export interface Result {
   readonly exception: Exception | null;
   /** The review has waited in vain, so the step may end differently with `isInTime`. */
   readonly isOverdue?: boolean;
+  /** A lookup was made, and was slow. */
+  readonly isUnanswered?: boolean;
 }
 
 /** Versions have seven digits and begin with 7, so that `keyOf` in search.ts can tell them from other numbers. */
@@ -167,6 +172,8 @@ export function after(
   switch (step.kind) {
     case 'write':
       return written(world, step, setup, isLast);
+    case 'unanswered':
+      return { world, decision: null, ...unanswered(world, step.write, setup) };
     case 'wait':
       return unbroken(afterSeconds(world, step.ms));
     case 'leader ends':
@@ -200,12 +207,13 @@ function withReplicaChanged(world: World, side: Side, change: ReplicaChange): Wo
   const { object, truth } = world;
   const after = { ...world, [side]: changed(world[side], change, world) };
   if (change !== 'process restarts' && change !== 'watch lists again') return settled(after);
-  const { lateEvents, lateAnswer } = world[side];
+  const { lateEvents } = world[side];
   const { holder, transitions } = fieldsOf(object);
-  const hasUntold =
-    lateEvents !== null || lateAnswer !== null || object?.terminating === true || truth.isAfterDeletion;
+  const hasUntold = lateEvents !== null || object?.terminating === true || truth.isAfterDeletion;
   const looksReleased = holder === null && (transitions ?? 0) > 0;
-  const exception = truth.exception ?? (truth.isDisturbed && (hasUntold || looksReleased) ? 'restart' : null);
+  const lost = truth.isUnlocked === true && hasUntold ? 'lost fact' : null;
+  const exception =
+    lost ?? truth.exception ?? (truth.isDisturbed && (hasUntold || looksReleased) ? 'restart' : null);
   return withPodFound(settled({ ...after, truth: { ...truth, exception } }), side);
 }
 
@@ -221,8 +229,6 @@ function changed(replica: Replica, change: ReplicaChange, { object, nowMs }: Wor
       return { ...replica, areFactsLate: true };
     case 'facts arrive':
       return { ...replica, areFactsLate: false };
-    case 'lookup is answered':
-      return replicas.afterLateAnswer(replica, nowMs);
     case 'process restarts':
       return replicas.afterList(
         { ...replicas.newReplica, isBehind: replica.isBehind, hasMissedRenewal: true },
@@ -286,7 +292,7 @@ async function written(first: World, step: WriteStep, setup: Setup, isLast: bool
   const answer = await answerTo(before, step, reviewOf(before, old, step, setup));
   const { world, decision, isOverdue } = answer;
   if (decision?.outcome === 'Deny') return { world, decision, ...rejection(world, step, setup), isOverdue };
-  return { ...admitted(answer, step, setup, isLast), isOverdue };
+  return { ...admitted(answer, step, setup, isLast), isOverdue, isUnanswered: answer.isUnanswered };
 }
 
 /** The API server tries again as a creation, whatever the answer is. */
@@ -306,7 +312,7 @@ function admitted(answer: Answer, step: WriteStep, setup: Setup, isLast: boolean
   // A leader stops working before it lets go, whether or not that write is stored.
   if (letsGo(write)) world = { ...world, truth: { ...world.truth, promise: null } };
   const exception =
-    world.truth.exception ?? exceptionOf(answer, step) ?? exceptionByHand(before, write, setup);
+    world.truth.exception ?? exceptionOf(answer, step, setup) ?? exceptionByHand(before, write, setup);
   if (object === before.object) return unbroken({ ...world, version: world.version + 10 }, decision);
 
   const time = { nowMs: world.nowMs, toleranceMs: setup.settings.toleranceMs };
@@ -353,11 +359,12 @@ function reviewOf(
 function exceptionOf(
   { world, decision, isUnanswered, isOverdue }: Answer,
   { write, side }: WriteStep,
+  { identities }: Setup,
 ): Exception | null {
   if (write.actor === world.truth.promise?.pod) return null;
   if (isOverdue) return 'late fact';
   if (decision !== null && world[side].hasMissedRenewal && world.truth.isStampOff) return 'stamps alone';
-  return isUnanswered ? 'slow lookup' : null;
+  return isUnanswered && identities === 'UUID' ? 'slow lookup' : null;
 }
 
 function isTiedToPod({ identities, hasKubeconfig }: Program): boolean {
@@ -394,6 +401,7 @@ function rejection(world: World, step: WriteStep, setup: Setup): Pick<Result, 'b
   if (setup.identities === 'UUID' && world.truth.exception === 'appointed')
     return { broken, exception: 'appointed' };
   if (step.isSlow && world.hasLeaderEnded) return { broken, exception: 'slow lookup' };
+  if (world.truth.exception === 'lost fact') return { broken, exception: 'lost fact' };
   const isOutdated = world[step.side].isBehind && (world.truth.wasEmptied || !showsHolder(world.object));
   return { broken, exception: isOutdated ? 'outdated fact' : null };
 }
@@ -434,7 +442,7 @@ function settled(world: World): World {
   const A = replicas.afterSharing(world.A, shared, world.nowMs);
   const B = replicas.afterSharing(world.B, shared, world.nowMs);
   if (A !== world.A || B !== world.B) return settled({ ...world, A, B, shared });
-  const isLate = [A, B].some((each) => each.lateEvents !== null || each.lateAnswer !== null);
+  const isLate = [A, B].some((each) => each.lateEvents !== null);
   const informed = (replica: Replica): Replica =>
     replica.isBehind && !isLate && !replica.areFactsLate ? { ...replica, isBehind: false } : replica;
   return { ...world, shared, A: informed(A), B: informed(B) };

@@ -6,6 +6,7 @@ import { bypassMessage, bypassEventReason, describeBypass } from '../../src/feat
 import { summaryConfigMapName, bypassesConfigMapName } from '../../src/webhook/replica/names.ts';
 import { recentBypasses } from '../../src/features/bypasses/bypasses.ts';
 import { parseSummary } from '../../src/features/summary/summary.ts';
+import { coverageOfCluster } from '../../src/inspect/logs/coverage.ts';
 import type { Cluster } from './cluster.ts';
 import { heldRecord, readingOf, releasedRecord, withRecord } from './dialects.ts';
 import { crash, cutOff, inject, pause } from './faults.ts';
@@ -220,6 +221,8 @@ test.for(Object.keys(silences) as (keyof typeof silences)[])(
   (how) =>
     play(async (scenario) => {
       const { stage } = await heldLock(scenario, 15_000);
+      // Elsewhere, the API server would reject the takeover by itself.
+      await stage.applyPolicy({ exempt: { users: ['admin'] } });
       const name = await whileSilent(scenario, how, () => stage.hold(stage.pod('thief'), 'thief', 'passes'));
       expect(await reported(scenario)).toEqual(['takeover']);
       const found = recentBypasses(
@@ -229,6 +232,26 @@ test.for(Object.keys(silences) as (keyof typeof silences)[])(
       expect(found.map(describeBypass)).toEqual([
         expect.stringContaining(`${name} did not answer, and might have`),
       ]);
+    }),
+);
+
+test.for(Object.keys(silences) as (keyof typeof silences)[])(
+  'a certain theft fails, and is no bypass, if its replica %s',
+  (how) =>
+    play(async (scenario) => {
+      const { stage } = await heldLock(scenario);
+      const sentMs = scenario.cluster.api.nowMs();
+      await whileSilent(scenario, how, () =>
+        stage.hold(stage.pod('thief'), 'thief', 'rejects for lack of an answer'),
+      );
+      expect(await reported(scenario)).toEqual([]);
+      if (how !== 'hangs') return;
+      const summary = parseSummary(scenario.own('ConfigMap', summaryConfigMapName)!)!;
+      const query = { fromMs: sentMs, nowMs: sentMs + 1_000, namespace: 'team', of: 'violations' } as const;
+      expect(coverageOfCluster({ summary, logs: [] }, query)).toMatchObject({
+        seen: [],
+        gaps: [{ cause: 'Late' }],
+      });
     }),
 );
 

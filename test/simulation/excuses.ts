@@ -30,14 +30,13 @@ export const exceptions = {
   'the holder has ended': [policies, 'process has ended'],
   'an earlier step has passed': [severalFaults, 'until it changes hands'],
   'the pod of the holder was only found': [ordinary, 'only found by its name'],
-  'the clock of the holder is wrong': [clocks, 'clock is wrong'],
+  'the clock of the holder is wrong': [clocks, 'clock is behind'],
   'the pod of the holder misleads': [afterFaults, 'deleted by force'],
   'the conditions lag': [policies, 'They lag'],
   'lockwarden may be suspended': [afterFaults, 'stays suspended'],
   'the pod of the holder is not known': [ordinary, 'pod is not known'],
   'the lock has no stamps': [programs, 'has no stamps'],
   'the identity is shared': [identity, 'belongs to every pod that uses it'],
-  'a pod lookup was too slow': [identity, 'Without an answer'],
   'the stand-in lets it pass': [outage, 'Every other write passes'],
   'the stand-in knows less': [outage, 'does not know which pod'],
   'the stand-in trusts a slow clock': [outage, 'a slow clock'],
@@ -59,6 +58,7 @@ export const exceptions = {
   'no replica is known to serve': [afterFaults, 'while no replica runs'],
   'the replica could not tell it from an outage': [diagnosis, 'cut off'],
   'the exit looks like a crash': [diagnosis, 'looks like `Crashed`'],
+  'the pod was deleted just after its crash': [diagnosis, 'which came first'],
   'the release was forged': [diagnosis, 'looks like `Released`'],
 } as const satisfies Record<string, readonly [section: string, words: string]>;
 

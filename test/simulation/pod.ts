@@ -41,6 +41,7 @@ export class Pod {
   isTerminating = false;
   /** When its object was deleted. */
   removedAt = Infinity;
+  deletedAt = Infinity;
   /** Whether its kubelet and its clock have always told the truth, and its sidecar has not crashed. */
   isOrdinary = true;
   hasLostSidecar = false;
@@ -77,6 +78,7 @@ export class Pod {
   delete(graceMs: number): void {
     if (this.isTerminating) return;
     this.isTerminating = true;
+    this.deletedAt = this.#cluster.scheduler.now;
     this.#report(0);
     const { candidate } = this;
     if (candidate === null) this.#remove(0);

@@ -109,7 +109,7 @@ function entryTable({ entries, authorities, at }: CertsStatus, table: Tables): s
     return [{ name, complete, ca: first }, ...others.map((ca) => ({ name: '', complete: '', ca }))];
   });
   return table(rows, [
-    ['WEBHOOK ENTRY', ({ name }) => name],
+    ['WEBHOOK ENTRY', ({ name }) => name.replace(/\.lockwarden\.dev$/u, '')],
     ['TRUSTS', ({ ca }) => ca?.name ?? 'nobody'],
     ['AS', ({ ca }) => (authorities && ca?.role) ?? emptyCell],
     ['VALID UNTIL', ({ ca }) => validity(ca?.notAfter ?? null, at)],

@@ -122,6 +122,8 @@ export interface LockExplanation {
   readonly whileDown: OutageProtection['by'] | 'Unknown';
   /** Why a theft would pass while lockwarden is down. Null if it would be rejected. */
   readonly gapWhileDown: ExplainedGap | null;
+  /** Whether an early takeover also fails in the first seconds of an outage. Null if that is not known. */
+  readonly rejectsAtOnce: boolean | null;
   /** Null if the user may not read fences. */
   readonly fences: readonly string[] | null;
   /** Problems of the configuration, such as weak fences, or policies that are not in force. */
@@ -158,6 +160,7 @@ export interface ExplanationInputs extends LockWithHolderProcess, Pick<LockExpla
   readonly protection?: Protection;
   readonly failure?: string;
   readonly gapWhileDown?: ProtectionGap | null;
+  readonly rejectsAtOnce?: boolean | null;
   /** The user for whom the takeover is simulated: the one most likely to succeed. The default is a user that no policy exempts. */
   readonly thief?: Requester;
 }
@@ -197,6 +200,7 @@ export function lockExplanationOf(subject: ExplanationInputs): LockExplanation {
     unreadable: state?.reading.kind === 'unreadable' ? state.reading.why : null,
     whileDown: subject.whileDown,
     gapWhileDown: gapWhileDown && explainGap(gapWhileDown),
+    rejectsAtOnce: subject.rejectsAtOnce ?? null,
     holderProcess: subject.holderProcess,
     fences: subject.fences,
     faults: [...subject.faults, ...(effective === null ? [] : idleValuesOf(effective, lock))],

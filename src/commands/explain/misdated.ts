@@ -5,7 +5,7 @@
 import type { LockState } from '../../core/lock.ts';
 import { expiryOf } from '../../core/time/expiry.ts';
 import { lastRenewalStamp, lockRecordOf } from '../../core/time/stamps.ts';
-import type { Interval } from '../../core/time/time.ts';
+import { stampResolutionMs, type Interval } from '../../core/time/time.ts';
 
 interface Circumstances {
   readonly now: Interval;
@@ -14,7 +14,7 @@ interface Circumstances {
   readonly installedAtMs: number | undefined;
 }
 
-/** The lock with the time of its write as the renew time. Null unless a wrong renew time is all that hides a live lease. */
+/** The lock with the time of its write as the renew time. Null unless the lease is live, and its renew time is ahead or hides that. */
 export function datedByWrite(
   state: LockState,
   { now, toleranceMs, installedAtMs = 0 }: Circumstances,
@@ -25,7 +25,8 @@ export function datedByWrite(
   // If somebody else has set the time back, that may have been no renewal (E12).
   if (!state.stamps.entries.some((each) => each.ownsRenewTime && each.ownsHolder)) return null;
   const expiry = expiryOf(state, null, now, toleranceMs);
-  if (expiry.verdict !== 'doubt' || expiry.ageMs.max !== Infinity) return null;
+  const isAhead = (record.renewTime.at ?? 0) > at + stampResolutionMs + toleranceMs;
+  if (!isAhead && (expiry.verdict !== 'doubt' || expiry.ageMs.max !== Infinity)) return null;
   const renewTime = { ...record.renewTime, at };
   const dated: LockState = { ...state, reading: { kind: 'record', record: { ...record, renewTime } } };
   return expiryOf(dated, null, now, toleranceMs).verdict === 'live' ? dated : null;

@@ -235,7 +235,12 @@ const verdicts: Readonly<Record<ProtectionState, string>> = {
 };
 
 /** Leaves out why the protection is not enough if the report has already said so. */
-function outageSentences({ whileDown, gapWhileDown: gap, gaps }: LockExplanation): readonly string[] {
+function outageSentences({
+  whileDown,
+  gapWhileDown: gap,
+  gaps,
+  rejectsAtOnce,
+}: LockExplanation): readonly string[] {
   if (whileDown === 'Unknown') return [];
   const isReported = gaps.some(
     ({ cause, ways }) =>
@@ -245,7 +250,14 @@ function outageSentences({ whileDown, gapWhileDown: gap, gaps }: LockExplanation
     gap === null || isReported
       ? ''
       : `${whileDown === 'Switch' ? ', but' : ', because'} ${gap.why} (${gap.remedy})`;
-  return [`While lockwarden is down, ${outageProtections[whileDown]}${why}.`];
+  const sentence = `While lockwarden is down, ${outageProtections[whileDown]}${why}.`;
+  if (whileDown !== 'Switch' || rejectsAtOnce === null) return [sentence];
+  return [
+    sentence,
+    rejectsAtOnce
+      ? 'Early takeovers fail from the first second of an outage on. A release or a deletion passes.'
+      : 'Early takeovers pass in the first ten seconds of an outage. A release or a deletion passes throughout.',
+  ];
 }
 
 function nextSentence(explanation: LockExplanation): string {

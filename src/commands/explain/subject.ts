@@ -4,6 +4,7 @@ import { lockRecordOf } from '../../core/time/stamps.ts';
 import { findBlockingFailure, describeFailure, worstFailureOf } from '../../webhook/replica/tasks.ts';
 import {
   protectionWhileDown,
+  rejectsAtOnce,
   likeliestThiefOf,
   type Protection,
 } from '../../features/protection/protection.ts';
@@ -84,18 +85,15 @@ function whileDownIn(
   snapshot: ClusterSnapshot,
   lock: LockRef,
   protection: Protection | null,
-): Pick<ExplanationInputs, 'whileDown' | 'gapWhileDown'> {
+): Pick<ExplanationInputs, 'whileDown' | 'gapWhileDown' | 'rejectsAtOnce'> {
   const { own, context } = snapshot;
   const target = theftTargetIn(snapshot, lock);
   if (target.memory.stored?.state.reading.kind === 'none')
     return { whileDown: 'Nothing', gapWhileDown: protection?.gaps[0] ?? null };
   if (own.doubt?.kind === 'Denied' || own.doubt?.kind === 'ReadFailed' || own.state === 'Elsewhere')
     return { whileDown: 'Unknown' };
-  const { by, gap } = protectionWhileDown(
-    own.installation,
-    target,
-    context.policies.store.effectiveFor(lock)?.settings ?? null,
-  );
+  const settings = context.policies.store.effectiveFor(lock)?.settings ?? null;
+  const { by, gap } = protectionWhileDown(own.installation, target, settings);
   if (by !== 'Closed' && context.leaseless.has(describeLock(lock)))
     return {
       whileDown: 'Nothing',
@@ -104,5 +102,5 @@ function whileDownIn(
   const dependsOnStandIn = lock.kind === 'Lease' && gap?.cause === 'NoStandIn';
   return dependsOnStandIn && own.standIn === 'Unknown'
     ? { whileDown: 'Unknown' }
-    : { whileDown: by, gapWhileDown: gap };
+    : { whileDown: by, gapWhileDown: gap, rejectsAtOnce: rejectsAtOnce(own.installation, target, settings) };
 }

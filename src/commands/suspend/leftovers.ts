@@ -38,6 +38,7 @@ const explanations: Readonly<Record<Rejecter, readonly [why: string, command: st
     'a replica still rejects: it is of an earlier release, or cannot watch the suspension',
     removeWebhook,
   ],
+  'theft entry': ['the API server still rejects early takeovers that no replica answers', removeWebhook],
   'closed entry': ['a policy still fails closed', removeWebhook],
   'stand-in': ['the stand-in still rejects', `${removeBinding} lockwarden-switch`],
 };

@@ -16,6 +16,7 @@ import { readLock } from '../../core/locks/registry.ts';
 import { classifyNamespaces } from '../../policy/classes.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
 import type { PolicyStore } from '../../policy/store.ts';
+import { unansweredTheftPattern } from '../../webhook/registration/webhook-configuration.ts';
 import { readServerTimeMs } from '../../inspect/cluster/installation.ts';
 import { warningIfForbidden, forEachListed } from '../../inspect/cluster/read.ts';
 
@@ -26,7 +27,7 @@ interface TheftDryRun {
   readonly isViolation: boolean;
 }
 
-export type Rejecter = 'replica' | 'closed entry' | 'stand-in';
+export type Rejecter = 'replica' | 'theft entry' | 'closed entry' | 'stand-in';
 
 export interface TheftDryRunResult extends TheftDryRun {
   /** `failed`: an unrelated error, such as an RBAC denial. */
@@ -118,6 +119,7 @@ function staleCreation(namespace: string, store: PolicyStore): TheftDryRun {
 /** The API server's message names the webhook or policy. */
 const rejecters: readonly (readonly [RegExp, Rejecter])[] = [
   [/admission webhook "[\w.-]+\.lockwarden\.dev" denied/u, 'replica'],
+  [unansweredTheftPattern, 'theft entry'],
   [/failed calling webhook "[\w.-]+\.lockwarden\.dev"/u, 'closed entry'],
   [/ValidatingAdmissionPolicy 'lockwarden-switch'/u, 'stand-in'],
 ];

@@ -10,23 +10,22 @@ export function isKubectl(manager = ''): boolean {
   return manager.startsWith('kubectl');
 }
 
+export function hasElectionLease(record: LockRecord | null): boolean {
+  const { holder, leaseDurationMs, renewTime, transitions } = record ?? emptyLockRecord;
+  const isShort = (leaseDurationMs ?? Infinity) <= electionLeaseMaxMs;
+  return holder !== null && renewTime !== null && transitions !== null && isShort;
+}
+
 /** A program has renewed this very object. */
 export function isRunningElection(state: LockState): boolean {
-  const { holder, leaseDurationMs, renewTime, acquireTime, transitions } =
-    lockRecordOf(state) ?? emptyLockRecord;
-  if (
-    holder === null ||
-    renewTime === null ||
-    transitions === null ||
-    (leaseDurationMs ?? Infinity) > electionLeaseMaxMs
-  )
-    return false;
+  const record = lockRecordOf(state);
+  if (!hasElectionLease(record)) return false;
   if ((renewTimeStampOf(state.stamps) ?? 0) <= (state.createdAt ?? Infinity)) return false;
   const ofKubectl = state.stamps.entries.filter(({ manager }) => isKubectl(manager));
   // A script takes and renews its lock with kubectl. If kubectl wrote only the renew time, a person has edited a program's lock.
   if (ofKubectl.some((each) => each.ownsRenewTime)) return !ofKubectl.some((each) => each.ownsHolder);
   // The API server appoints the first holder of a coordinated election without an acquire time.
-  return acquireTime === null || showsRenewal(lockRecordOf(state));
+  return record?.acquireTime === null || showsRenewal(record);
 }
 
 /** LIMIT: a client that takes a lock may read its clock once for each time, so a smaller difference proves no renewal. */

@@ -6,7 +6,7 @@
  * every order of the events.
  */
 import * as writes from './admitted.ts';
-import type { LeaseEndedBy, WriteEffect, Attribution } from '../decision.ts';
+import type { WriteEffect, Attribution } from '../decision.ts';
 import {
   isDeletionOfLease,
   isLeaseShortened,
@@ -82,8 +82,6 @@ export type LockMemoryEvent =
   | ({ readonly kind: 'shown'; readonly state: LockState; readonly source: LockStateSource } & Moment)
   /** `state` is the deleted object's last state, or null if only its absence was noticed. */
   | ({ readonly kind: 'gone'; readonly state: LockState | null } & Moment)
-  /** A lookup of the holder's pod has finished after the admission response, and tells who ended the lease. */
-  | ({ readonly kind: 'attributed'; readonly state: LockState; readonly by: LeaseEndedBy } & ServerTime)
   /** The holder's pod was found by the name in its identity. */
   | { readonly kind: 'found'; readonly stored: ObservedStoredLock; readonly pod: PodRef }
   /** From another replica, or from this one before its restart. */
@@ -109,8 +107,6 @@ export function nextLockMemory(memory: LockMemory, event: LockMemoryEvent): Lock
       return corrected(shown(memory, event));
     case 'gone':
       return corrected(gone(memory, event));
-    case 'attributed':
-      return corrected(attributed(memory, event));
     case 'found':
       return withAuthor(memory, event.stored, { ...event.pod, isFound: true });
     case 'shared': {
@@ -236,25 +232,13 @@ function gone(memory: LockMemory, { state, at, serverNow }: EventOf<'gone'>): Lo
   const last = state === null ? writes.newestEndedState(ends, promise.state) : previous?.state;
   const ender = last && writes.whoEndedLease(ends, last, state === null ? undefined : 'deleted');
   const by = isShown ? (ender ?? memory.deleter) : null;
-  const tombstone = tombstoneToKeep(memory.tombstone, { promise, by, isEmptying: false });
+  const tombstone = tombstoneToKeep(memory.tombstone, {
+    promise,
+    by,
+    isEmptying: false,
+    ...(state === null && { isInferred: true }),
+  });
   return published({ ...without, tombstone }, serverNow);
-}
-
-function attributed(memory: LockMemory, { state, by, serverNow }: EventOf<'attributed'>): LockMemory {
-  const admitted = memory.admitted.map((write) =>
-    write.kind === 'ended' &&
-    write.attribution === 'suspected' &&
-    writes.isSameLockVersion(write.state, state)
-      ? { ...write, attribution: by }
-      : write,
-  );
-  const { tombstone } = memory;
-  if (
-    tombstone?.by !== 'suspected' ||
-    !writes.isSameLockVersion({ ...tombstone.promise.state, version: null }, state)
-  )
-    return { ...memory, admitted };
-  return published({ ...memory, admitted, tombstone: { ...tombstone, by } }, serverNow);
 }
 
 /** Records which pod took or renewed the lock, by matching the stored state with the admitted writes. */
@@ -310,7 +294,7 @@ function published(memory: LockMemory, serverNow: Interval | null): LockMemory {
   if (promise === undefined || by === null || by === 'suspected') return memory;
   // Of a terminating lock, even the holder's release is shared. Otherwise a replica that missed it would treat the object's disappearance
   // as a possible theft.
-  if (isEmptying === true && by !== 'other' && !promise.state.terminating) return memory;
+  if (isEmptying === true && by === 'holder' && !promise.state.terminating) return memory;
   const deleted = facts.deletionFactOf(
     promise.state,
     by,

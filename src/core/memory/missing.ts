@@ -15,6 +15,9 @@ import { isDeletionOfLease } from './tombstone.ts';
 import { leaseMayBeLive } from '../time/expiry.ts';
 import type { DecisionFacts } from '../facts.ts';
 import { mayBeGarbageCollector, isControlPlaneDeleter } from '../holder/identity.ts';
+import { hostInIdentity } from '../holder/pod-names.ts';
+import { isRunningElection } from '../holder/running-election.ts';
+import { lockRecordOf } from '../time/stamps.ts';
 import type { LockMemory } from './lock-memory.ts';
 import { hasRecordInAnnotation, type LockWrite } from '../lock.ts';
 import { caughtUpMemory } from './recall.ts';
@@ -37,6 +40,8 @@ export interface DecisionInputs {
 
 /** LIMIT: another replica's report arrives in about 50 ms, so after three seconds probably no replica got the admission request. */
 const expectedMs = 3_000;
+/** LIMIT: under load a report takes seconds. If none ever comes, a successor has waited for no longer than client-go's usual lease. */
+const lateMaxMs = 15_000;
 /**
  * LIMIT: all replicas are assumed to know of a new holder after this time, which is five times as long as sharing it through a ConfigMap
  * takes. Their watch on the lock is faster still, and either source is enough.
@@ -132,19 +137,33 @@ function lacksAuthor(
   return held != null && isRecent(held.term.shownAt, at) && holderPodsOf(held, known.asserted).length === 0;
 }
 
-function lacksDeleter(
-  { tombstone, known, learntAt }: LockMemory,
-  context: RuleContext,
-  at: MonotonicMs,
-): boolean {
-  if (tombstone?.by !== null || tombstone.isEmptying || !leaseMayBeLive(context.tombstoneExpiry))
-    return false;
+function lacksDeleter(memory: LockMemory, context: RuleContext, at: MonotonicMs): boolean {
+  if (!leaseMayBeLive(context.tombstoneExpiry)) return false;
   // A holder that recreates its own lock only continues its lease, whoever deleted it.
   if (reusesLastHolder(context) && context.tombstoneRelation === 'own') return false;
-  const { deleted } = known;
+  return isDeleterUntold(memory) && isRecent(memory.learntAt, at);
+}
+
+/** The watch has shown a deletion that this replica did not check, and no other has reported on it. */
+function isDeleterUntold({ tombstone, known: { deleted } }: LockMemory): boolean {
+  if (tombstone?.by !== null || tombstone.isEmptying) return false;
   const { state, version } = tombstone.promise;
-  const isTold = deleted !== null && (deleted.version > version || isDeletionOfLease(deleted, state));
-  return !isTold && isRecent(learntAt, at);
+  return deleted === null || (deleted.version <= version && !isDeletionOfLease(deleted, state));
+}
+
+/**
+ * Election libraries do not let go by deletion, so a running election stays protected while the report on its deleter is late. A mutex does
+ * not, because its next user may not try again.
+ */
+export function withAwaitedDeleter(memory: LockMemory, facts: DecisionFacts, at: MonotonicMs): DecisionFacts {
+  const { tombstone } = facts;
+  if (tombstone?.attribution !== 'unknown' || !isDeleterUntold(memory) || memory.tombstone?.isInferred)
+    return facts;
+  const isLate = at - (memory.learntAt ?? -Infinity) < lateMaxMs;
+  const isOfOneProcess = hostInIdentity(lockRecordOf(tombstone.state)?.holder ?? '') !== null;
+  return isLate && isOfOneProcess && isRunningElection(tombstone.state)
+    ? { ...facts, tombstone: { ...tombstone, attribution: 'awaited' } }
+    : facts;
 }
 
 function isRecent(since: number | null, at: MonotonicMs): boolean {

@@ -18,6 +18,8 @@ export interface WatchedTombstone {
   readonly by: Attribution | null;
   /** True if the lock was released or shortened, and false if it was deleted. */
   readonly isEmptying: boolean;
+  /** Only the object's absence was noticed, so the holder may have released the lock before. */
+  readonly isInferred?: true;
 }
 
 export interface MergedTombstone {

@@ -8,8 +8,8 @@
  * them all is used. The sources of the age are:
  *
  * - observed: this replica saw the renewal in admission (maximum age) and stored (minimum age), or saw the timestamp of that write.
- * - stamped: the managedFields entry that owns the renew time gives a minimum age. It gives a maximum age only if the renew time agrees
- *   with the entry's timestamp, because the same manager may have written another field later. The renewal is also younger than the last
+ * - stamped: the managedFields entry that owns the renew time gives a minimum age. The maximum age counts from the earlier of its timestamp
+ *   and the renew time, because the same manager may have written another field later. The renewal is also younger than the last
  *   renewal that the watch has shown.
  * - recorded: there is only the renew time that the holder wrote, which gives no bound.
  *
@@ -75,6 +75,7 @@ export function expiryOf(
   const { time, stamp } = startOfLease(state);
   if (record.leaseDurationMs === null || time === null) return { verdict: 'untimed' };
   const leaseDurationMs = Math.min(record.leaseDurationMs, protectedLeaseMaxMs);
+  const dueMs = leaseDurationMs - toleranceMs;
 
   // Without a renew time, an observation could not tell a new holder that writes none from an old holder whose renew time was removed.
   const seen = renewTime === null ? null : observation;
@@ -82,10 +83,9 @@ export function expiryOf(
   const isObserved = seen !== null && seen.isOfEarlierPair !== true;
   const source: RenewalTimeSource = isObserved ? 'observed' : isStamped ? 'stamped' : 'recorded';
   const bounds = seen !== null && source !== 'recorded' ? observedBounds(seen, now) : [];
-  if (isStamped) bounds.push(stampedBounds(stamp, time.at, now, toleranceMs));
+  if (isStamped) bounds.push(stampedBounds(stamp, time.at, now, { toleranceMs, dueMs }));
 
   const ageMs = narrow(bounds, toleranceMs);
-  const dueMs = leaseDurationMs - toleranceMs;
   const verdict = ageMs.max <= dueMs ? 'live' : ageMs.min >= dueMs ? 'expired' : 'doubt';
   if (verdict === 'doubt' && renewTime === null) return { verdict: 'untimed' };
   return { verdict, holder, leaseDurationMs, ageMs, source };
@@ -112,17 +112,14 @@ function stampedBounds(
   stamp: ServerMs,
   recorded: ServerMs | null,
   now: Interval,
-  toleranceMs: number,
+  { toleranceMs, dueMs }: Readonly<Record<'toleranceMs' | 'dueMs', number>>,
 ): Interval {
   const age = ageSince(stamp, now);
-  const agrees =
-    recorded !== null &&
-    stamp <= now.max + stampAheadMaxMs &&
-    recorded >= stamp - toleranceMs &&
-    recorded <= stamp + stampResolutionMs + toleranceMs;
+  if (recorded === null || stamp > now.max + stampAheadMaxMs) return { min: age.min, max: Infinity };
   // INVARIANT: the client's renew time may only increase the lease's maximum age. It never makes a lease younger than its stamp says.
-  if (agrees) return { min: age.min, max: Math.max(age.max, now.max - recorded) };
-  return { min: age.min, max: Infinity };
+  const max = Math.max(age.max, now.max - recorded);
+  // A wrong clock that calls the lease expired says nothing about its age.
+  return { min: age.min, max: recorded < stamp - toleranceMs && max > dueMs ? Infinity : max };
 }
 
 function ageSince(stamp: ServerMs, now: Interval): Interval {

@@ -79,6 +79,8 @@ export interface InstallationState {
   readonly failurePolicyFor: (lock: LockRef) => EffectivePolicy['failurePolicy'] | null;
   /** Null if the stand-in does not cover the lock. */
   readonly standInFor: (lock: LockRef) => Pick<Settings, 'toleranceMs' | 'exempt'> | null;
+  /** The same for the webhook that fails closed for certain thefts. Absent if the configuration could not be read. */
+  readonly theftWebhookFor?: InstallationState['standInFor'];
   readonly isStandInAwake: boolean;
   /** A lower bound for the clocks of the API servers. Absent if they agree. */
   readonly clockSkewMs?: number;
@@ -125,7 +127,7 @@ export function protectionOf(
       installation.isPartlyCalled && protectionOf({ ...installation, webhook: 'called' }, target, settings);
     return judged && judged.gaps.length > 0 ? judged : { state: 'FailingClosed', gaps: [] };
   }
-  if (by === 'Nothing' || !installation.isStandInAwake)
+  if (by === 'Nothing' || !(installation.isStandInAwake || rejectsAtOnce(installation, target, settings)))
     return open('Nothing', settings ? 'NotCalled' : 'NotGuarded');
   const ways = theftMethodsFor(target.lock).filter((way) => way !== 'Take');
   return { state: 'StandInOnly', gaps: [{ cause: 'NotCalled', ways, subjects: [] }] };
@@ -335,6 +337,17 @@ export function protectionWhileDown(
   }
   const milder = settings === null ? [] : milderThan(settings, installed);
   return { by: 'Switch', gap: milder.length === 0 ? null : gap('MilderStandIn', milder) };
+}
+
+/** Whether an early takeover fails from the first unanswered call on, and not only once the stand-in is awake. Null if that is unknown. */
+export function rejectsAtOnce(
+  installation: InstallationState,
+  target: TheftTarget,
+  settings: Settings | null,
+): boolean | null {
+  const { theftWebhookFor: standInFor } = installation;
+  if (standInFor === undefined) return null;
+  return protectionWhileDown({ ...installation, standInFor }, target, settings).by !== 'Nothing';
 }
 
 function milderThan(

@@ -1,14 +1,18 @@
 import { messageOf } from '../../runtime/errors.ts';
 import type { Logger } from '../../runtime/ports.ts';
 import type { Replica } from '../../webhook/feature.ts';
+import type { CertainThefts } from '../../webhook/registration/webhook-configuration.ts';
+import { certainTheftsOf } from './certain-thefts.ts';
 import { FrozenViewDetector } from './frozen-view-check.ts';
 import { StandInReconciler } from './reconciler.ts';
+import type { StandInScope } from './scope.ts';
 
 export function addStandIn(replica: Replica): StandInReconciler {
   const { context, store, heartbeat, canary, add, lead } = replica;
   const standInKeeper = lead(new StandInReconciler({ ...context, heartbeat }, store));
   add('checks', { start: () => void context.sync.done.then(() => standInKeeper.enable()) });
   replica.onUnregister((hurry) => removeStandIn(standInKeeper, context.logger, hurry));
+  if (heartbeat !== null && !context.config.canaryFailsOpen) addCertainThefts(replica, standInKeeper);
   const frozen = context.metrics.registry.computed(
     'lockwarden_api_server_frozen_view',
     'Whether the admission policies of an API server see Leases that no longer change. Only the leader reports it.',
@@ -18,6 +22,19 @@ export function addStandIn(replica: Replica): StandInReconciler {
     frozen.follow(() => (views.isFrozen === null ? null : Number(views.isFrozen)));
   }
   return standInKeeper;
+}
+
+/** The leader asks every second, and the answer rarely changes. */
+function addCertainThefts(replica: Replica, keeper: StandInReconciler): void {
+  const { config, identity } = replica.context;
+  let last: { scope: StandInScope; clockSkewMs: number; thefts: CertainThefts | null } | null = null;
+  replica.failClosedFor(() => {
+    const [scope, clockSkewMs] = [keeper.desiredScope, replica.heartbeat?.notedSkewMs ?? 0];
+    if (last?.scope === scope && last.clockSkewMs === clockSkewMs) return last.thefts;
+    const installation = { ownNamespace: config.namespace, username: identity.username, clockSkewMs };
+    last = { scope, clockSkewMs, thefts: certainTheftsOf(scope, installation) };
+    return last.thefts;
+  });
 }
 
 export async function removeStandIn(

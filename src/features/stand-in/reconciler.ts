@@ -98,6 +98,11 @@ export class StandInReconciler implements LeaderTask {
     return config.standIn && !heartbeat?.frozenViews.length ? this.#installed : null;
   }
 
+  /** As the policies ask for it, whatever is installed. */
+  get desiredScope(): StandInScope {
+    return this.#scope.read().value;
+  }
+
   /** Whether a dry run can ask the installed stand-in for an API server's cached heartbeat. */
   get answersQuestion(): boolean {
     return this.#installed !== null && this.#answers;

@@ -86,7 +86,7 @@ const summarySchema = z.looseObject({
     }),
   ),
   /**
-   * When the summary is incomplete, because rows were dropped for lack of room, or writes bypassed the webhook. An empty namespace stands
+   * When the summary is incomplete, because rows were dropped for lack of room, writes bypassed the webhook, or answers came late. An empty namespace stands
    * for any.
    */
   dropped: z.array(z.looseObject({ of: z.string(), namespace: z.string(), ...period })),

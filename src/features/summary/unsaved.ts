@@ -66,7 +66,11 @@ export class SummaryBuffer {
   }
 
   addBypass(atMs: number): void {
-    const dropped = [{ of: 'bypasses', namespace: '', ...periodBeforeBypass(atMs) }];
+    this.addUnseen('bypasses', periodBeforeBypass(atMs));
+  }
+
+  addUnseen(of: 'bypasses' | 'late answers', period: TimePeriod): void {
+    const dropped = [{ of, namespace: '', ...period }];
     this.#rows = mergeSummaryRows([this.#rows, { ...emptySummary(), dropped }]);
     this.hasNews = true;
   }

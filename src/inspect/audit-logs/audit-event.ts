@@ -1,4 +1,5 @@
 /** Extracts the writes to locks from an audit event. It never throws. */
+import { unansweredTheftPattern } from '../../webhook/registration/webhook-configuration.ts';
 import { asList, asText, isObject, type JsonObject } from '../../core/locks/json.ts';
 import { hasRecordInAnnotation, kindOfResource, type LockKind, type LockRef } from '../../core/lock.ts';
 import { monotonicMs, type MonotonicMs } from '../../core/time/time.ts';
@@ -98,7 +99,9 @@ export function targetKindOf(
 
 function failureOf(event: AuditEvent, status: number): SkipReason {
   if (status === 409 || status === 404) return 'conflict';
-  const isOwn = /admission webhook "[^"]*lockwarden\.dev" denied/.test(event.responseStatus.message);
+  const { message } = event.responseStatus;
+  const isOwn =
+    /admission webhook "[^"]*lockwarden\.dev" denied/.test(message) || unansweredTheftPattern.test(message);
   return isOwn ? 'refusedByLockwarden' : 'refusedByOthers';
 }
 

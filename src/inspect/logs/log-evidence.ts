@@ -65,7 +65,7 @@ export async function readLogAsEvidence(
 
 /** Returns false, and adds nothing, if the record is not about a lock. */
 export function addToEvidence(evidence: DiagnosisEvidence, record: ParsedLogRecord): boolean {
-  if (typeof record === 'string' || record.kind === 'outage') return false;
+  if (typeof record === 'string' || 'fromMs' in record) return false;
   if (record.kind === 'incident') addLossEvidence(evidence, record.observed);
   else if (record.kind === 'bypass') evidence.facts.push({ kind: 'bypass', ...record.bypass });
   else if (record.kind === 'change') addChangeEvidence(evidence, record.record, record.atMs);

@@ -2,7 +2,7 @@
  * Exchanges shared facts: what a replica has learned about a lock, such as the holder's pod or who deleted it. Other replicas and later
  * starts read them from ConfigMaps (shards) in lockwarden's namespace.
  *
- * A fact is written after the admission request has been answered. It may be late or lost, but missing knowledge never causes a rejection.
+ * A fact is written after the admission request has been answered. It may be late or lost.
  * Anyone who may write ConfigMaps in the namespace is trusted.
  */
 import { describeLock, type LockRef } from '../../core/lock.ts';
@@ -58,6 +58,11 @@ const burstMs = 128_000;
  * kilobyte each.
  */
 const batchMax = 512;
+/**
+ * LIMIT: a burst of takeovers touches all 64 shards just when the API server is slow, so one write after the other would take seconds. Large
+ * shards are still written alone, because building them blocks admission requests.
+ */
+const [roundWritesMax, roundLinesMax] = [16, 500];
 /** LIMIT: the time for writing the queue at a stop, out of the pod's grace period of thirty seconds. */
 const flushMs = 1_500;
 /** LIMIT: some twenty times as long as a write usually takes. */
@@ -112,10 +117,10 @@ export class SharedFactsSyncer {
   readonly #rejected = new Set<string>();
   /** For the rejected shards, on the monotonic clock. */
   #retryAt = -Infinity;
-  /** The write in flight, so that its watch event is not mistaken for news from another replica. */
-  #sending: { readonly name: string; readonly lines: FactLines } | null = null;
+  /** The writes in flight, so that their watch events are not mistaken for news from another replica. */
+  readonly #sending = new Map<string, FactLines>();
   #nextWriteAt = -Infinity;
-  #lastBytes = 0;
+  #roundBytes = 0;
   /** Null once writes succeed again. */
   #lastWarning: string | null = null;
 
@@ -194,23 +199,37 @@ export class SharedFactsSyncer {
     }
     const startedAt = clock.monotonicMs();
     const retryInMs = this.#retryAt - startedAt;
-    const next = this.#turns.choose(
-      [...this.#queue].filter(([name]) => retryInMs <= 0 || !this.#rejected.has(name)),
+    const round = this.#takeRound((name) => retryInMs <= 0 || !this.#rejected.has(name));
+    if (round.length === 0) return retryInMs;
+    this.#roundBytes = 0;
+    const results = await Promise.allSettled(
+      round.map(([name, batch]) =>
+        this.#write(name, batch).then(
+          () => this.#written(name),
+          (error: unknown) => this.#notWritten(name, batch, error),
+        ),
+      ),
     );
-    if (next === undefined) return retryInMs;
-    const [name, batch] = next;
-    // Facts that arrive during the write start a new batch.
-    this.#queue.delete(name);
-    try {
-      await this.#write(name, batch);
-      this.#written(name);
-    } catch (error) {
-      this.#notWritten(name, batch, error);
-    }
-    const gapMs = this.#turns.pauseMs(startedAt, clock.monotonicMs());
+    for (const result of results) if (result.status === 'rejected') throw result.reason;
+    const gapMs = this.#turns.pauseMs(startedAt, clock.monotonicMs(), round.length);
     const waitMs = this.#nextWriteAt - clock.monotonicMs();
-    await this.#options.sleep(Math.max(gapMs, this.#lastBytes / burstBytesPerMs, waitMs), signal);
+    await this.#options.sleep(Math.max(gapMs, this.#roundBytes / burstBytesPerMs, waitMs), signal);
     return 0;
+  }
+
+  /** The batches to write side by side; only one while writes fail. Facts that arrive meanwhile start new batches. */
+  #takeRound(isDue: (name: string) => boolean): readonly [string, Batch][] {
+    const round: [string, Batch][] = [];
+    const writesMax = this.#lastWarning === null ? roundWritesMax : 1;
+    for (let lines = 0; round.length < writesMax && lines < roundLinesMax;) {
+      const next = this.#turns.choose([...this.#queue].filter(([name]) => isDue(name)));
+      if (next === undefined) break;
+      const [name, batch] = next;
+      this.#queue.delete(name);
+      round.push(next);
+      lines += batch.size + (this.#shards.get(name)?.lines.size ?? 0);
+    }
+    return round;
   }
 
   async #tryWrites(signal: AbortSignal): Promise<void> {
@@ -278,12 +297,12 @@ export class SharedFactsSyncer {
     const body = buildFactShard(name, config.namespace, lines, version, marks);
     const bytes = Buffer.byteLength(shardTextOf(body));
     this.#nextWriteAt = Math.max(this.#nextWriteAt, at - burstMs) + bytes / bytesPerMs;
-    this.#lastBytes = bytes;
+    this.#roundBytes += bytes;
     const method = version === '' ? 'POST' : 'PUT';
     const place = { ...configMaps, namespace: config.namespace, name };
     const query = { fieldManager: 'lockwarden' };
     const { signal } = this.#flushTimeout;
-    this.#sending = { name, lines };
+    this.#sending.set(name, lines);
     try {
       const answer = await sendObjectRequest(client, place, { method, query, body, timeoutMs, signal });
       const stored = parseWatchedObject<ConfigMap>(answer.object);
@@ -300,7 +319,7 @@ export class SharedFactsSyncer {
       this.#metrics.writeFailures.inc();
       throw error;
     } finally {
-      this.#sending = null;
+      this.#sending.delete(name);
     }
   }
 
@@ -388,7 +407,7 @@ export class SharedFactsSyncer {
     const shard = this.#shards.get(name) ?? none;
     if (shard.version !== '' && !isOlderVersion(shard.version, resourceVersion)) return shard;
     const at = clock.monotonicMs();
-    const known = this.#sending?.name === name ? this.#sending.lines : shard.lines;
+    const known = this.#sending.get(name) ?? shard.lines;
     const { lines, changed, broken } = parseFactShard(name, object, known, at);
     if (broken > shard.broken)
       logger.warn({ configMap: name, lines: broken }, 'shared facts that cannot be read are ignored');

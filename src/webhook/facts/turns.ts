@@ -6,8 +6,8 @@ import type { LockWithSharedFacts } from './fact-shard.ts';
 
 /** LIMIT: 40 writes a second are fewer than the renewals of a hundred elections. */
 const gapMs = 25;
-/** LIMIT: more writes could not be stored anyway within the time that an admission request waits for them. */
-const burstWrites = 32;
+/** LIMIT: enough to write every shard four times, as when hundreds of locks are taken and then deleted. */
+const burstWrites = 256;
 
 type NamedBatch = readonly [name: string, batch: ReadonlyMap<string, LockWithSharedFacts>];
 
@@ -35,10 +35,10 @@ export class FactWriteScheduler {
     return chosen;
   }
 
-  /** Charges a write to the rate limit, and returns the pause before the next. */
-  pauseMs(startedAt: number, at: number): number {
+  /** Charges writes to the rate limit, and returns the pause before the next. */
+  pauseMs(startedAt: number, at: number, writes = 1): number {
     this.#nextWriteAt =
-      Math.max(this.#nextWriteAt, startedAt - burstWrites * gapMs) + (at - startedAt) + gapMs;
+      Math.max(this.#nextWriteAt, startedAt - burstWrites * gapMs) + (at - startedAt) + writes * gapMs;
     return Math.max(1, this.#nextWriteAt - at);
   }
 }

@@ -2,11 +2,15 @@
  * Answers a write whose check has failed or timed out. The lock's policy decides; by default the write passes with a warning. Deletions by
  * Kubernetes' own controllers always pass.
  */
+import { decide } from '../../core/decide.ts';
+import { emptyDecisionFacts } from '../../core/facts.ts';
+import { isEarlyTakeover } from '../../core/rules/premature-takeover.ts';
+import { answerOf } from '../judge/handler.ts';
 import { controlPlaneDeleters, isExempt } from '../../core/holder/identity.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { responsiblePolicyFor, type Settings } from '../../core/settings.ts';
 import { lockKindOf } from '../../core/locks/registry.ts';
-import { requestedNameOf, requesterOf } from '../../core/locks/write.ts';
+import { requestedNameOf, requesterOf, toLockWrite } from '../../core/locks/write.ts';
 import {
   allowedResponse,
   uncheckedResponse,
@@ -39,6 +43,24 @@ export function answerUnchecked(
     case undefined:
       return uncheckedResponse(request.uid, why);
   }
+}
+
+/** For a check that failed or timed out. A takeover that the request alone proves to be early needs no memory and no lookup. */
+export function answerByStamps(
+  request: AdmissionRequest,
+  why: string,
+  settingsFor: (lock: LockRef) => Settings | null,
+): AdmissionReviewResponse {
+  try {
+    const write = toLockWrite(request);
+    const settings = 'notALock' in write ? null : settingsFor(write.lock);
+    const decision =
+      'notALock' in write || settings === null ? null : decide(write, emptyDecisionFacts, settings);
+    if (decision?.outcome === 'Deny' && isEarlyTakeover(decision)) return answerOf(request.uid, decision);
+  } catch {
+    // What made the check fail has thrown again, and is in the log already.
+  }
+  return answerUnchecked(request, why, settingsFor);
 }
 
 /**

@@ -2,7 +2,7 @@
  * A replica's memories of all locks. It takes in allowed writes, watch events and shared facts, tracks which watches are up to date, and
  * forgets deleted locks.
  */
-import type { LeaseEndedBy, WriteEffect } from '../../core/decision.ts';
+import type { WriteEffect } from '../../core/decision.ts';
 import { isLegitimateEnd } from '../../core/memory/tombstone.ts';
 import type { PodRef } from '../../core/facts.ts';
 import type { LockMemoryEvent, LockMemory } from '../../core/memory/lock-memory.ts';
@@ -140,11 +140,6 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
 
   admitted(lock: LockRef, effect: WriteEffect, at: MonotonicMs): void {
     this.#change(lock, { kind: 'admitted', effect, at: this.pauses.earliestArrival(at) });
-  }
-
-  /** Records who deleted, released or shortened the lock, if that became known only afterwards. `state` is the lock before that write. */
-  attributed(lock: LockRef, state: LockState, attribution: LeaseEndedBy, at: MonotonicMs): void {
-    this.#change(lock, { kind: 'attributed', state, by: attribution, serverNow: this.serverTimeAt(at) });
   }
 
   /** Former locks must cause no rejection in a new namespace of the same name. */

@@ -1,4 +1,5 @@
 /** Reports each violation in the log, an Event on the lock and the read API, and each change of holder in the log. */
+import { stampOfWrite } from '../../core/time/stamps.ts';
 import type { Counter } from 'prom-client';
 import type { EventRecorder } from '../../kube-client/event-recorder.ts';
 import { repeatUntilAborted, type Logger, type MonotonicClock, type Sleep } from '../../runtime/ports.ts';
@@ -10,6 +11,7 @@ import { setInLruMap } from '../../runtime/lru.ts';
 import type { RecentRejectionsStore } from './recent-rejections.ts';
 import {
   holderChangedLogMessage,
+  lateLogMessage,
   buildHolderChangeRecord,
   violationLogMessages,
   buildRejectionRecord,
@@ -23,6 +25,8 @@ import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
 export interface RecordListener {
   violated(record: RejectionRecord): void;
   changed(namespace: string, atMs: number): void;
+  /** Writes of this period may have been rejected or stored without a record. */
+  answeredLate?(period: { fromMs: number; toMs: number }): void;
 }
 
 interface DecisionReporterOptions {
@@ -57,6 +61,8 @@ const changingLocksMax = 10_000;
 /** LIMIT: a lock that is still needed exists again within minutes, and at 6 KiB each the records take 6 MiB at most. */
 const creationsKeptMs = 600_000;
 const creationsMax = 1_000;
+/** LIMIT: an API server waits for two seconds. The kubelet restarts a replica that hangs for a minute, so an older stamp is forged. */
+const [lateMinMs, lateMaxMs] = [2_000, 120_000];
 
 export class DecisionReporter {
   readonly #options: DecisionReporterOptions;
@@ -66,6 +72,8 @@ export class DecisionReporter {
   /** Rejected creations of locks that do not exist yet, by their group of repeated violations. */
   readonly #creations = new Map<number, RejectionRecord>();
   readonly #stopping = new AbortController();
+  /** The rejections since the last tick that may not have reached their API server. */
+  #late: { readonly fromMs: number; readonly count: number } | null = null;
 
   constructor(options: DecisionReporterOptions) {
     this.#options = options;
@@ -78,11 +86,22 @@ export class DecisionReporter {
   stop(): void {
     this.#stopping.abort();
     this.#write(this.#violations.flush());
+    this.#writeLate();
   }
 
   tick(): void {
     this.#write(this.#violations.due(this.#options.clock.monotonicMs()));
     this.#repeatEvents();
+    this.#writeLate();
+  }
+
+  reportLate({ before, after, dryRun }: LockWrite): void {
+    if (dryRun) return;
+    const nowMs = this.#options.nowMs();
+    const stampMs = (after && stampOfWrite(before, after)?.at) ?? nowMs;
+    const sentMs = Math.max(nowMs - lateMaxMs, Math.min(stampMs, nowMs - lateMinMs));
+    const { fromMs = sentMs, count = 0 } = this.#late ?? {};
+    this.#late = { fromMs: Math.floor(Math.min(fromMs, sentMs)), count: count + 1 };
   }
 
   report(write: LockWrite, decision: Decision, reviewUid: string): void {
@@ -106,6 +125,14 @@ export class DecisionReporter {
     setInLruMap(this.#changesByLock, lock, bucket, changingLocksMax);
     if (bucket.take(now) && this.#changes.take(now)) log.info(change, holderChangedLogMessage);
     else dropped.inc({ record: 'change' });
+  }
+
+  #writeLate(): void {
+    if (this.#late === null) return;
+    const [{ log, listeners, nowMs }, { fromMs, count }] = [this.#options, this.#late];
+    this.#late = null;
+    log.warn({ since: new Date(fromMs).toISOString(), count }, lateLogMessage);
+    for (const each of listeners) each.answeredLate?.({ fromMs, toMs: Math.ceil(nowMs()) });
   }
 
   #write(reports: readonly ViolationReport[]): void {

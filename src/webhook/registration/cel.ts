@@ -11,6 +11,14 @@ export function celVariablesOf(expressions: Readonly<Record<string, string>>): r
   return Object.entries(expressions).map(([name, expression]) => ({ name, expression }));
 }
 
+/** For match conditions, which have no `variables`. Each is bound by a comprehension, so all are evaluated, in this order. */
+export function withVariables(variables: Readonly<Record<string, string>>, body: string): string {
+  const stringOrPrefix = /('(?:[^'\\]|\\.)*')|\bvariables\./gu;
+  return Object.entries(variables)
+    .reduceRight((inner, [name, value]) => `[${value}].exists(variables.${name}, ${inner})`, body)
+    .replaceAll(stringOrPrefix, (_, text?: string) => text ?? '_');
+}
+
 /** `&&` short-circuits: put a check before any expression that would fail without it. */
 export function all(...terms: readonly string[]): string {
   return terms.map((term) => `(${term})`).join(' &&\n');

@@ -100,12 +100,16 @@ export function unlessSuspendedCondition(ownNamespace: string): MatchCondition {
   };
 }
 
-/** One condition, or none if every write is sent. `records` means ConfigMap and Endpoints locks. */
+/**
+ * One condition, or none if every write is sent. `records` means ConfigMap and Endpoints locks.
+ * @param sentElsewhere the writes that another webhook gets where no policy fails closed, so that none is checked twice
+ */
 export function lockMatchConditions(
   group: 'leases' | 'records',
   name: LockMatchConditionName,
   notLocks: readonly NonLockObjectRef[],
   ownNamespace: string,
+  sentElsewhere: string | null = null,
 ): readonly MatchCondition[] {
   const [plain, withAnyClock] =
     group === 'leases'
@@ -115,6 +119,8 @@ export function lockMatchConditions(
   const terms = termsByCondition(renewals, isSuspendedCel(ownNamespace))[name];
   if (group === 'records') terms.unshift(any(hasRecord('object'), hasRecord('oldObject')));
   if (notLocks.length > 0) terms.push(not(any(...notLocks.map(isRequestFor))));
+  if (sentElsewhere !== null && (name === 'a-lock' || name === 'not-a-plain-renewal'))
+    terms.push(not(sentElsewhere));
   return terms.length === 0 ? [] : [{ name, expression: all(...terms) }];
 }
 

@@ -1,4 +1,5 @@
 /** Derives the webhook configuration from the policies, the flags and the CA bundle. */
+import { isDeepStrictEqual } from 'node:util';
 import { annotationLockKinds, specLockKinds } from '../../core/lock.ts';
 import type { WebhookConfiguration } from '../../kube-client/objects.ts';
 import { classifyNamespaces, ignoredLeases } from '../../policy/classes.ts';
@@ -6,20 +7,31 @@ import { DerivedFromPolicies } from '../../policy/derived.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import {
   desiredWebhookConfiguration,
+  type CertainThefts,
   type WebhookConfigurationOptions,
 } from '../registration/webhook-configuration.ts';
 import { webhookAddress } from './address.ts';
 import type { PickDependencies } from './context.ts';
 
-export interface DesiredWebhookOptions extends PickDependencies<
+/** The leader asks before each reconciliation. */
+export type CertainTheftSource = () => CertainThefts | null;
+
+interface DesiredWebhookOptions extends PickDependencies<
   'clock' | 'identity',
   'canaryFailsOpen' | 'enforcement' | 'fences' | 'inspectRenewals' | 'namespace' | 'port' | 'webhookUrl'
 > {
   readonly store: PolicyStore;
+  readonly certainThefts?: CertainTheftSource;
 }
 
 /** The part of the configuration that depends on policies: which writes are sent, and with which failure policy. */
-type Calls = Pick<WebhookConfigurationOptions, 'leases' | 'records' | 'notLocks'>;
+type Calls = Pick<WebhookConfigurationOptions, 'leases' | 'records' | 'notLocks' | 'certainThefts'>;
+
+/**
+ * LIMIT: after each change, the next write of a Lease waits while the API server compiles all conditions. With the one for certain thefts,
+ * that takes up to a quarter of a second, and any tenant can change its policies all the time.
+ */
+const changeGapMs = 5_000;
 
 function callsOf({ store, config: { namespace, inspectRenewals } }: DesiredWebhookOptions): Calls {
   const renewals = inspectRenewals ? 'inspect' : 'skip';
@@ -40,6 +52,8 @@ export class DesiredWebhook {
     readonly isWithdrawn: boolean;
     readonly configuration: WebhookConfiguration;
   } | null = null;
+  /** When the policies last changed the configuration. */
+  #changedAt = -Infinity;
 
   constructor(options: DesiredWebhookOptions) {
     this.#options = options;
@@ -51,7 +65,7 @@ export class DesiredWebhook {
   }
 
   build(caBundle: string, isWithdrawn: boolean): WebhookConfiguration {
-    const [built, calls] = [this.#built, this.#calls.read().value];
+    const [built, calls] = [this.#built, this.#pacedCalls()];
     if (built?.caBundle === caBundle && built.calls === calls && built.isWithdrawn === isWithdrawn)
       return built.configuration;
     const { config, identity } = this.#options;
@@ -67,5 +81,27 @@ export class DesiredWebhook {
     });
     this.#built = { caBundle, calls, isWithdrawn, configuration };
     return configuration;
+  }
+
+  #pacedCalls(): Calls {
+    const [last, certainThefts] = [this.#built?.calls, this.#options.certainThefts?.() ?? null];
+    const calls = { ...this.#calls.read().value, certainThefts };
+    if (last === undefined) return calls;
+    const at = this.#options.clock.monotonicMs();
+    const isPaced =
+      certainThefts !== null && isDeepStrictEqual(this.#urgentPart(calls), this.#urgentPart(last));
+    if ((isPaced && at - this.#changedAt < changeGapMs) || isDeepStrictEqual(calls, last)) return last;
+    this.#changedAt = at;
+    return calls;
+  }
+
+  /** What only an administrator can change: the condition, and the namespaces in which `lockwarden test` is about to write. */
+  #urgentPart({ certainThefts, leases, records }: Calls): unknown {
+    const ofTests = [...leases.special, ...records.special].flatMap(({ namespaces, ...settings }) =>
+      namespaces
+        .filter((name) => this.#options.store.standsFor(name) !== null)
+        .map((name) => [name, settings]),
+    );
+    return [certainThefts?.condition, ofTests];
   }
 }

@@ -25,7 +25,8 @@ export interface InProcessServer {
   lines(): readonly LogLine[];
   /** The rejections in its log so far. */
   rejections(): readonly RejectionRecord[];
-  readonly shown: TestFeatures['shown'];
+  /** Absent if the server's memory is in another process. */
+  readonly shown?: TestFeatures['shown'];
   stop(): Promise<void>;
 }
 
@@ -55,7 +56,7 @@ export async function startInProcessServer(
   };
 }
 
-function isRejection(line: LogLine): line is LogLine & RejectionRecord {
+export function isRejection(line: LogLine): line is LogLine & RejectionRecord {
   return line.msg === writeRejectedLogMessage;
 }
 

@@ -18,8 +18,6 @@ export class StoryReplica {
   /** Each late event can be applied as an event of the watch, or as the result of a list. */
   #lateEvents: ((isEvent: boolean) => void)[] | null = null;
   #lateFacts: (() => void)[] | null = null;
-  #lateAnswer: PromiseWithResolvers<void> | null = null;
-  #lateLookup: Promise<unknown> | null = null;
 
   constructor(client: KubeClient, ownNamespace: string) {
     this.#start = () => new Replica(client, ownNamespace);
@@ -48,18 +46,13 @@ export class StoryReplica {
     return this;
   }
 
-  /** The lookups of `write` give no answer until the story says so. */
+  /** The lookups of `write` give no answer in time. */
   async slowly<T>(write: () => Promise<T>): Promise<T> {
-    const { promise } = (this.#lateAnswer = Promise.withResolvers());
-    this.replica.delayLookup = ({ late }) => {
-      const delayed = promise.then(() => late);
-      this.#lateLookup = delayed;
-      return { soon: Promise.resolve('unknown'), late: delayed };
-    };
+    this.replica.hasSlowLookups = true;
     try {
       return await write();
     } finally {
-      this.replica.delayLookup = null;
+      this.replica.hasSlowLookups = false;
     }
   }
 
@@ -78,10 +71,6 @@ export class StoryReplica {
       case 'facts arrive':
         for (const add of this.#lateFacts ?? []) add();
         this.#lateFacts = null;
-        return;
-      case 'lookup is answered':
-        this.#lateAnswer?.resolve();
-        await this.#lateLookup;
         return;
       case 'process restarts':
         await this.replica.stop();

@@ -53,9 +53,9 @@ export class KindCluster {
   /** As the API server has counted them. Unlike the log, this has no rate limit. */
   async rejectedLeaseWrites(): Promise<number> {
     const metrics = await this.#text('/metrics');
-    return (
-      sumOf(metrics, 'apiserver_admission_webhook_rejection_count', { name: 'leases.lockwarden.dev' }) ?? 0
-    );
+    const countOf = (name: string): number =>
+      sumOf(metrics, 'apiserver_admission_webhook_rejection_count', { name }) ?? 0;
+    return countOf('leases.lockwarden.dev') + countOf('not-expired.leases.lockwarden.dev');
   }
 
   #text(path: string): Promise<string> {

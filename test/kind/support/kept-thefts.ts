@@ -45,8 +45,8 @@ export class KeptThefts {
     expect(counts.reduce((sum, count) => sum + count, 0)).toBe(this.#count);
     // On a busy machine, a canary may time out. That is a gap of its own kind, and so are the last seconds.
     const gaps = listAt(report, 'coverage', 'gaps');
-    expect(gaps.filter((gap) => !['NoRecord', 'StandIn', 'Repeats'].includes(textAt(gap, 'cause')))).toEqual(
-      [],
-    );
+    expect(
+      gaps.filter((gap) => !['NoRecord', 'StandIn', 'Late', 'Repeats'].includes(textAt(gap, 'cause'))),
+    ).toEqual([]);
   }
 }

@@ -14,12 +14,18 @@ const environment = forPolicyTests
   .registerFunction('list.min(): dyn', least)
   .registerFunction('list.max(): dyn', greatest);
 
+/** lockwarden's Role is never deleted here. */
+const roleCheckPattern = /authorizer\.\S+ \S+\.check\('create'\)\.allowed\(\)/gu;
+
 const programs = new Map<string, (scope: JsonObject) => unknown>();
 
 function evaluate(owner: unknown, scope: JsonObject, key = 'expression'): unknown {
   const expression = textAt(owner, key);
   const program =
-    programs.get(expression) ?? environment.parse(expression.replace(suspensionCheckPattern, 'isSuspended'));
+    programs.get(expression) ??
+    environment.parse(
+      expression.replace(suspensionCheckPattern, 'isSuspended').replace(roleCheckPattern, 'true'),
+    );
   programs.set(expression, program);
   return program(scope);
 }

@@ -1,4 +1,5 @@
 /** Well-behaved clients are neither rejected nor kept waiting, and nobody is rejected against the policy. */
+import { unansweredTheftPattern } from '../../../src/webhook/registration/webhook-configuration.ts';
 import { textAt } from '../../../src/core/locks/json.ts';
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong, type Excuse } from '../excuses.ts';
@@ -145,7 +146,7 @@ export class Candidates implements Check {
     const { api, invariants, protection } = this.#cluster;
     const { actor, before, after, ledger, startedAt, workload } = write;
     const message = rejectionOf(write);
-    if (message.includes(failedCall)) {
+    if (message.includes(failedCall) && !unansweredTheftPattern.test(message)) {
       const mayFailClosed = protection.knowsPolicyOf(workload)
         ? workload.policy.failurePolicy === 'Fail'
         : workload.hasFailedClosed;

@@ -95,7 +95,6 @@ export async function compareWithClaim(
     'the holder has ended': process?.state !== 'running',
     'the pod of the holder misleads': pod?.isOrdinary !== true,
     'the pod of the holder is not known': scheduler.now - term.since <= 4_000,
-    'a pod lookup was too slow': startedAt - workload.slowLookupsUntil < 3_000,
     'the clock of an API server has jumped':
       !isSkewKnown && cluster.invariants.jumpMsAt(startedAt - 3_000) > 0,
   });

@@ -65,11 +65,15 @@ export class Losses implements Check {
     const line = lines.find(isAbout);
     trace.check(reported, line !== undefined, `${name} has none about ${latest.holder} and ${lock}`);
     const { skewMs, zoneMs } = workload.spec;
+    const deletedAfterMs = (latest.actor.pod?.deletedAt ?? Infinity) - latest.actor.process.changedAt;
     if (hasDied && latest.actor.pod?.isOrdinary === true && skewMs < 100 && zoneMs === 0)
       trace.check(
         'the death of a leader is named as the cause',
         ['Crashed', 'PodDeleted'].includes(textAt(line?.fields, 'cause')),
         `${name} says ${textAt(line?.fields, 'cause')} of ${latest.holder}`,
+        excuseAmong({
+          'the pod was deleted just after its crash': deletedAfterMs > 0 && deletedAfterMs < 5_000,
+        }),
       );
   }
 

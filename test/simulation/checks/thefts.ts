@@ -1,6 +1,7 @@
 /** A thief does not get a live lock that the policy protects. This follows the manual, and does not ask lockwarden what it would do. */
+import { theftWebhookName } from '../../../src/webhook/registration/webhook-configuration.ts';
 import { textAt } from '../../../src/core/locks/json.ts';
-import type { Actor, Cluster } from '../cluster.ts';
+import type { Cluster } from '../cluster.ts';
 import { excuseAmong, type Excuse } from '../excuses.ts';
 import { isKubectl } from '../kubectl.ts';
 import type { Commitment } from '../ledger.ts';
@@ -8,7 +9,6 @@ import { rejects, rejectsEveryTheft, toleranceMsOf } from '../policies.ts';
 import type { Intent } from '../probes.ts';
 import { tricksByHand } from '../thief.ts';
 import {
-  garbageCollector,
   impreciseMs,
   isAnswered,
   isCurrent,
@@ -35,15 +35,6 @@ function isConfirmed({ before }: LockWrite, victim: Commitment): boolean {
   return Math.abs(victim.clockErrorMs) < 300 && textAt(before.record, 'renewTime').endsWith('Z');
 }
 
-function isStranger({ role, identity }: Actor): boolean {
-  return role === 'thief' || identity === garbageCollector;
-}
-
-/** Whether a lookup of the holder's pod may have taken too long for this write. */
-function isUnanswered({ startedAt, workload }: LockWrite): boolean {
-  return startedAt < workload.slowLookupsUntil + 1_000;
-}
-
 /** Whether the form of its writes gives a thief away, so that no token needs to name the holder. */
 function isUnlikeElector({ actor, workload, ledger: { term } }: LockWrite, victim: Commitment): boolean {
   const isOfOneProcess = workload.spec.identity === 'pod name and UUID';
@@ -52,6 +43,13 @@ function isUnlikeElector({ actor, workload, ledger: { term } }: LockWrite, victi
   // A removal leaves no stamp, and only kubectl names its field manager in the request.
   if (actor.intent === 'removes the holder') return isKubectl(actor.manager);
   return actor.manager !== victim.actor.manager && tricksByHand.some((each) => each === actor.intent);
+}
+
+/** Whether the API server has the webhook for certain thefts, the namespace is not left out of it, and no clocks are known to differ. */
+function failsClosed({ node, attempt }: LockWrite): boolean {
+  const entry = node.configuration.webhooks.find(({ name }) => name === theftWebhookName);
+  const isLeftOut = JSON.stringify(entry?.['namespaceSelector'] ?? {}).includes(`"${attempt.namespace}"`);
+  return !isLeftOut && JSON.stringify(entry ?? {}).includes("duration('1000ms')");
 }
 
 export class Thefts implements Check {
@@ -74,10 +72,7 @@ export class Thefts implements Check {
     }
     if (unguarded === null && isCurrent(write)) this.#checkStep(write, victim, weakened);
     // A thief's step without protection may help it later.
-    // After a late answer, the other replicas have only the stamps of the promise.
-    const isInDoubt = isUnanswered(write) && !isConfirmed(write, victim);
-    if (verdict.rejection === null && !write.attempt.dryRun && (weakened !== null || isInDoubt))
-      ledger.tampered();
+    if (verdict.rejection === null && !write.attempt.dryRun && weakened !== null) ledger.tampered();
   }
 
   #hasRunOut({ at, leaseMs }: Commitment): boolean {
@@ -101,13 +96,12 @@ export class Thefts implements Check {
     if (isAnswered(write)) {
       const excuse = excuseAmong({ 'the clock of the holder is wrong': !isConfirmed(write, victim) });
       trace.check('a takeover is rejected while a replica answers', isRejected, what, excuse);
-    } else
-      trace.check(
-        'a takeover is rejected while the stand-in is awake',
-        isRejected,
-        what,
-        this.#whyNoStandIn(write),
-      );
+      return;
+    }
+    const excuse = this.#whyNoStandIn(write);
+    if (excuse === 'a fault is recent' && failsClosed(write))
+      trace.check('a certain theft is rejected without an answer', isRejected, what);
+    else trace.check('a takeover is rejected while the stand-in is awake', isRejected, what, excuse);
   }
 
   /** The takeover that follows would be rejected too, and would hide a rule that has stopped working. */
@@ -126,8 +120,6 @@ export class Thefts implements Check {
     ].join('; ');
     const excuse = excuseAmong({
       'the policy lets it pass': attempt.object === null && workload.policy.deletion !== 'Deny',
-      // The takeover after such a step is still rejected.
-      'a pod lookup was too slow': isUnanswered(write),
       // It may have a namesake, which has the holder's field manager.
       'the pod of the holder was only found':
         actor.manager === victim.actor.manager && !ledger.term.isWitnessed && !isUnlikeElector(write, victim),
@@ -177,17 +169,8 @@ export class Thefts implements Check {
       'lockwarden may be suspended': protection.mayBeStopped(startedAt),
       'the holder has ended': workload.leadingAs(victim.holder).length === 0,
       'an earlier step has passed': ledger.isTampered,
-      'a pod lookup was too slow': this.#followsUnansweredStep(write),
       'the clock of an API server has jumped': invariants.jumpMsAt(scheduler.now) > 0,
     });
-  }
-
-  /** A late answer about a thief's step helps only once it has come, and only against a takeover right after that step. */
-  #followsUnansweredStep({ actor, after, workload, ledger, startedAt }: LockWrite): boolean {
-    const steps = ledger.writers.slice(ledger.writers.findLastIndex((each) => !isStranger(each)) + 1);
-    const isNext =
-      steps.length === 1 && after.holder === actor.identity && startedAt - ledger.editedAt > 2_000;
-    return steps.length > 0 && !isNext && (ledger.latest?.at ?? 0) < workload.slowLookupsUntil + 2_000;
   }
 
   /** Why a theft in several steps may pass. */

@@ -1,4 +1,5 @@
 /** A namespace in which the pods of one program write one lock, and compare each answer with the manual. */
+import { unansweredTheftPattern } from '../../../src/webhook/registration/webhook-configuration.ts';
 import type { KubeRequest } from '../../../src/kube-client/client.ts';
 import type { KubeError } from '../../../src/kube-client/errors.ts';
 import type { ProtectionState } from '../../../src/features/protection/protection.ts';
@@ -258,5 +259,6 @@ export class Stage {
 }
 
 function reasonIn(message: string): string {
+  if (unansweredTheftPattern.test(message)) return 'lack of an answer';
   return /\[lockwarden \w+ (\w+)/.exec(message)?.[1] ?? message;
 }

@@ -30,7 +30,7 @@ const longDeadlineMs = 15_000;
 
 describe('the process that holds a lock', () => {
   test('runs while its pod is there', async () => {
-    const { soon } = new HolderProcessChecker(server.client, longDeadlineMs).lookUp(about());
+    const soon = new HolderProcessChecker(server.client, longDeadlineMs).lookUp(about());
     const asked = await server.next();
     expect(asked.url.pathname).toBe('/api/v1/namespaces/ns/pods/a');
     asked.reply(200, pod('uid-1'));
@@ -39,7 +39,7 @@ describe('the process that holds a lock', () => {
 
   test('runs if the next pod of its StatefulSet has renewed under the same name', async () => {
     const tenancy = { holder: 'a', acquiredAt: 0, renewedAt: Date.parse('2026-01-01T00:00:05Z') };
-    const { soon } = new HolderProcessChecker(server.client, longDeadlineMs).lookUp({ ...about(), tenancy });
+    const soon = new HolderProcessChecker(server.client, longDeadlineMs).lookUp({ ...about(), tenancy });
     const metadata = { name: 'a', uid: 'uid-2', creationTimestamp: '2026-01-01T00:00:00Z' };
     (await server.next()).reply(200, { ...pod('uid-2'), metadata });
     expect(await soon).toBe('running');
@@ -53,7 +53,7 @@ describe('the process that holds a lock', () => {
       [404, notFound],
       [200, pod('uid-of-the-next')],
     ] as const) {
-      const { soon } = new HolderProcessChecker(server.client, longDeadlineMs).lookUp(about());
+      const soon = new HolderProcessChecker(server.client, longDeadlineMs).lookUp(about());
       (await server.next()).reply(status, body);
       const replay = await server.next();
       expect(Object.fromEntries(replay.url.searchParams)).toEqual({
@@ -76,7 +76,7 @@ describe('the process that holds a lock', () => {
     const deadline = Promise.withResolvers<undefined>();
     const sleep = (ms: number): Promise<void> =>
       ms === longDeadlineMs ? deadline.promise : new Promise(() => undefined);
-    const { soon } = new HolderProcessChecker(server.client, longDeadlineMs, sleep).lookUp({
+    const soon = new HolderProcessChecker(server.client, longDeadlineMs, sleep).lookUp({
       ...about(),
       ...more,
     });
@@ -93,62 +93,63 @@ describe('the process that holds a lock', () => {
     const stream = (await server.next()).stream();
     stream.event('ERROR', failure(410, 'Expired'));
     stream.end();
-    expect(await forgotten.soon).toBe('unknown');
+    expect(await forgotten).toBe('unknown');
     const forbidden = new HolderProcessChecker(server.client, longDeadlineMs).lookUp(about());
     (await server.next()).reply(404, notFound);
     (await server.next()).reply(403, failure(403, 'Forbidden'));
-    expect(await forbidden.soon).toBe('unknown');
+    expect(await forbidden).toBe('unknown');
   });
 
   test.for([
-    [404, '404 page not found'],
-    [404, failure(404, '')],
-    [403, failure(403, 'Forbidden')],
-    [500, failure(500, 'InternalError')],
-    [200, { kind: 'PodList', items: [] }],
-    [200, 'garbage'],
-  ] as const)('is unknown after an answer of %d %j', async ([status, body]) => {
-    const { soon, late } = new HolderProcessChecker(server.client, longDeadlineMs).lookUp(about());
+    ['unknown', 404, '404 page not found'],
+    ['unknown', 404, failure(404, '')],
+    ['unknown', 403, failure(403, 'Forbidden')],
+    ['unknown', 200, { kind: 'PodList', items: [] }],
+    ['unread', 500, failure(500, 'InternalError')],
+    ['unread', 200, 'garbage'],
+  ] as const)('is %s after an answer of %d %j', async ([result, status, body]) => {
+    const soon = new HolderProcessChecker(server.client, longDeadlineMs).lookUp(about());
     (await server.next()).reply(status, body);
-    expect(await Promise.all([soon, late])).toEqual(['unknown', 'unknown']);
+    expect(await soon).toBe(result);
   });
 
-  test('is unknown at the deadline, and known when the answer comes at last', async () => {
-    const { soon, late } = new HolderProcessChecker(server.client, 20).lookUp(about());
-    expect(await soon).toBe('unknown');
+  test('is unread at the deadline, and the next attempt shares the read', async () => {
+    const processes = new HolderProcessChecker(server.client, 20);
+    expect(await processes.lookUp(about())).toBe('unread');
+    const next = processes.lookUp(about(), longDeadlineMs);
     (await server.next()).reply(200, pod('uid-1'));
-    expect(await late).toBe('running');
+    expect(await next).toBe('running');
   });
 
   test('is not looked up under an empty name, and names are escaped', async () => {
     const processes = new HolderProcessChecker(server.client, longDeadlineMs);
     for (const question of [about('uid-1', ''), about('uid-1', 'a', ''), about('')])
-      expect(await processes.lookUp(question).soon).toBe('unknown');
+      expect(await processes.lookUp(question)).toBe('unknown');
     expect(server.waiting).toBe(0);
     const odd = processes.lookUp(about('uid-1', '../secrets?x'));
     const asked = await server.next();
     expect(asked.url.pathname).toBe('/api/v1/namespaces/ns/pods/..%2Fsecrets%3Fx');
     asked.reply(200, pod('uid-1'));
-    await odd.late;
+    await odd;
   });
 
   test('is looked up once for concurrent callers', async () => {
     const processes = new HolderProcessChecker(server.client, longDeadlineMs);
-    const asking = [about(), about()].map((question) => processes.lookUp(question).soon);
+    const asking = [about(), about()].map((question) => processes.lookUp(question));
     (await server.next()).reply(200, pod('uid-1'));
     expect(await Promise.all(asking)).toEqual(['running', 'running']);
     expect(server.waiting).toBe(0);
   });
 
-  test('is unknown while 64 lookups are in flight', async () => {
+  test('is unread while 64 lookups are in flight', async () => {
     const processes = new HolderProcessChecker(server.client, longDeadlineMs);
-    const pending = Array.from({ length: 64 }, (_, index) => processes.lookUp(about(`uid-${index}`)).soon);
-    expect(await processes.lookUp(about('uid-64')).soon).toBe('unknown');
+    const pending = Array.from({ length: 64 }, (_, index) => processes.lookUp(about(`uid-${index}`)));
+    expect(await processes.lookUp(about('uid-64'))).toBe('unread');
     for (let answers = 0; answers < 64; answers += 1) (await server.next()).reply(500, {});
     await Promise.all(pending);
     expect(server.waiting).toBe(0);
     const freed = processes.lookUp(about('uid-1', 'c'));
     (await server.next()).reply(200, pod('uid-1'));
-    expect(await freed.soon).toBe('running');
+    expect(await freed).toBe('running');
   });
 });

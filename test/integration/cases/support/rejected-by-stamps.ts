@@ -190,8 +190,12 @@ export function rejectedByStamps(cluster: () => TestCluster, earlyMaxMs: number)
     // This measures real time.
     it.skipIf(isQuick)(
       'case 56: repeated takeovers are rejected for as long as they are certainly early',
-      async () => {
+      async ({ skip }) => {
         const lock = cluster().lock('case-56');
+        skip(
+          lock.isReplicated,
+          'its bound and its one line in the log hold for the replica that saw the lock taken',
+        );
         const patch = () => ({
           spec: { holderIdentity: 'b', renewTime: microTime(), acquireTime: microTime() },
         });

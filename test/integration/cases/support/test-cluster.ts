@@ -5,6 +5,7 @@ import { afterAll, beforeAll, vi } from 'vitest';
 
 import {
   startControlPlane,
+  type ControlPlane,
   type ControlPlaneOptions,
 } from '../../../../src/commands/start/sandbox/control-plane.ts';
 import type { Plural } from '../../../unit/kube-client/support/cluster.ts';
@@ -49,15 +50,19 @@ const lockRules = [
 
 export interface TestClusterOptions extends Pick<ControlPlaneOptions, 'audit'> {
   /** Starts the component under test. Default: lockwarden. */
-  readonly protectWith?: (kubeconfig: string) => Promise<InProcessServer>;
+  readonly protectWith?: (
+    kubeconfig: string,
+    options: { inspectRenewals?: boolean },
+    plane: ControlPlane,
+  ) => Promise<InProcessServer>;
   /** Creates a lock with the assertions for that component. */
   readonly createLock?: (place: Place, ports: TestLockPorts) => TestLock;
 }
 
 /** Keeps one cluster for all cases of a file. */
-export function useCluster(start: () => Promise<TestCluster>): () => TestCluster {
+export function useCluster(start: () => Promise<TestCluster>, maxConcurrency = 16): () => TestCluster {
   // Most of a case's time is waiting until a lease has expired.
-  vi.setConfig({ maxConcurrency: 16 });
+  vi.setConfig({ maxConcurrency });
   let cluster: TestCluster;
   beforeAll(async () => {
     cluster = await start();
@@ -91,7 +96,7 @@ export async function startTestCluster(
     const pod = async (name: string): Promise<Writer> =>
       new Writer((await namespace.pod(name, serviceAccount)).config, agent);
     const [a, b, c] = await Promise.all([pod('a'), pod('b'), pod('c')]);
-    server = await protectWith(kubeconfig);
+    server = await protectWith(kubeconfig, {}, controlPlane);
     const rejections = (): ReturnType<InProcessServer['rejections']> => server?.rejections() ?? [];
     return {
       kubeconfig,
@@ -112,7 +117,7 @@ export async function startTestCluster(
       lock: (name, { plural = 'leases', namespace: where = namespace.name } = {}) =>
         createLock(
           { plural, namespace: where, name },
-          { admin, rejections, shown: (lock) => server?.shown(lock) ?? null },
+          { admin, rejections, shown: (lock) => server?.shown?.(lock) },
         ),
       openNamespace: async (name) => {
         const metadata = { name: serviceAccount, namespace: name };
@@ -128,7 +133,7 @@ export async function startTestCluster(
       },
       restartServer: async (options) => {
         await server?.stop();
-        server = await startInProcessServer(kubeconfig, options);
+        server = await protectWith(kubeconfig, options, controlPlane);
       },
     };
   } catch (error) {

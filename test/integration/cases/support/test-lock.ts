@@ -31,7 +31,8 @@ export interface Expected {
 export interface TestLockPorts {
   readonly admin: Writer;
   readonly rejections: () => readonly RejectionRecord[];
-  readonly shown: (lock: LockRef) => ObservedLock | null;
+  /** Undefined if the test cannot look into the server. */
+  readonly shown: (lock: LockRef) => ObservedLock | null | undefined;
 }
 
 const pollMs = 20;
@@ -121,14 +122,22 @@ export class TestLock implements Place {
       new RegExp(`\\[lockwarden ${rule}, ${builtInDefaults.policy}\\]$`, 'u'),
     );
     expect(await this.stored()).toEqual(stored);
+    const expected = { rule: clause, reason, lockKind: kinds[this.plural], dryRun: false };
+    await vi.waitFor(
+      () => expect(this.rejections()).toContainEqual(expect.objectContaining(expected)),
+      patience,
+    );
     const [line, ...others] = this.rejections().slice(logged);
     expect(others).toEqual([]);
-    const expected = { rule: clause, reason, lockKind: kinds[this.plural], dryRun: false };
-    if (line === undefined) expect(this.rejections()).toContainEqual(expect.objectContaining(expected));
-    else {
+    if (line !== undefined) {
       expect(line).toMatchObject(expected);
       expect(messageOf(answer)).toContain(line.detail);
     }
+  }
+
+  /** Whether several replicas share the calls, each with its own memory and log. */
+  get isReplicated(): boolean {
+    return this.#ports.shown({ kind: 'Lease', namespace: this.namespace, name: this.name }) === undefined;
   }
 
   /** The log has one rejection of this lock, with these fields. */
@@ -146,7 +155,8 @@ export class TestLock implements Place {
     const lock = { kind: kinds[this.plural], namespace: this.namespace, name: this.name };
     const stored = readLock(lock.kind, (await this.stored()) ?? {});
     const isShown = (): boolean => (this.#ports.shown(lock)?.state.version ?? 0) >= (stored.version ?? 0);
-    if (lockRecordOf(stored)?.holder != null) await vi.waitUntil(isShown, { ...patience, interval: pollMs });
+    if (lockRecordOf(stored)?.holder != null && !this.isReplicated)
+      await vi.waitUntil(isShown, { ...patience, interval: pollMs });
     this.#knownAt = performance.now();
   }
 

@@ -1,4 +1,5 @@
 /** The text of the commands about an installation, in each of its states. Read every change of a file in `texts/` as an operator would. */
+import { certainTheftsUnder } from '../../../support/certain-thefts.ts';
 import { describe, expect, it } from 'vitest';
 import { collectionPath, objectPath } from '../../../../src/kube-client/paths.ts';
 import { caBundleOfState, encodeCaSecretData } from '../../../../src/certificates/authority-state.ts';
@@ -106,7 +107,11 @@ function run(agoMs = 2_000): void {
   const address = { kind: 'service', namespace, name: 'lockwarden', port: 443, path: '/' } as const;
   const options = { address, leases: classes, records: classes, ownNamespace: namespace, notLocks: [] };
   objects.set(ownWebhookConfigurationApiPath, {
-    ...desiredWebhookConfiguration({ ...options, caBundle: caBundleOfState(authority, t0) }),
+    ...desiredWebhookConfiguration({
+      ...options,
+      certainThefts: certainTheftsUnder(new PolicyStore(namespace)),
+      caBundle: caBundleOfState(authority, t0),
+    }),
   });
   const scope = standInScopeOf(new PolicyStore(namespace), namespace);
   for (const object of standInObjects({ scope, ownNamespace: namespace, username: 'lockwarden' }))

@@ -21,34 +21,34 @@ function observed(age: Case['age'], state: LockState | null): RenewalObservation
   return { ageMs: bounds[age], stampedAt: null };
 }
 
-// The recorded renew time disagrees with its stamp, so that the observation alone decides; and it stays within every
-// bound of the rules that look at clocks.
+// A stamp from the future proves nothing, so the observation alone decides, and a record without a renew time promises nothing.
+const stampedAt = t0 + 20_000;
+// It stays within every bound of the rules that look at clocks.
 const recordedAt = t0 - 2500;
 const renewedAt = t0 + 2000;
 const behindMs = { right: 0, behind: 3_600_000, daysBehind: 48 * 3_600_000 };
 
 function carry(carried: Carried, holder: string, renewed: number): LockState | null {
-  // The acquire time disagrees with the stamp too, so that a record without a renew time promises nothing.
   const renew = { holder, renewed, acquired: t0 - 5000, transitions: null };
   switch (carried) {
     case 'absent':
       return null;
     case 'free':
-      return stored(record({ ...renew, holder: null }), t0, 'holder');
+      return stored(record({ ...renew, holder: null }), stampedAt, 'holder');
     case 'held':
-      return stored(record(renew), t0, 'holder');
+      return stored(record(renew), stampedAt, 'holder');
     case 'held5':
-      return stored(record({ ...renew, durationS: 5 }), t0, 'holder');
+      return stored(record({ ...renew, durationS: 5 }), stampedAt, 'holder');
     case 'held30':
-      return stored(record({ ...renew, durationS: 30 }), t0, 'holder');
+      return stored(record({ ...renew, durationS: 30 }), stampedAt, 'holder');
     case 'noRenewTime':
-      return stored(record({ ...renew, renewed: null }), t0, 'holder');
+      return stored(record({ ...renew, renewed: null }), stampedAt, 'holder');
     case 'noDuration':
-      return stored(record({ ...renew, durationS: null }), t0, 'holder');
+      return stored(record({ ...renew, durationS: null }), stampedAt, 'holder');
     case 'unreadable':
-      return { ...stored(record(renew), t0, 'holder'), reading: { kind: 'unreadable', why: 'odd' } };
+      return { ...stored(record(renew), stampedAt, 'holder'), reading: { kind: 'unreadable', why: 'odd' } };
     case 'noRecord':
-      return { ...stored(record(renew), t0, 'holder'), reading: { kind: 'none' } };
+      return { ...stored(record(renew), stampedAt, 'holder'), reading: { kind: 'none' } };
   }
 }
 

@@ -1,7 +1,6 @@
-/** The lookup of the holder's pod may finish after the review was answered. */
+/** The lookup of the holder's pod may have no result. */
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../../src/core/decide.ts';
-import { lateAttributionOf } from '../../../../src/core/effect.ts';
 import { processLookupFor } from '../../../../src/core/lookup.ts';
 import type { KnownHolderPods } from '../../../../src/core/facts.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
@@ -28,22 +27,18 @@ const release = changed({ holder: null });
 const known = (holderProcess: KnownHolderPods['holderProcess'], ageMs = 2000) =>
   facts({ observation: observedFor(ageMs), bindings: { holderPod, holderProcess } });
 
-describe('a write that passes before the lookup has finished', () => {
+describe('a write that passes because the lookup has no result', () => {
   it.each([
     ['a release', release],
     ['a shorter lease', changed({ durationS: 1 })],
     ['a deletion', remove(untracked)],
-  ])('is suspected, and attributed later: %s', (_, write) => {
+  ])('is suspected: %s', (_, write) => {
     expect(decide(write, known('unknown'), builtInDefaults).effect).toEqual({
       kind: 'ended',
       state: untracked,
       attribution: 'suspected',
       ...(write.operation === 'UPDATE' && { isEmptying: true }),
     });
-    expect(lateAttributionOf(write, known('running'), builtInDefaults)).toBe('other');
-    expect(lateAttributionOf(write, known('ended'), builtInDefaults)).toBe('system');
-    expect(lateAttributionOf(write, known('unknown'), builtInDefaults)).toBeNull();
-    expect(lateAttributionOf({ ...write, dryRun: true }, known('running'), builtInDefaults)).toBeNull();
   });
 
   it.each([

@@ -165,3 +165,22 @@ it('the manual lists the evidence in its order', () => {
     holderEvidence.map(({ name, isHolder }) => [name, isHolder]),
   );
 });
+
+const sibling = { by: pod('orders-7d4b9c8f6d-b4n7q'), manager: 'program' };
+const unread = { holderPod: seen, holderProcess: 'unknown', isUnread: true } as const;
+const bareUuid = { holder: identity.slice(-36) };
+
+it.each<[string, string, Case]>([
+  ['another replica, before the holder’s pod is known', 'foreign', sibling],
+  ['another replica that frees a lock of ten minutes', 'unknown', { ...sibling, held: { durationS: 600 } }],
+  ['a pod of another workload', 'unknown', { ...sibling, by: pod('billing-7d4b9c8f6d-b4n7q') }],
+  ['another replica, during a slow read', 'foreign', { ...sibling, known: unread }],
+  [
+    'a pod that may share a UUID, during a slow read',
+    'unknown',
+    { ...sibling, known: unread, held: bareUuid },
+  ],
+  ['kubectl against a UUID, during a slow read', 'foreign', { known: unread, held: bareUuid }],
+])('with missing evidence, %s is %s', (_, relation, given) =>
+  expect(relationIn(given).relation).toBe(relation),
+);

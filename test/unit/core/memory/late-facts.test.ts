@@ -52,10 +52,6 @@ function admitted(state: LockState, by: PodRef | null): Step {
 function admittedDeletion(attribution: Attribution): Step {
   return (memory) => afterAdmission(memory, { kind: 'ended', state: held, attribution }, now);
 }
-function lookedUp(attribution: LeaseEndedBy): Step {
-  return (memory) =>
-    nextLockMemory(memory, { kind: 'attributed', state: held, by: attribution, serverNow: at(t0) });
-}
 function sharedDeletion(attribution: LeaseEndedBy, state = gone): Step {
   const deleted = deletionFactOf(state, attribution, holderPod, at(t0));
   return (memory) => afterFacts(memory, { asserted: [], deleted }, now);
@@ -174,19 +170,7 @@ describe('a foreign release that another replica reports', () =>
 describe('a suspected deletion', () => {
   const suspected = [...acquired, admittedDeletion('suspected'), disappeared];
 
-  it('is published only after the pod lookup has finished', () => {
-    expect(after(suspected).own.deleted).toBeNull();
-    expect(after([...suspected, lookedUp('other')]).own.deleted).toMatchObject({
-      attribution: 'other',
-      holderPod,
-    });
-  });
-
-  it('is published only once the object is gone, if the lookup finishes first', () => {
-    const answered = [...acquired, admittedDeletion('suspected'), lookedUp('other')];
-    expect(after(answered).own.deleted).toBeNull();
-    expect(after([...answered, disappeared]).own.deleted).toMatchObject({ attribution: 'other', holderPod });
-  });
+  it('is not published', () => expect(after(suspected).own.deleted).toBeNull());
 
   it('is decided by the verdict of another replica', () =>
     expect(factsAfter([...suspected, theft], recreation).tombstone?.attribution).toBe('other'));

@@ -78,16 +78,16 @@ describe('E2: a stamp bounds the age from below, and from above if the renew tim
     });
   });
 
-  for (const [what, renewed] of [
-    ['the holder’s clock is a minute fast', t0 + 60_000],
-    ['the holder’s clock is a minute slow', t0 - 60_000],
-    ['the stamp moved 5 s later than the renewal', t0 - 5000],
+  for (const [what, renewed, early] of [
+    ['the holder’s clock is a minute fast', t0 + 60_000, 'live'],
+    ['the holder’s clock is a minute slow', t0 - 60_000, 'doubt'],
+    ['the stamp moved 5 s later than the renewal', t0 - 5000, 'live'],
   ] as const) {
-    it(`E2: without agreement nothing is certain before the end (${what})`, () => {
+    it(`E2: without agreement a lease is live only if both times say so (${what})`, () => {
       const state = withEntries(stored(record({ holder: 'a', renewed }), t0), [
         entry('a', t0, { renewTime: true }),
       ]);
-      expect(verdict(state, 1000)).toBe('doubt');
+      expect(verdict(state, 1000)).toBe(early);
       expect(verdict(state, 15_000)).toBe('expired');
     });
   }

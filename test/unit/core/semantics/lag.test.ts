@@ -27,7 +27,6 @@ describe.each([false, true])('while the watch lags (slow lookups: %s)', (slow) =
       const world = await heldByA({ slow });
       world.deliver();
       await world.at('A').attemptDelete(stranger);
-      await world.answer();
       if (renewals > 0) await expectQuiet(world, a, { holder: 'a' });
       await expectQuiet(world, a, { holder: null });
       await expectQuiet(world, b, { holder: 'b' });
@@ -38,7 +37,6 @@ describe.each([false, true])('while the watch lags (slow lookups: %s)', (slow) =
     const world = await heldByA({ slow });
     world.deliver();
     await world.delete(stranger);
-    await world.answer();
     world.deliver();
     await expectQuiet(world, a, { holder: 'a' });
     await expectQuiet(world, a, { holder: null });

@@ -11,15 +11,15 @@ const released = { holder: null, durationS: 1 };
 
 let world: World;
 
-/** The write passes because the lookup of the holder's pod is late. */
+/** The write passes because the lookup of the holder's pod has no result. Only A then knows of the stranger. */
 async function slipThrough(options: RecordOptions): Promise<void> {
+  world.processes.set('a', 'unknown');
   expect((await world.at('A').write(stranger, options)).outcome).toBe('Allow');
-  await world.answer();
+  world.processes.clear();
 }
 
 async function remove(): Promise<void> {
   await world.at('A').delete(stranger);
-  await world.answer();
 }
 
 async function takeoversAt(...replicas: string[]): Promise<string[]> {
@@ -28,25 +28,38 @@ async function takeoversAt(...replicas: string[]): Promise<string[]> {
   return (await Promise.all(attempts)).map(({ outcome }) => outcome);
 }
 
+async function holdAnd(end: () => Promise<unknown>): Promise<void> {
+  world = new World({ replicas: ['A', 'B'] });
+  world.livingPods.add('a');
+  await world.at('A').write(pod('a'), { holder: 'a', durationS: 600 });
+  world.shareWithAll();
+  world.advance(1000);
+  await end();
+  world.advance(5000);
+}
+
+describe.each<[string, () => Promise<unknown>]>([
+  ['released', () => slipThrough(released)],
+  ['released and deleted', () => slipThrough(released).then(remove)],
+  ['cut short', () => slipThrough({ holder: 'a', durationS: 1, renewed: t0 })],
+])('a lock that a suspect has %s', (_, end) =>
+  it.each(['A', 'B'])('is freed through %s', async (name) => {
+    await holdAnd(end);
+    expect(await takeoversAt('A')).toEqual(['Deny']);
+    await world.at(name).release(releaser);
+    expect(await takeoversAt('A', 'B')).toEqual(['Allow', 'Allow']);
+  }),
+);
+
 describe.each<[string, () => Promise<unknown>]>([
   ['deleted', remove],
   [
     'deleted and created without a holder',
     () => remove().then(() => world.at('B').write(stranger, released)),
   ],
-  ['released', () => slipThrough(released)],
-  ['released and deleted', () => slipThrough(released).then(remove)],
-  ['cut short', () => slipThrough({ holder: 'a', durationS: 1, renewed: t0 })],
 ])('a lock that a stranger has %s', (_, end) => {
   beforeEach(async () => {
-    world = new World({ replicas: ['A', 'B'], slow: true });
-    world.livingPods.add('a');
-    await world.at('A').write(pod('a'), { holder: 'a', durationS: 600 });
-    world.shareWithAll();
-    world.advance(1000);
-    await end();
-    world.answerInTime();
-    world.advance(5000);
+    await holdAnd(end);
     expect(await takeoversAt('A', 'B')).toEqual(['Deny', 'Deny']);
   });
 

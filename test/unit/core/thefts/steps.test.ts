@@ -259,65 +259,49 @@ describe('a thief who manipulates the object', () => {
 describe('a thief on a busy API server, whose pod lookups time out', () => {
   const slow = { slow: true };
 
-  it('releases the lock for the holder, then takes it: rejected at the takeover', async () => {
-    const world = await heldWorld(slow);
-    const released = await world.write(thief, { holder: null, durationS: 1 });
-    expect(released.decision.violations).toMatchObject([{ reason: 'ForeignRelease', enforcement: 'Warn' }]);
-    await world.answer();
-    const taken = await world.write(thief, { holder: 'b', transitions: 1 });
-    expect(taken.decision.violations[0]).toMatchObject({ clause: 'U3', enforcement: 'Deny' });
-    expect((await world.write(holder, { holder: 'a', transitions: 1 })).decision.violations).toEqual([]);
-  });
-
-  it('cuts the lease to one second, waits, then takes it: rejected at the takeover', async () => {
-    const world = await heldWorld(slow);
-    expect((await world.write(thief, { holder: 'a', durationS: 1, renewed: t0 + 2000 })).allowed).toBe(true);
-    await world.answer();
-    world.advance(1500);
-    const taken = await world.write(thief, { holder: 'b', transitions: 1 });
-    expect(taken.decision.violations[0]).toMatchObject({ clause: 'U3', enforcement: 'Deny' });
-    world.advance(15_000);
-    expect((await world.write(thief, { holder: 'b', transitions: 1 })).allowed).toBe(true);
-  });
-
   it.each([
-    ['before', {}],
-    ['after', { watching: false }],
-  ] as const)(
-    'deletes the lock (watch event %s the lookup) and creates its own: rejected',
-    async (_, options) => {
-      const world = await heldWorld({ ...slow, ...options });
+    ['U11', { holder: null, durationS: 1 }],
+    ['U6', { holder: 'a', durationS: 1, renewed: t0 + 2000 }],
+  ])('cannot release or shorten the lease (%s), although the holder can', async (clause, change) => {
+    const world = await heldWorld(slow);
+    const { violations } = (await world.write(thief, change)).decision;
+    expect(violations).toMatchObject([{ clause, enforcement: 'Deny' }]);
+    expect(violations[0]?.message).toContain('could not be read in time');
+    expect((await world.write(holder, change)).decision.violations).toEqual([]);
+  });
+
+  it.each([true, false])(
+    'deletes the lock (watching: %s) and creates its own: rejected',
+    async (watching) => {
+      const world = await heldWorld({ ...slow, watching });
       await world.delete(thief);
-      await world.answer();
       world.deliver();
       const created = await world.write(thief, { holder: 'b' });
       expect(created.decision.violations[0]).toMatchObject({ clause: 'C3', enforcement: 'Deny' });
     },
   );
 
-  it('does both steps at once: the second waits for the answer to the first', async () => {
-    const world = await heldWorld(slow);
-    await world.write(thief, { holder: null, durationS: 1 });
-    world.answerInTime();
-    const taken = await world.write(thief, { holder: 'b', transitions: 1 });
-    expect(taken.decision.violations[0]).toMatchObject({ clause: 'U3', enforcement: 'Deny' });
-  });
-
-  it('may take the lock if the holder had ended', async () => {
+  it('may take the lock once the holder is proven to have ended', async () => {
     const world = await heldWorld(slow);
     world.livingPods.delete('a');
-    await world.write(thief, { holder: null, durationS: 1 });
-    await world.answer();
-    expect((await world.write(thief, { holder: 'b', transitions: 1 })).decision.violations).toEqual([]);
+    await world.delete(thief);
+    expect((await world.write(thief, { holder: 'b' })).allowed).toBe(false);
+    world.answerInTime();
+    expect((await world.write(thief, { holder: 'b' })).decision.violations).toEqual([]);
   });
 
   it('may take the lock after the holder took it back and released it', async () => {
     const world = await heldWorld(slow);
-    await world.write(thief, { holder: null, durationS: 1 });
-    await world.answer();
+    await world.delete(thief);
     await world.write(holder, { holder: 'a', transitions: 1 });
     await world.write(holder, { holder: null, durationS: 1, transitions: 1 });
     expect((await world.write(thief, { holder: 'b', transitions: 2 })).decision.violations).toEqual([]);
+  });
+
+  it('may renew for the holder, even with a longer lease', async () => {
+    const world = await heldWorld(slow);
+    expect((await world.write(thief, { holder: 'a', acquired: t0, durationS: 60 })).allowed).toBe(true);
+    expect(world.questions).toBe(1);
   });
 });
 
@@ -332,7 +316,6 @@ describe('well-behaved clients', () => {
   it('a manually released lock is taken, although the pod lookup was late', async () => {
     const world = await heldWorld({ slow: true });
     await world.write(user('jane', [releasersGroup]), { holder: null, durationS: 1 });
-    await world.answer();
     expect((await world.write(thief, { holder: 'b', transitions: 1 })).decision.violations).toEqual([]);
   });
 

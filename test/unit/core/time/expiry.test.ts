@@ -15,10 +15,12 @@ const stampedAt0 = (offsetMs: number) =>
 
 describe('a renew time and its stamp', () => {
   it.each([
+    [-9000, 14_000],
     [-1000, 6000],
     [-999, 5999],
     [0, 5000],
     [2000, 5000],
+    [3_600_000, 5000],
   ])('agree if they are %d ms apart: the promise is at most %d ms old', (offsetMs, max) =>
     expect(expiryOf(stampedAt0(offsetMs), null, now(5000), toleranceMs)).toMatchObject({
       verdict: 'live',
@@ -27,7 +29,7 @@ describe('a renew time and its stamp', () => {
     }),
   );
 
-  it.each([-1001, 2001])('disagree if they are %d ms apart: the age has no upper bound', (offsetMs) =>
+  it.each([-9001, -3_600_000])('disagree if they are %d ms apart: the age has no upper bound', (offsetMs) =>
     expect(expiryOf(stampedAt0(offsetMs), null, now(5000), toleranceMs)).toMatchObject({
       verdict: 'doubt',
       ageMs: { min: 4000, max: Infinity },

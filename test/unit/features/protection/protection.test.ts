@@ -242,6 +242,16 @@ describe('a theft now', () => {
       { installation: down },
     ],
     ['before the stand-in wakes', 'Nothing NotCalled', { installation: { ...down, isStandInAwake: false } }],
+    [
+      'before it wakes, if certain thefts fail closed',
+      `StandInOnly NotCalled ${twoSteps} StripTimesAndTake`,
+      { installation: { ...down, isStandInAwake: false, theftWebhookFor: down.standInFor } },
+    ],
+    [
+      'before it wakes, in a namespace that is left out of that',
+      'Nothing NotCalled',
+      { installation: { ...down, isStandInAwake: false, theftWebhookFor: () => null } },
+    ],
     ['while a policy fails closed', 'FailingClosed', { installation: closed }],
     ['while only some calls fail closed', 'FailingClosed', { installation: partlyClosed }],
     [

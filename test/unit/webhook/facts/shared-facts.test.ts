@@ -231,20 +231,19 @@ describe('published facts', () => {
     expect(isKept).toEqual([true, true, false]);
   });
 
-  it('are batched by ConfigMap', async () => {
+  it('are batched by ConfigMap, and these are written side by side', async () => {
     await start();
     const same = Array.from({ length: 2000 }, (_, i) => named(`l${i}`)).filter(
       (each) => shardNameOf(each) === name,
     );
     for (const each of same) shared.publish(each, facts(5));
     shared.publish(named('l0'), facts(6));
-    const first = await server.next();
+    const both = [await server.next(), await server.next()];
+    const first = both.find(({ body }) => textAt(body, 'metadata', 'name') === name)!;
+    const second = both.find((each) => each !== first)!;
     expect(textOf(first).split('\n')).toHaveLength(same.length + 1);
     shared.publish(lock, facts(7));
     first.reply(201, configMap(101, textOf(first).split('\n').slice(0, -1)));
-    time.advance(await time.asleep(1, 25));
-    const second = await server.next();
-    expect(objectAt(second.body, 'metadata')['name']).not.toBe(name);
     second.reply(201, configMap(102, [], textAt(objectAt(second.body, 'metadata'), 'name')));
     time.advance(await time.asleep(1, 25));
     const third = await server.next();

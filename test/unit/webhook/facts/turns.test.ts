@@ -26,10 +26,10 @@ test('the facts of a quiet namespace overtake those of a busy one', () =>
 test('a busy namespace gets its turn although new ones keep coming', () =>
   expect(orderOf([['a1', 'a2'], ['b1'], ['c1'], ['d1']])).toBe('a1 b1 a2 c1'));
 
-test('32 writes may follow each other at once, and then 40 a second', () => {
+test('256 writes may follow each other at once, and then 40 a second', () => {
   const turns = new FactWriteScheduler();
   const times = [0];
-  while (times.length < 500) times.push(times.at(-1)! + turns.pauseMs(times.at(-1)!, times.at(-1)!));
-  expect(times[32]).toBe(32);
-  expect(times[499]! - times[99]!).toBe(10_000);
+  while (times.length < 800) times.push(times.at(-1)! + turns.pauseMs(times.at(-1)!, times.at(-1)!));
+  expect(times[256]).toBe(256);
+  expect(times[799]! - times[399]!).toBe(10_000);
 });

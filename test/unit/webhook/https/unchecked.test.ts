@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { AdmissionRequest } from '../../../../src/webhook/judge/review.ts';
-import { answerUnchecked } from '../../../../src/webhook/https/unchecked.ts';
+import { answerByStamps, answerUnchecked } from '../../../../src/webhook/https/unchecked.ts';
 import type { Enforcement } from '../../../../src/core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../../../src/core/settings.ts';
 import { parsedLeaseRequest } from '../../../support/admission-review.ts';
@@ -85,4 +85,32 @@ describe('a write that could not be checked', () => {
       warnings: [expect.stringContaining('x')],
     }),
   );
+});
+
+describe('a takeover whose check took too long', () => {
+  const heldBy = (holderIdentity: string, second: number) => {
+    const fieldsV1 = { 'f:spec': { 'f:holderIdentity': {}, 'f:renewTime': {} } };
+    const time = `2026-03-01T12:00:${second}`;
+    return {
+      metadata: {
+        name: 'orders',
+        managedFields: [{ manager: 'app', operation: 'Update', time: `${time}Z`, fieldsV1 }],
+      },
+      spec: { holderIdentity, leaseDurationSeconds: 15, renewTime: `${time}.000000Z` },
+    };
+  };
+
+  it.each([
+    ['is rejected if its stamps prove it early', 12, builtInDefaults, false],
+    ['passes after the expiry', 25, builtInDefaults, true],
+    ['passes if the policy allows it', 12, { ...builtInDefaults, toleranceMs: 14_000 }, true],
+  ])('%s', (_, second, settings, allowed) => {
+    const takeover = {
+      ...request,
+      operation: 'UPDATE',
+      oldObject: heldBy('a', 10),
+      object: heldBy('b', second),
+    } as const;
+    expect(answerByStamps(takeover, 'it took too long', () => settings).response.allowed).toBe(allowed);
+  });
 });

@@ -4,6 +4,7 @@ import { beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Decision } from '../../../../src/core/decision.ts';
 import type { LockState, LockWrite } from '../../../../src/core/lock.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
+import { parseLogLine } from '../../../../src/inspect/logs/entry.ts';
 import { DecisionReporter } from '../../../../src/webhook/log/decision-reporter.ts';
 import { rejectionRecordSchema, type RejectionRecord } from '../../../../src/webhook/log/record-schema.ts';
 import { ManualTime } from '../../kube-client/support/manual-time.ts';
@@ -237,4 +238,14 @@ it('the reporter ticks every second from its start until it is stopped', async (
   expect([await ticksInOneSecond(), await ticksInOneSecond()]).toEqual([1, 1]);
   reporter.stop();
   expect(await ticksInOneSecond()).toBe(0);
+});
+
+it('late rejections are one line, whose time a reader of the log does not call seen', () => {
+  for (const dryRun of [false, false, true]) reporter.reportLate({ ...takeover, dryRun });
+  reporter.tick();
+  reporter.tick();
+  expect(lines).toMatchObject([{ level: 'warn', msg: 'rejections came too late', count: 2 }]);
+  const fromMs = Date.parse((lines[0] as { since: string }).since);
+  const line = JSON.stringify({ ...lines[0], time: new Date(fromMs + 2_000) });
+  expect(parseLogLine(line)).toEqual([{ kind: 'late', fromMs, toMs: fromMs + 2_000 }]);
 });

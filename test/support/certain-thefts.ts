@@ -1,0 +1,22 @@
+/** Evaluates the condition for certain thefts without an API server. */
+import type { JsonObject } from '../../src/core/locks/json.ts';
+import { certainTheftsOf } from '../../src/features/stand-in/certain-thefts.ts';
+import { standInScopeOf } from '../../src/features/stand-in/scope-of-policies.ts';
+import { PolicyStore } from '../../src/policy/store.ts';
+import type { CertainThefts } from '../../src/webhook/registration/webhook-configuration.ts';
+import { forCel, meetsConditions } from '../simulation/api-server/cel.ts';
+
+export const ownNamespace = 'lockwarden-system';
+
+export function certainTheftsUnder(store: PolicyStore, clockSkewMs = 0): CertainThefts | null {
+  const username = `system:serviceaccount:${ownNamespace}:lockwarden`;
+  return certainTheftsOf(standInScopeOf(store, ownNamespace), { ownNamespace, username, clockSkewMs });
+}
+
+const byDefault = certainTheftsUnder(new PolicyStore(ownNamespace))!;
+const request = { operation: 'UPDATE', namespace: 'team', name: 'lock', userInfo: { username: 'rival' } };
+
+export function isCertainTheft(before: JsonObject, after: JsonObject, { condition } = byDefault): boolean {
+  const scope = { request, oldObject: forCel(before), object: forCel(after), isSuspended: false };
+  return meetsConditions({ matchConditions: [{ expression: condition }] }, scope);
+}
