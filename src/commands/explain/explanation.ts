@@ -317,7 +317,12 @@ function takeoverOf(subject: ExplanationInputs, configured: Settings): Explained
   const passesUnjudged = protection?.gaps.some(
     ({ cause, ways }) => unjudged.includes(cause) && ways.includes('Take'),
   );
-  const settings = passesUnjudged === true ? suspendedSettings(configured) : configured;
+  // The API server keeps the settings that a replica gave it last, even if the policies have become milder since.
+  const inForce: Settings =
+    protection?.state === 'StandInOnly'
+      ? { ...configured, enforcement: { ...configured.enforcement, PrematureTakeover: 'Deny' } }
+      : configured;
+  const settings = passesUnjudged === true ? suspendedSettings(configured) : inForce;
   const target = { lock, memory, now };
   const theft = simulatedTakeoverWrite(target, victimRecordOf(target), thief);
   const dated =

@@ -242,6 +242,10 @@ function outageSentences({
   rejectsAtOnce,
 }: LockExplanation): readonly string[] {
   if (whileDown === 'Unknown') return [];
+  if (whileDown === 'Nothing' && rejectsAtOnce)
+    return [
+      'While lockwarden is down, the API server rejects early takeovers, although no stand-in covers the lock.',
+    ];
   const isReported = gaps.some(
     ({ cause, ways }) =>
       cause === gap?.cause || (whileDown === 'Nothing' && cause !== 'NotSent' && ways.includes('Take')),
@@ -255,8 +259,8 @@ function outageSentences({
   return [
     sentence,
     rejectsAtOnce
-      ? 'Early takeovers fail from the first second of an outage on. A release or a deletion passes.'
-      : 'Early takeovers pass in the first ten seconds of an outage. A release or a deletion passes throughout.',
+      ? 'That holds from the first second of an outage on. A release or a deletion passes.'
+      : 'That begins only about ten seconds into an outage. A release or a deletion passes.',
   ];
 }
 

@@ -127,7 +127,7 @@ export function protectionOf(
       installation.isPartlyCalled && protectionOf({ ...installation, webhook: 'called' }, target, settings);
     return judged && judged.gaps.length > 0 ? judged : { state: 'FailingClosed', gaps: [] };
   }
-  if (by === 'Nothing' || !(installation.isStandInAwake || rejectsAtOnce(installation, target, settings)))
+  if ((by === 'Nothing' || !installation.isStandInAwake) && !rejectsAtOnce(installation, target, settings))
     return open('Nothing', settings ? 'NotCalled' : 'NotGuarded');
   const ways = theftMethodsFor(target.lock).filter((way) => way !== 'Take');
   return { state: 'StandInOnly', gaps: [{ cause: 'NotCalled', ways, subjects: [] }] };

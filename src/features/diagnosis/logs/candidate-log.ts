@@ -161,7 +161,7 @@ export class CandidateLogReader {
     const start = line.slice(0, lineMax);
     const isOver = this.#lines > untilLine || logLevelPattern.test(start);
     if (!isOver) kept.remark = withLaterError(kept.remark, start);
-    const hasAdded = kept.remark.error !== 'other';
+    const hasAdded = kept.remark?.error !== 'other';
     if (isOver || hasAdded) this.#awaited = null;
     return hasAdded;
   }

@@ -110,11 +110,15 @@ function renewedMsIn(said: string): number | null {
   return time?.lacks === 'nothing' ? time.ms : null;
 }
 
-/** Java and Python log the error of a failed request in a following line. The remark is unchanged if `line` has no known error. */
-export function withLaterError(remark: Remark, line: string): Remark {
+/**
+ * Java and Python log the error of a failed request in a following line. The remark is unchanged if `line` has no known error, and null if
+ * the request was rightly rejected.
+ */
+export function withLaterError(remark: Remark, line: string): Remark | null {
   const at = line.search(/(?:Exception|Error): |Caused by: |HTTP response body: |Message: /);
   const error = at === -1 ? 'other' : classifyRequestError(line.slice(at));
-  if (error === 'other' || error === null) return remark;
+  if (error === null) return null;
+  if (error === 'other') return remark;
   const lock = remark.lock.name === unknownLockName.name ? lockIn(line) : remark.lock;
   return { ...remark, error, lock, message: errorMessageIn(line, line.slice(at)) };
 }

@@ -113,3 +113,20 @@ describe('the log of a candidate', () => {
     ],
   ])('has no incident for %s', (_, lines) => expect(incidentsOf(lines)).toEqual([]));
 });
+
+it.each([
+  ['not-expired.leases.lockwarden.dev', []],
+  ['other.example.com', ['BlockedByAdmission']],
+])('a failed call of %s in the line after an error gives the incidents %j', (name, causes) => {
+  const lines = [
+    [
+      1,
+      `${time(1)} ERROR LeaderElector - Exception occurred while acquiring lock 'LeaseLock: team - orders (b)'`,
+    ],
+    [
+      1,
+      `KubernetesClientException: Failure executing: PATCH. Message: failed calling webhook "${name}": connection refused`,
+    ],
+  ] as const;
+  expect(incidentsOf(lines, (_, text) => text).map(({ cause }) => cause)).toEqual(causes);
+});

@@ -252,6 +252,11 @@ describe('a theft now', () => {
       'Nothing NotCalled',
       { installation: { ...down, isStandInAwake: false, theftWebhookFor: () => null } },
     ],
+    [
+      'without a stand-in, if certain thefts fail closed',
+      `StandInOnly NotCalled ${twoSteps} StripTimesAndTake`,
+      { installation: { ...down, standInFor: () => null, theftWebhookFor: down.standInFor } },
+    ],
     ['while a policy fails closed', 'FailingClosed', { installation: closed }],
     ['while only some calls fail closed', 'FailingClosed', { installation: partlyClosed }],
     [
