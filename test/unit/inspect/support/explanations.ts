@@ -45,6 +45,7 @@ export function explained(policies: readonly Policy[], situation: Situation = {}
     holderProcess: 'unknown',
     limits: [],
     whileDown: 'Switch',
+    rejectsAtOnce: true,
     fences: [],
     holderPod: pod,
     ifHolderDies: state && forecastFailover({ kind: ref.kind, state, pod, deadHolder, obstacle: null }),
