@@ -44,5 +44,7 @@ export function formatAsYaml(data: unknown, { lineWidth = 0, aliasDuplicateObjec
     },
   });
   const hex = (character: string): string => (character.codePointAt(0) ?? 0).toString(16).padStart(8, '0');
-  return document.toString({ lineWidth }).replace(unreadable, (character) => `\\U${hex(character)}`);
+  // Over several lines, the library would turn a quoted line of one space into a backslash.
+  const text = document.toString({ lineWidth, doubleQuotedMinMultiLineLength: Infinity });
+  return text.replace(unreadable, (character) => `\\U${hex(character)}`);
 }

@@ -54,6 +54,11 @@ describe.each([0, 110])('YAML that is printed with a width of %d', (lineWidth) =
   it.skipIf(!hasKubectl)('is read back by kubectl', () => expect(readByKubectl(printed)).toEqual(object));
 });
 
+it('a long quoted text keeps a line of one space', () => {
+  const note = `\t${'word '.repeat(10)}\n \nend`;
+  expect(parse(formatAsYaml({ note }))).toEqual({ note });
+});
+
 it('words and numbers of YAML 1.1 are quoted, and ordinary text is not', () => {
   for (const word of words) expect(formatAsYaml({ [word]: word })).toBe(`"${word}": "${word}"\n`);
   expect(formatAsYaml(['15s', 'orders-0'])).toBe('- 15s\n- orders-0\n');
