@@ -1,5 +1,6 @@
 /** Splits a log into pieces: lines, or JSON objects that span several lines or share one. Memory use is bounded for any input. */
 import { JsonSplitter } from './json-splitter.ts';
+import { PartialLines } from './partial-lines.ts';
 import { PieceBuffer, type LogPiece } from './piece.ts';
 
 export type { LogPiece };
@@ -16,12 +17,14 @@ export async function* splitLog(
   bytesMax = pieceBytesMax,
 ): AsyncGenerator<readonly LogPiece[], void, void> {
   const pieces: LogPiece[] = [];
-  const lines = new LineSplitter(bytesMax, (piece) => pieces.push(piece));
+  const parts = new PartialLines(bytesMax, (piece) => pieces.push(piece));
+  const lines = new LineSplitter(bytesMax, (piece) => parts.push(piece));
   for await (const chunk of chunks) {
     lines.push(chunk);
     if (pieces.length > 0) yield pieces.splice(0);
   }
   lines.end();
+  parts.end();
   if (pieces.length > 0) yield pieces;
 }
 

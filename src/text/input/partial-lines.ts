@@ -1,0 +1,42 @@
+/** Joins the lines that a container runtime has cut into parts. It marks the last part with `F`, and the others with `P`. */
+import { PieceBuffer, type LogPiece } from './piece.ts';
+
+/** LIMIT: fits a header of syslog before that of the runtime. */
+const headerMax = 512;
+const header = /^[^{]*?\d\d:\d\d:\d\d\S* (stdout|stderr) ([PF])(?: |$)/;
+const openingBrace = 0x7b;
+
+export class PartialLines {
+  readonly #bytesMax: number;
+  readonly #emit: (piece: LogPiece) => void;
+  /** By stream, because a line of one may come between the parts of the other. */
+  readonly #begun = new Map<string, PieceBuffer>();
+
+  constructor(bytesMax: number, emit: (piece: LogPiece) => void) {
+    this.#bytesMax = bytesMax;
+    this.#emit = emit;
+  }
+
+  /** A joined line keeps the header of its first part. */
+  push(piece: LogPiece): void {
+    if ('tooLong' in piece || !this.#mayBePart(piece.bytes)) return this.#emit(piece);
+    const [prefix = '', stream, mark] = header.exec(piece.bytes.toString('latin1', 0, headerMax)) ?? [];
+    if (stream === undefined) return this.#emit(piece);
+    const line = this.#begun.get(stream) ?? new PieceBuffer(this.#bytesMax);
+    line.add(piece.bytes.subarray(line.length > 0 ? prefix.length : 0));
+    if (mark === 'P') this.#begun.set(stream, line);
+    else {
+      this.#begun.delete(stream);
+      this.#emit(line.take(piece.complete));
+    }
+  }
+
+  end(): void {
+    for (const line of this.#begun.values()) this.#emit(line.take(false));
+  }
+
+  /** Spares most lines the search for a header. */
+  #mayBePart(line: Buffer): boolean {
+    return line[0] !== openingBrace && (this.#begun.size > 0 || line.includes(' P '));
+  }
+}
