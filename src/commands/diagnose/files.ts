@@ -18,7 +18,8 @@ import { IncidentAudit } from '../../inspect/audit-logs/incident-audit.ts';
 import { inputFileName, streamLogAsUtf8 } from '../../text/input/files.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import type { TimePeriod } from '../../features/summary/coverage.ts';
-import { readLogAsEvidence, type LogLineCounts } from '../../inspect/logs/log-evidence.ts';
+import type { LoggedHolderChange } from '../../inspect/logs/entry.ts';
+import { addStoredChanges, readLogAsEvidence, type LogLineCounts } from '../../inspect/logs/log-evidence.ts';
 
 interface FilesQuestion {
   readonly logs: readonly string[];
@@ -62,7 +63,10 @@ export async function readFileEvidence(
     covers: (lock) => isWanted(lock) || elsewhere.has(lock),
     doubts: [],
   };
-  for (const file of new Set(question.logs)) await readOneLog(file, question, evidence, reading);
+  const changes = [];
+  for (const file of new Set(question.logs))
+    changes.push(await readOneLog(file, question, evidence, reading));
+  addStoredChanges(evidence, changes.flat());
   const attempts = evidence.facts.filter(isCandidateFact);
   for (const { lock, pod } of [...evidence.losses, ...evidence.acquisitions, ...attempts])
     if (pod?.startsWith(`${scope.namespace}/`) === true) include(lock);
@@ -75,7 +79,7 @@ async function readOneLog(
   { audit, nowMs }: FilesQuestion,
   evidence: DiagnosisEvidence,
   { sources, seen, caveats }: FilesReading,
-): Promise<void> {
+): Promise<readonly LoggedHolderChange[]> {
   const chunks = streamLogAsUtf8(file, file === '-' ? audit.stdin() : createReadStream(file));
   const {
     lines,
@@ -83,6 +87,7 @@ async function readOneLog(
     election,
     signs,
     dropped,
+    changes,
     seen: periods,
   } = await readLogAsEvidence(evidence, chunks, {
     file,
@@ -111,6 +116,7 @@ async function readOneLog(
     caveats.push(
       `${name} is too long, and its last ${countWithNoun(dropped, 'line')} about an election were not used: split it`,
     );
+  return changes;
 }
 
 const noRequest = 'the audit log has no request for such a lock: check the name, and -n';

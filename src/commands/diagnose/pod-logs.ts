@@ -6,6 +6,7 @@ import { emptyEvidence, type DiagnosisEvidence } from '../../features/diagnosis/
 import { countWithNoun } from '../../text/print/words.ts';
 import { resultOrKubeError } from '../../inspect/cluster/read.ts';
 import {
+  addStoredChanges,
   readLogAsEvidence,
   type LogStatistics,
   type LogLineCounts,
@@ -55,6 +56,7 @@ export class PodLogSearch {
   readonly #question: PodLogSearchOptions;
   readonly #evidence: DiagnosisEvidence;
   readonly #replicas = new Set<string>();
+  readonly #changes: LogStatistics['changes'][] = [];
   readonly #unread: string[] = [];
   /** The error message for each namespace in which the user may not read logs. */
   readonly #denied = new Map<string, string>();
@@ -94,6 +96,7 @@ export class PodLogSearch {
     await forEachConcurrently(replicas, (pod) =>
       this.#eachRun(pod, (run) => this.#readEnd({ pod, run, nowMs }, {})),
     );
+    this.#addChanges();
   }
 
   /** Searches `pods` in their order, until the budget is used up. */
@@ -112,6 +115,11 @@ export class PodLogSearch {
       if (error?.kind === 'aborted') this.#isOutOfTime = true;
       else this.#pods.tried += 1;
     });
+    this.#addChanges();
+  }
+
+  #addChanges(): void {
+    addStoredChanges(this.#evidence, this.#changes.splice(0).flat());
   }
 
   /** @throws KubeError if RBAC denies reading logs, or the search's time is up */
@@ -139,6 +147,7 @@ export class PodLogSearch {
   async #readEnd(request: LogRequest, flags: Readonly<Record<string, string>>): Promise<LogStatistics> {
     const sinceSeconds = String(Math.ceil(this.#question.sinceAgoMs / 1_000));
     const counts = await this.#read(this.#evidence, request, { ...flags, sinceSeconds });
+    this.#changes.push(counts.changes);
     if (counts.election + counts.own > 0) this.#noteSource(request, counts);
     return counts;
   }

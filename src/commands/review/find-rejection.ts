@@ -2,6 +2,8 @@
  * Finds one logged rejection by the uid of its admission request, with the lock's other records and a policy that would let the write pass.
  */
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
+import { loggedLockName } from '../../features/diagnosis/checked-writes.ts';
+import type { LockLoss } from '../../features/diagnosis/evidence.ts';
 import { formatPolicyAsYaml } from '../../inspect/locks/exception.ts';
 import { PolicyPredictor, logPredictor } from './enforcing.ts';
 import { loggedLockKey, type LockLogEntry, type LoggedViolation } from '../../inspect/logs/entry.ts';
@@ -14,6 +16,7 @@ import { logPeriodStartMs, type LogSourceOptions, type LogReaderIo } from '../..
 export interface RejectionWithRemedy {
   readonly rejection: LoggedViolation;
   readonly ofLock: readonly LockLogEntry[];
+  readonly losses: readonly LockLoss[];
   /**
    * How the rejected write could be allowed.
    * - `policy`: a new exception policy would let it pass.
@@ -45,7 +48,9 @@ export async function findRejectionByUid(
     if (hasUid(entry)) matches.add(entry);
     all.add(entry);
   };
-  const summarised = (await readPeriod(sources, io, { onEntry })).summarised.filter(isAsked);
+  const losses: LockLoss[] = [];
+  const reading = await readPeriod(sources, io, { onEntry, onLoss: ({ loss }) => losses.push(loss) });
+  const summarised = reading.summarised.filter(isAsked);
 
   const rejection = singleMatch(uid, mergeRepeats([...matches.entries(), ...summarised.filter(hasUid)]));
   const { record } = rejection;
@@ -55,7 +60,7 @@ export async function findRejectionByUid(
   const scope = { ...sources, namespace: record.namespace };
   const store = sources.cluster ? ((await tryReadPolicies(scope, io))?.store ?? null) : null;
   const enforcing = store === null ? logPredictor : new PolicyPredictor(store, scope);
-  const found = { rejection, ofLock };
+  const found = { rejection, ofLock, losses: losses.filter(({ lock }) => lock === loggedLockName(record)) };
   if (isDuplicateIdentityRejection(record)) return { ...found, wayOut: 'wanted', policy: '' };
   if (enforcing.rejectionsOf(record).length === 0) return { ...found, wayOut: 'passes', policy: '' };
   const exception = enforcing.exceptionFor([record]);

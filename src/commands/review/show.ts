@@ -42,12 +42,12 @@ export async function runReviewShowCommand(
     const advice = `give at least its first ${uidLengthMin} characters (-o wide shows them)`;
     throw usageError(`\`${uid}\` is too short for a uid: ${advice}`);
   }
-  const { rejection, ofLock, ...wayOut } = await findRejectionByUid(
+  const { rejection, ofLock, losses, ...wayOut } = await findRejectionByUid(
     uid,
     await locateLogSources(options),
     printingCaveats(io),
   );
-  const found = { ...explainRejection(rejection, ofLock), ...wayOut };
+  const found = { ...explainRejection(rejection, ofLock, losses), ...wayOut };
   if (output === 'text') io.stdout.write(`${renderStory(found, io)}\n${wayOutText(found)}`);
   else if (output !== 'policies') io.stdout.write(formatData(found, output));
   else if (found.wayOut === 'policy') io.stdout.write(found.policy);

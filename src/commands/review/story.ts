@@ -22,6 +22,8 @@ import {
   describeOutcome,
   shortUsername,
 } from '../../inspect/logs/rejections.ts';
+import type { LockLoss } from '../../features/diagnosis/evidence.ts';
+import { outcomesOf, type LoggedWrite } from '../../inspect/logs/outcomes.ts';
 import { withoutFailedCreations } from '../../inspect/logs/sightings.ts';
 import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';
 
@@ -38,20 +40,22 @@ interface Chapter {
   readonly lines?: readonly string[];
 }
 
-/** All `entries` must be about the same lock. */
+/** All `entries` and `losses` must be about the same lock. */
 export function explainRejection(
   rejection: LoggedViolation,
   entries: readonly LockLogEntry[],
+  losses: readonly LockLoss[] = [],
 ): RejectionExplanation {
   const { record, atMs } = rejection;
   const key = repeatKey(rejection);
   const isIncluded = entries.some((entry) => entry.kind === 'rejection' && repeatKey(entry) === key);
   const timeline = lockTimelineOf(record, isIncluded ? entries : [...entries, rejection]);
-  const changes = withoutFailedCreations(entries).filter((entry) => entry.kind === 'change');
+  const changes = entries.filter((entry) => entry.kind === 'change');
+  const outcomes = outcomesOf(withoutFailedCreations(entries), losses);
   const held =
     record.holder === null
       ? ['Nobody held the lock, as far as the record tells.']
-      : [heldSince(record.holder, atMs, timeline), nextChange(atMs, changes)];
+      : [heldSince(record.holder, atMs, timeline), nextChange(atMs, outcomes)];
   const policy = isPolicyRefString(record.policy)
     ? `It was checked against ${record.policy}.`
     : 'No policy covered the lock: the built-in defaults held.';
@@ -71,10 +75,12 @@ export function explainRejection(
   };
 }
 
-function* writer({ record }: LoggedViolation): Iterable<string> {
+function* writer({ record, isRepaired }: LoggedViolation): Iterable<string> {
   const { pod, podUid, requester, instance } = record;
   const user = shortUsername(requester) || 'an unknown user';
-  if (pod === null) yield `The write came from ${user}; its token named no pod.`;
+  if (pod === null && podUid !== null && isRepaired)
+    yield `The write came from the pod with the uid ${podUid} as ${user}.`;
+  else if (pod === null) yield `The write came from ${user}; its token named no pod.`;
   else
     yield `The write came from the pod ${quoteUntrustedText(pod)}${podUid === null ? '' : ` (uid ${podUid})`} as ${user}.`;
   if (isReplayed(record)) yield '`lockwarden replay` checked it afterwards.';
@@ -128,9 +134,14 @@ function heldSince(holder: string, atMs: number, { spans }: LockTimeline): strin
   return `${quoteUntrustedText(holder)} had held it since ${formatRfc3339Seconds(span.fromMs)}, for ${duration(atMs - span.fromMs)}${takenBy}.`;
 }
 
-function nextChange(atMs: number, changes: readonly LoggedHolderChange[]): string {
-  const [next] = changes.filter((change) => change.atMs > atMs).sort((a, b) => a.atMs - b.atMs);
-  if (next === undefined) return 'These logs tell of no change of holder after it.';
+function nextChange(atMs: number, outcomes: readonly LoggedWrite[]): string {
+  const { entry: next, doubt } =
+    outcomes.find(
+      (each) => each.entry.kind === 'change' && each.atMs > atMs && each.doubt !== 'contradicted',
+    ) ?? {};
+  if (next?.kind !== 'change') return 'These logs tell of no change of holder after it.';
+  const when = `${duration(next.atMs - atMs)} later, at ${formatRfc3339Seconds(next.atMs)}`;
+  if (doubt === 'raced') return `${when}, several writers raced for the lock.`;
   const { newHolder, requester, releaseReason } = next.record;
   const event =
     newHolder === null ? 'the lock became free' : `${quoteUntrustedText(newHolder)} took the lock`;
@@ -138,7 +149,7 @@ function nextChange(atMs: number, changes: readonly LoggedHolderChange[]): strin
     releaseReason === null
       ? ''
       : `: ${shortUsername(requester)} freed it by hand (${quoteUntrustedText(releaseReason)})`;
-  return `${duration(next.atMs - atMs)} later, at ${formatRfc3339Seconds(next.atMs)}, ${event}${cause}.`;
+  return `${when}, ${event}${cause}.`;
 }
 
 const evidenceSources = {

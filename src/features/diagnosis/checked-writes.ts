@@ -130,11 +130,16 @@ export function addViolationEvidence(
  */
 const exactMs = 2_500;
 
-export function addChangeEvidence(evidence: DiagnosisEvidence, change: Change, changedMs: number): void {
+export function addChangeEvidence(
+  evidence: DiagnosisEvidence,
+  change: Change,
+  changedMs: number,
+  hasRaced = false,
+): void {
   const { holder, newHolder, elapsedMinMs: min, elapsedMaxMs: max, leaseDurationMs: leaseMs } = change;
-  const lock = loggedLockName(change);
+  const [lock, winner] = [loggedLockName(change), hasRaced ? null : newHolder];
   if (change.transition === 'acquire' || change.transition === 'create-held') {
-    const taken = { lock, atMs: changedMs, holder: newHolder, pod: null };
+    const taken = { lock, atMs: changedMs, holder: winner, pod: null };
     evidence.acquisitions.push({ ...taken, isElection: false, isLogged: false, mayHaveFailed: true });
   }
   const isLastRenewal =
@@ -150,7 +155,7 @@ export function addChangeEvidence(evidence: DiagnosisEvidence, change: Change, c
           releaserPod: change.pod,
           ...releaseNoteOf(change),
         }
-      : { isElection: true, next: { holder: newHolder, atMs: changedMs } };
+      : { isElection: true, next: { holder: winner, atMs: changedMs } };
   evidence.losses.push(
     newLoss({ lock, ending, holder, leaseMs, atMs, isLastRenewal, ...end, ...ownPodOf(change) }),
   );

@@ -1,5 +1,9 @@
 /** Reads one log as evidence for `diagnose`: lockwarden's, a candidate's, or several mixed by `kubectl logs --prefix`. */
-import { addChangeEvidence, addViolationEvidence } from '../../features/diagnosis/checked-writes.ts';
+import {
+  addChangeEvidence,
+  addViolationEvidence,
+  loggedLockName,
+} from '../../features/diagnosis/checked-writes.ts';
 import type { DiagnosisEvidence } from '../../features/diagnosis/evidence.ts';
 import { addLossEvidence } from '../../features/diagnosis/incident-record.ts';
 import {
@@ -11,7 +15,8 @@ import { LockoutLogReader } from '../../features/diagnosis/logs/lockout-log.ts';
 import type { TimePeriod } from '../../features/summary/coverage.ts';
 import { splitLog } from '../../text/input/log-pieces.ts';
 import { LogPeriods } from './coverage.ts';
-import { parseLogLine, type ParsedLogRecord } from './entry.ts';
+import { parseLogLine, type LockLogEntry, type LoggedHolderChange, type ParsedLogRecord } from './entry.ts';
+import { outcomesOf } from './outcomes.ts';
 
 /** A log as the JSON output of `diagnose` lists it. */
 export interface LogLineCounts {
@@ -27,6 +32,8 @@ export interface LogStatistics extends CandidateLogStatistics {
   /** The number of lines that lockwarden has written. */
   readonly own: number;
   readonly seen: readonly TimePeriod[];
+  /** These are not in the evidence yet. Give those of all logs to `addStoredChanges`. */
+  readonly changes: readonly LoggedHolderChange[];
 }
 
 /** Any program's JSON lines have a level and a time, so a line must have them in lockwarden's order, or contain its name. */
@@ -40,6 +47,7 @@ export async function readLogAsEvidence(
   const candidate = new CandidateLogReader(evidence, origin);
   const lockouts = new LockoutLogReader(origin);
   const periods = new LogPeriods();
+  const changes: LoggedHolderChange[] = [];
   let [lines, own, isOwn] = [0, 0, false];
   for await (const pieces of splitLog(chunks))
     for (const piece of pieces) {
@@ -50,6 +58,7 @@ export async function readLogAsEvidence(
       const mayBeOwn = line.includes('msg') && (line.includes('lock') || looksOwn.test(line));
       const records = mayBeOwn ? parseLogLine(line, (sign) => periods.addLine(sign)) : [];
       const added = records.filter((record) => addToEvidence(evidence, record)).length;
+      changes.push(...records.filter((record) => typeof record === 'object' && record.kind === 'change'));
       own += added || Number(records.includes('other') && looksOwn.test(line));
       isOwn ||= added > 0 || (records.includes('other') && line.includes('lockwarden'));
       if (added > 0) candidate.skip(line);
@@ -60,15 +69,30 @@ export async function readLogAsEvidence(
   const endMs = origin.file === null ? origin.nowMs : (period?.toMs ?? 0);
   for (const each of lockouts.end(endMs)) (evidence.lockouts ??= []).push(each);
   const seen = election === 0 && own > 0 ? periods.runs : period ? [period] : [];
-  return { lines, own, seen, ...statistics, election: Math.max(election, lockouts.rejections) };
+  return { lines, own, seen, changes, ...statistics, election: Math.max(election, lockouts.rejections) };
 }
 
-/** Returns false, and adds nothing, if the record is not about a lock. */
+/** Call this when the evidence has the losses from all logs, because they show which of the allowed writes were stored. */
+export function addStoredChanges(
+  evidence: DiagnosisEvidence,
+  entries: readonly LockLogEntry[],
+  lastHolder?: string | null,
+): void {
+  const losses = Map.groupBy(evidence.losses, ({ lock }) => lock);
+  for (const [lock, own] of Map.groupBy(entries, ({ record }) => loggedLockName(record)))
+    for (const { entry, doubt } of outcomesOf(own, losses.get(lock) ?? [], lastHolder)) {
+      // A lock that is found free again may have been deleted with its namespace, which leaves no line.
+      const hasFailed = doubt === 'contradicted' && entry.record.holder !== null;
+      if (entry.kind === 'change' && !hasFailed)
+        addChangeEvidence(evidence, entry.record, entry.atMs, doubt === 'raced');
+    }
+}
+
+/** Returns whether the record is about a lock. It leaves changes of holder to `addStoredChanges`. */
 export function addToEvidence(evidence: DiagnosisEvidence, record: ParsedLogRecord): boolean {
   if (typeof record === 'string' || 'fromMs' in record) return false;
   if (record.kind === 'incident') addLossEvidence(evidence, record.observed);
   else if (record.kind === 'bypass') evidence.facts.push({ kind: 'bypass', ...record.bypass });
-  else if (record.kind === 'change') addChangeEvidence(evidence, record.record, record.atMs);
-  else addViolationEvidence(evidence, record.record);
+  else if (record.kind === 'rejection') addViolationEvidence(evidence, record.record);
   return true;
 }

@@ -1,79 +1,26 @@
-/**
- * Works out from the entries about one lock who held it when. The log has the writes that lockwarden allowed, but the API server may have
- * failed to store some of them. Pure.
- */
-import { severalIdentities } from '../../webhook/log/identities.ts';
+/** Works out from the entries about one lock who held it when. Pure. */
 import type { LockLogEntry, LoggedHolderChange } from './entry.ts';
-import { isReplayed } from './rejections.ts';
+import { concurrentMs, type LoggedWrite } from './outcomes.ts';
 
 /** A moment at which the log shows the holder. */
 export interface HolderSighting {
   readonly atMs: number;
-  readonly holder: string | null;
+  /** Absent if the holder is not known from now on. */
+  readonly holder?: string | null;
   /** Who gave the lock to this holder, or freed it. Absent if the line only shows who held it. */
   readonly by?: { readonly pod: string | null; readonly requester: string | null };
 }
 
-interface Write {
-  readonly atMs: number;
-  /** Its `holder` is the one before the write. */
-  readonly record: LockLogEntry['record'];
-  /** Null if the write freed the lock. Absent if the holder did not change. */
-  readonly newHolder?: string | null;
-}
-
-/** LIMIT: closer writes count as concurrent, because the API server waits no longer for the webhook. */
-export const concurrentMs = 2_000;
 /** LIMIT: closer changes from a watch and from the log are the same one. Clock skew is smaller, and watch events take under a second. */
 const duplicateMs = 5_000;
-/** In a violation of these rules, `holder` is the last holder of a lock that has been deleted. */
-const rulesAfterDeletion = ['C3', 'U3'];
-const holderTransitions = ['create-held', 'acquire', 'takeover', 'release', 'delete'];
 
-/** Oldest first. `lastHolder` is the holder after the last entry, if known. */
-export function sightingsOf(entries: readonly LockLogEntry[], lastHolder?: string | null): HolderSighting[] {
-  return withoutLostRaces(writesOf(entries), lastHolder).flatMap(({ atMs, record, newHolder }) => {
+export function sightingsOf(outcomes: readonly LoggedWrite[]): HolderSighting[] {
+  return outcomes.flatMap(({ atMs, entry: { record }, newHolder, doubt }): HolderSighting[] => {
     const before = { atMs, holder: record.holder };
+    if (newHolder === undefined) return [before];
     const by = { pod: record.pod, requester: record.requester || null };
-    return newHolder === undefined ? before : [before, { atMs, holder: newHolder, by }];
+    return [before, doubt ? { atMs } : { atMs, holder: newHolder, by }];
   });
-}
-
-function writesOf(entries: readonly LockLogEntry[]): readonly Write[] {
-  const changes = entries.filter(({ kind }) => kind === 'change');
-  const loggedChanges = new Set(changes.map(({ record }) => record.reviewUid));
-  const writes = entries.flatMap(({ kind, atMs, lastMs, record }): Write[] => {
-    if (kind === 'change') return [{ atMs, record, newHolder: record.newHolder }];
-    if (record.holder === severalIdentities) return [];
-    // A violation that was allowed has changed the lock. That change may also have a line of its own.
-    const isStored = (record.enforcement !== 'Deny' || isReplayed(record)) && !record.dryRun;
-    if (isStored && holderTransitions.includes(record.transition))
-      return loggedChanges.has(record.reviewUid) ? [] : [{ atMs, record, newHolder: record.wouldBeHolder }];
-    if (rulesAfterDeletion.includes(record.rule)) return [];
-    const times = lastMs > atMs && record.enforcement === 'Deny' ? [atMs, lastMs] : [atMs];
-    return times.map((ms) => ({ atMs: ms, record }));
-  });
-  return writes.sort((a, b) => a.atMs - b.atMs);
-}
-
-/** Concurrent takeovers are all allowed and logged, but only one is stored. The next known holder shows which; without one, all are kept. */
-function withoutLostRaces(writes: readonly Write[], lastHolder?: string | null): readonly Write[] {
-  const races: [Write, ...Write[]][] = [];
-  for (const write of writes) {
-    const race = races.at(-1);
-    if (race && areRacing(race[0], write)) race.push(write);
-    else races.push([write]);
-  }
-  return races.flatMap((race, index) => {
-    const next = races[index + 1];
-    const winner = next ? next[0].record.holder : lastHolder;
-    return race.find(({ newHolder }) => newHolder === winner) ?? race;
-  });
-}
-
-function areRacing(first: Write, other: Write): boolean {
-  const areChanges = first.newHolder !== undefined && other.newHolder !== undefined;
-  return areChanges && first.record.holder === other.record.holder && other.atMs - first.atMs < concurrentMs;
 }
 
 /**

@@ -12,15 +12,10 @@ import {
   type LoggedLockName,
   type LoggedViolation,
 } from './entry.ts';
-import { addToEvidence } from './log-evidence.ts';
+import { addStoredChanges, addToEvidence } from './log-evidence.ts';
+import { concurrentMs, outcomesOf } from './outcomes.ts';
 import { mergeRepeats } from './rejections.ts';
-import {
-  concurrentMs,
-  isChangeLogged,
-  sightingsOf,
-  withoutFailedCreations,
-  type HolderSighting,
-} from './sightings.ts';
+import { isChangeLogged, sightingsOf, withoutFailedCreations, type HolderSighting } from './sightings.ts';
 
 export interface TimelineSpan extends TimePeriod {
   /** `unknown`: the time was not seen, or the holder changed and the change is not in the logs. */
@@ -67,7 +62,7 @@ export function lockTimelineOf(
   gaps: readonly TimePeriod[] = [],
 ): LockTimeline {
   const stored = withoutFailedCreations(entries);
-  const incidents = diagnose(stored, losses);
+  const incidents = diagnose(stored, losses, now);
   const known = withUnloggedChanges(lock, stored, losses);
   const vacancies = incidents.flatMap((each) => vacancyOf(each, known) ?? []);
   const period =
@@ -76,7 +71,12 @@ export function lockTimelineOf(
   const { fromMs } = period;
   const toMs = Math.max(fromMs + 1, period.toMs);
 
-  const logged = spansOf(sightingsOf(known, now?.holder), fromMs);
+  const outcomes = outcomesOf(
+    known,
+    losses.map(({ loss }) => loss),
+    now?.holder,
+  );
+  const logged = spansOf(sightingsOf(outcomes), fromMs);
   if (now) addCurrentHolder(logged, now, period);
   else extendLast(logged, toMs, false);
   const spans = vacancies
@@ -103,10 +103,11 @@ export function lockTimelineOf(
 }
 
 /** Leaves out orderly handovers. */
-function diagnose(entries: Entries, losses: Losses): readonly LockLossIncident[] {
+function diagnose(entries: Entries, losses: Losses, now?: CurrentHolder): readonly LockLossIncident[] {
   const evidence = emptyEvidence();
   for (const entry of entries) addToEvidence(evidence, entry);
   for (const loss of losses) addLossEvidence(evidence, loss);
+  addStoredChanges(evidence, entries, now?.holder);
   return incidentsIn(evidence).filter(({ cause }) => cause !== 'Released');
 }
 
@@ -119,7 +120,13 @@ function withUnloggedChanges(lock: LoggedLockName, entries: Entries, losses: Los
     // releases by shortening its lease.
     if (hasChanges && (next?.holder ?? holder) === holder) continue;
     const newHolder = next?.holder ?? (releasedMs === null ? holder : null);
-    const change = parseLoggedHolderChange({ ...lock, holder, newHolder }, next?.atMs ?? releasedMs ?? atMs);
+    // After a logged release, the new holder found the lock free, as did those that it raced with.
+    const release = parseLoggedHolderChange(lock, releasedMs);
+    const before = release && isChangeLogged(entries, release) ? null : holder;
+    const change = parseLoggedHolderChange(
+      { ...lock, holder: before, newHolder },
+      next?.atMs ?? releasedMs ?? atMs,
+    );
     if (change && !isChangeLogged(known, change, atMs)) known.push(change);
   }
   return known;
@@ -142,8 +149,9 @@ function spansOf(sightings: readonly HolderSighting[], fromMs: number): Timeline
   const spans: TimelineSpan[] = [];
   for (const { atMs, holder, by } of sightings) {
     const last = spans.at(-1);
-    if (!last) spans.push(spanFrom(Math.min(fromMs, atMs), holder, false));
-    else if (holder !== last.holder) {
+    if (holder === undefined) spans.push(unknownSpan(atMs, atMs));
+    else if (!last) spans.push(spanFrom(Math.min(fromMs, atMs), holder, false));
+    else if (holder !== last.holder || last.kind === 'unknown') {
       if (by) extendLast(spans, atMs, true);
       else spans.push(unknownSpan(last.toMs, atMs));
       spans.push({ ...spanFrom(atMs, holder, by !== undefined), ...by });
@@ -156,10 +164,12 @@ function spansOf(sightings: readonly HolderSighting[], fromMs: number): Timeline
 /** Extends the spans to the present. If the last logged holder is another one, a change is missing from the logs. */
 function addCurrentHolder(spans: TimelineSpan[], now: CurrentHolder, { fromMs, toMs }: TimePeriod): void {
   let last = spans.at(-1);
-  if (last?.holder !== now.holder) {
+  if (last?.holder !== now.holder || last.kind === 'unknown') {
     const confirmedMs = last?.toMs ?? fromMs;
     const sinceMs = Math.max(confirmedMs, Math.min(toMs, now.sinceMs ?? confirmedMs));
-    last = spanFrom(sinceMs, now.holder, now.sinceMs !== null);
+    const isUnchanged =
+      last?.kind === 'unknown' && spans.at(-2)?.holder === now.holder && sinceMs === confirmedMs;
+    last = spanFrom(sinceMs, now.holder, now.sinceMs !== null && !isUnchanged);
     spans.push(unknownSpan(confirmedMs, sinceMs), last);
   }
   const untilMs = Math.max(last.fromMs, Math.min(toMs, now.expiredMs ?? toMs));
