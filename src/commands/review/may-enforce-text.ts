@@ -17,6 +17,7 @@ import { createTextStyler } from '../../text/print/terminal.ts';
 import { countWithNoun, formatRfc3339Seconds, joinWords } from '../../text/print/words.ts';
 import {
   describeCoverage,
+  hasGap,
   ignoringRepeats,
   isFullyCovered,
   totalLengthMs,
@@ -147,6 +148,7 @@ function nextStep(answer: MayEnforceReport): string {
     return heldBackBy === null
       ? 'Ask somebody who may list policies and namespaces.'
       : 'Ask again after the next rollout of a program that elects a leader.';
+  if (hasGap(coverage, 'LogLevel')) return 'Run the replicas with `--log-level info`, and ask again.';
   const last = ignoringRepeats(coverage).seen.at(-1);
   if (last === undefined && namespace !== null && isExcludedNamespace(namespace))
     return 'lockwarden checks this namespace only if a policy names it: see policies/kube-system-observe.';

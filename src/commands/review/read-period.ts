@@ -4,6 +4,7 @@
  */
 import { KubeError } from '../../kube-client/errors.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
+import type { LogLevel } from '../../webhook/log/log-level.ts';
 import type { TimeCoverage } from '../../features/summary/coverage.ts';
 import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
 import { readFenceNames } from '../../inspect/cluster/fences.ts';
@@ -18,6 +19,8 @@ import { noSummary, readPresentOutage, readSummary } from '../../inspect/logs/su
 interface LogEntryListeners extends LogListeners {
   /** Leave out the summary. A timeline needs single records, and not counts. */
   readonly logsOnly?: boolean;
+  /** The level that a log must have to count as seen. By default `info`, which has all violations. */
+  readonly level?: LogLevel;
 }
 
 export interface PeriodReading {
@@ -65,7 +68,7 @@ export function readsCluster({ cluster, live = false, server }: LogSourceOptions
 
 async function readFrom(
   session: LogSession,
-  { onEntry, onLoss, logsOnly = false }: LogEntryListeners,
+  { onEntry, onLoss, logsOnly = false, level = 'info' }: LogEntryListeners,
 ): Promise<PeriodReading> {
   const { options: sources, io } = session;
   // The period ends before anything is read, because the records lack what happens meanwhile.
@@ -97,7 +100,7 @@ async function readFrom(
     io.onCaveat(`only the summary was read, and no log: ${why}`);
   }
   for (const caveat of caveats) io.onCaveat(caveat);
-  const query = { fromMs, nowMs, namespace };
+  const query = { fromMs, nowMs, namespace, level };
   // A timeline draws no holder in a gap, and repeats change no holder.
   const repeats = logsOnly ? [] : collector.repeats.gaps(query);
   return {

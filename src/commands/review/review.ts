@@ -16,7 +16,13 @@ import { followLogs } from '../../inspect/logs/read.ts';
 import { formatData } from '../../text/print/data.ts';
 import { printable } from '../../text/print/text.ts';
 import { supportsColour, terminalWidthOrInfinity } from '../../text/print/terminal.ts';
-import { coverageAsJson, ignoringRepeats, isFullyCovered } from '../../features/summary/coverage.ts';
+import {
+  coverageAsJson,
+  hasGap,
+  ignoringRepeats,
+  isFullyCovered,
+  type TimeCoverage,
+} from '../../features/summary/coverage.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import { identityKeys, severalIdentities } from '../../webhook/log/identities.ts';
 import { parseFlagChoiceList } from '../cli/choice.ts';
@@ -109,6 +115,7 @@ async function list(options: ListOptions, isMatch: Filter, limit: number, io: Re
   const lock = options.lock === undefined ? null : parseLockArgument(options.lock, options.namespace);
   let isLockRecorded = false;
   const reading = await readPeriod(sources, printingCaveats(io), {
+    level: failOn.length > 0 && failOn.every((each) => each === 'Deny') ? 'warn' : 'info',
     onEntry(entry) {
       isLockRecorded ||= namesLock(entry, lock);
       if (entry.kind !== 'rejection' || !isMatch(entry)) return;
@@ -139,14 +146,19 @@ async function list(options: ListOptions, isMatch: Filter, limit: number, io: Re
     io.stderr.write(
       `lockwarden: --fail-on leaves out the records of ${severalIdentities}, which may include this holder\n`,
     );
-  const coverage = ignoringRepeats(reading.coverage);
-  const isSeen = options.since === undefined ? coverage.seen.length > 0 : isFullyCovered(coverage);
-  const isDamaged = coverage.gaps.some(({ cause }) => cause === 'Unreadable');
-  if (failOn.length === 0 || (isSeen && !isDamaged)) return 0;
-  const advice = isDamaged
-    ? 'a line that may be a rejection cannot be read; save the log again, or give a --since that begins after the gap'
-    : 'ask again later, or give a shorter --since';
+  const advice = failOn.length === 0 ? null : whyUnseen(ignoringRepeats(reading.coverage), options);
+  if (advice === null) return 0;
   throw new LockwardenError('StorageFailed', `--fail-on cannot pass for a time that was not seen: ${advice}`);
+}
+
+/** Null if enough was seen for `--fail-on` to pass. */
+function whyUnseen(coverage: TimeCoverage, { since }: ListOptions): string | null {
+  if (hasGap(coverage, 'Unreadable'))
+    return 'a line that may be a rejection cannot be read; save the log again, or give a --since that begins after the gap';
+  if (hasGap(coverage, 'LogLevel'))
+    return 'a log has no line of the level of these violations; run lockwarden with --log-level info, and keep all its lines';
+  const isSeen = since === undefined ? coverage.seen.length > 0 : isFullyCovered(coverage);
+  return isSeen ? null : 'ask again later, or give a shorter --since';
 }
 
 function namesHolder(record: LoggedViolation['record'], holder: string | null): boolean {

@@ -50,12 +50,10 @@ export async function runReviewTimelineCommand(
       `the logs do not mention \`${options.lock}\` in the namespace \`${lock.namespace}\`, and ${countWithNoun(rejections, 'rejection is', 'rejections are')} about other locks or times; they cover ${formatTimeSpan(totalLengthMs(coverage.seen))}: check -n, --since, and which logs these are`,
     );
   const period = sources.sinceMs === null ? undefined : coverage;
+  // Rejections show the holder even in a log that has nothing else.
+  const gaps = coverage.gaps.filter(({ cause }) => cause !== 'LogLevel');
   io.stdout.write(
-    renderers[options.output](
-      lockTimelineOf(lock, entries, period, undefined, observed, coverage.gaps),
-      coverage,
-      io,
-    ),
+    renderers[options.output](lockTimelineOf(lock, entries, period, undefined, observed, gaps), coverage, io),
   );
   return 0;
 }

@@ -8,7 +8,7 @@ import { pods } from '../../kube-client/resources.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { nullOnKubeError } from '../cluster/read.ts';
 import type { LogCollector } from './collector.ts';
-import type { ReplicaLog } from './coverage.ts';
+import { LogPeriods, type ReplicaLog } from './coverage.ts';
 import { parseLogLine, type SignOfLife } from './entry.ts';
 import { repeatWindowMs } from './repeats.ts';
 import type { LogSession, ReplicaRef, ReplicaSource } from './source.ts';
@@ -48,9 +48,14 @@ export function podLogSource(session: LogSession, collector: LogCollector): Repl
   }
 
   /** Warns of a pod that is gone or has not started, and returns the error, so that the other logs are still read. */
-  async function tryRead(pod: ReplicaPod, query: Query, signal: AbortSignal): Promise<KubeError | null> {
+  async function tryRead(
+    pod: ReplicaPod,
+    query: Query,
+    signal: AbortSignal,
+    lines?: LogPeriods,
+  ): Promise<KubeError | null> {
     try {
-      await collector.addLog(await open(pod, query, signal), pod.isRunning && !('previous' in query));
+      await collector.addLog(await open(pod, query, signal), pod.isRunning && !('previous' in query), lines);
       return null;
     } catch (error) {
       if (!(error instanceof KubeError) || error.kind === 'forbidden') throw error;
@@ -73,8 +78,10 @@ export function podLogSource(session: LogSession, collector: LogCollector): Repl
     async read(replicas, signal) {
       const reads = replicas.map(async (pod) => {
         const hasPrevious = pod.hasRestarted && !(await tryRead(pod, { previous: 'true' }, signal));
-        const error = await tryRead(pod, {}, signal);
-        if (!error || !pod.isRunning) collector.cover(await readLogPeriods(session.client, pod, hasPrevious));
+        const lines = new LogPeriods();
+        const error = await tryRead(pod, {}, signal, lines);
+        if (!error || !pod.isRunning)
+          collector.cover(await readLogPeriods(session.client, pod, hasPrevious, lines));
         return error;
       });
       const errors = await Promise.all(reads);
@@ -136,6 +143,7 @@ export async function readLogPeriods(
   client: KubeClient,
   pod: ReplicaPod,
   withPrevious: boolean,
+  read = new LogPeriods(),
 ): Promise<ReplicaLog> {
   const { name: replica, startedMs, idleSinceMs, isRunning } = pod;
   if (startedMs === null)
@@ -144,23 +152,25 @@ export async function readLogPeriods(
       isRunning,
       periods: idleSinceMs === null ? [] : [{ fromMs: idleSinceMs, toMs: Infinity }],
     };
-  const [first, previous] = await Promise.all([
-    firstLineOf(client, pod, {}),
-    withPrevious && pod.hasRestarted && firstLineOf(client, pod, { previous: 'true' }),
+  const [start, [previous]] = await Promise.all([
+    firstLinesOf(client, pod, {}),
+    withPrevious && pod.hasRestarted ? firstLinesOf(client, pod, { previous: 'true' }) : [],
   ]);
+  const [first] = start;
   const periods = [];
   // A log that does not begin with the start message was rotated.
   if (first) periods.push({ fromMs: first.isStart ? startedMs : first.atMs, toMs: Infinity });
   if (previous) periods.push({ fromMs: previous.atMs, toMs: startedMs });
-  return { replica, isRunning, periods };
+  const levels = [...start.map(({ level }) => level), ...read.runs.flatMap((run) => [...run.levels])];
+  return { replica, isRunning, periods, levels };
 }
 
-async function firstLineOf(client: KubeClient, pod: ReplicaPod, flags: Query) {
+async function firstLinesOf(client: KubeClient, pod: ReplicaPod, flags: Query) {
   const query = { ...flags, limitBytes: String(firstLineBytes) };
   const start = await nullOnKubeError(openLog(client, pod, query).then(text));
   const signs: SignOfLife[] = [];
   for (const line of start?.split('\n') ?? []) parseLogLine(line, (sign) => signs.push(sign));
-  return signs[0];
+  return signs;
 }
 
 /** Passes a log through, and keeps the timestamp of its last line in `pod.sinceTime`. */

@@ -37,7 +37,7 @@ export async function readLogs(session: LogSession, collector: LogCollector): Pr
     if (replicas.length === 0) throw new NoReplicasError(source);
     await source.read(replicas, signal);
   } else await readFiles(session, collector, signal);
-  warnOfIncompleteLines(collector, session.io);
+  warnOfDamage(collector, session.io);
 }
 
 /** Like `readLogs`, but passes records on as they are written, until `until` aborts. */
@@ -53,7 +53,7 @@ export async function followLogs(
     collector.addLog(streamLogAsUtf8(file, file === '-' ? io.stdin(until) : tail(file, io, until)));
   if (source) await followReplicas(source, io, until).finally(() => session.close());
   else await Promise.all(filesOf(session).map(followFile));
-  warnOfIncompleteLines(collector, io);
+  warnOfDamage(collector, io);
 }
 
 function replicaSourceOf(session: LogSession, collector: LogCollector): ReplicaSource | null {
@@ -61,9 +61,13 @@ function replicaSourceOf(session: LogSession, collector: LogCollector): ReplicaS
   return session.options.cluster ? podLogSource(session, collector) : null;
 }
 
-function warnOfIncompleteLines({ lines, incompleteLines }: LogCollector, io: LogReaderIo): void {
+function warnOfDamage({ lines, incompleteLines, repairedLines }: LogCollector, io: LogReaderIo): void {
   const share = `${incompleteLines} of ${countWithNoun(lines, 'line')}`;
   if (incompleteLines > 0) io.onCaveat(`${share} cut short or incomplete: those records are missing`);
+  if (repairedLines > 0)
+    io.onCaveat(
+      `a collector has overwritten \`namespace\`, \`name\` or \`pod\` in ${countWithNoun(repairedLines, 'line')}: the lock is taken from the other keys if they name it, and the writer’s pod is not known`,
+    );
 }
 
 function filesOf({ options: { files }, io }: LogSession): readonly string[] {

@@ -87,7 +87,7 @@ describe('lockwarden review', () => {
   it('explains an empty result', async () => {
     const ready = JSON.stringify({ level: 'info', time: at('03:00:00'), msg: 'lockwarden is ready' });
     expect((await run({ output: 'table' }, [ready])).out).toContain('Seen: no period, only single records.');
-    const misspelled = await run({ output: 'table', reason: 'PrematureTakover ' }, [first, second]);
+    const misspelled = await run({ output: 'table', reason: 'PrematureTakover ' }, [ready, first, second]);
     expect(misspelled.out).toMatch(/^No rejection matches, of 2 that were found\.\n/);
     expect(misspelled.err).toContain('did you mean `PrematureTakeover`?');
     await expect(run({}, ['x'])).rejects.toThrow('it looks like plain text');
