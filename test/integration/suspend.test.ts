@@ -182,7 +182,7 @@ test('a second suspend sets an end, at which a replica resumes', async () => {
   await replica().untilMetric('lockwarden_suspended', {}, (value) => value === 0);
 });
 
-test('suspend names a fence that was applied by hand, also if it has lost its labels', async () => {
+test('suspend names a fence that an earlier release has printed, also if it has lost its labels', async () => {
   const { controlPlane, client } = installation.cluster;
   const team = await createFencedTeam(controlPlane.kubeconfig, client, 'by-hand');
   const name = `lockwarden-fence-${team.namespace.name}.operator`;

@@ -3,14 +3,18 @@
  * servers watching Leases, and must never be deleted.
  */
 import { fstatSync } from 'node:fs';
+import type { KubeClient } from '../../kube-client/client.ts';
 import { KubeError } from '../../kube-client/errors.ts';
 import { anchorObjects, hasAnchor, fenceAnchorName } from '../../webhook/registration/anchors.ts';
+import { withSuspensionCheck } from '../../webhook/registration/suspension.ts';
 import { fenceObjects } from '../../features/fences/objects.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
 import { printable } from '../../text/print/text.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { readAdmissionPolicies } from '../../inspect/cluster/fences.ts';
+import { findOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
 import { parseFlagChoice } from '../cli/choice.ts';
+import { defaultOwnNamespace } from '../cli/command.ts';
 import { readFencesFromFiles } from './files.ts';
 import { processIo, type CommandIo } from '../cli/io.ts';
 import { manifestFormatters } from '../output/object-printers.ts';
@@ -36,15 +40,22 @@ export async function runFenceCommand(
 ): Promise<number> {
   const print = manifestFormatters[parseFlagChoice('--output', options.output, ['yaml', 'json'])];
   const fences = await readFencesFromFiles(options.files, io.stdin);
-  // Piped output omits the anchor if the cluster has one, because the pipe may end in `kubectl delete`. A file always includes it, because
-  // it may be applied to any cluster.
-  const anchored = isPiped ? await serverWithAnchor(options) : null;
+  const { anchored, ownNamespace } = await askCluster(options, isPiped);
   const anchor = anchored === null ? anchorObjects('Validating', fenceAnchorName) : [];
   const aboutAnchor =
     anchored === null ? keepAnchor : `the anchor is left out, because ${printable(anchored)} has one`;
-  for (const note of [withoutClock, aboutAnchor]) io.stderr.write(`lockwarden: ${note}\n`);
-  io.stdout.write(print([...anchor, ...fences.flatMap(fenceObjects)]));
+  for (const note of [withoutClock, aboutAnchor, aboutSuspension(ownNamespace)])
+    io.stderr.write(`lockwarden: ${note}\n`);
+  const objects = fences
+    .flatMap(fenceObjects)
+    .map((object) => withSuspensionCheck(object, ownNamespace ?? defaultOwnNamespace));
+  io.stdout.write(print([...anchor, ...objects]));
   return 0;
+}
+
+function aboutSuspension(ownNamespace: string | null): string {
+  const stops = `\`lockwarden suspend\` stops the fence if lockwarden is installed in \`${printable(ownNamespace ?? defaultOwnNamespace)}\``;
+  return ownNamespace === null ? `no installation was found. ${stops}` : `${stops}, as in this cluster`;
 }
 
 /** A socket counts too, because programs that start lockwarden often connect its output to one. */
@@ -53,17 +64,34 @@ function isPipe(stream: object): boolean {
   return stats !== null && (stats.isFIFO() || stats.isSocket());
 }
 
-/** The API server's URL. Null if the cluster has no anchor, or cannot be asked. */
-async function serverWithAnchor(flags: KubeconfigFlags): Promise<string | null> {
-  try {
-    return await withKubeClient(kubeconfigOf(flags), async (client) => {
-      const found = await readAdmissionPolicies(client, { timeoutMs });
-      return found !== null && hasAnchor(found.policies, found.bindings) ? client.server : null;
-    });
-  } catch (error) {
-    // An unreachable cluster is an error only if the user has named it.
-    const isNamed = (flags.kubeconfig ?? flags.context) !== undefined;
-    if (!isNamed && (error instanceof KubeError || error instanceof LockwardenError)) return null;
-    throw error;
-  }
+/** Each is null if the cluster has none, or cannot be asked. */
+interface ClusterFacts {
+  /** The URL of the API server whose anchor makes another one needless. */
+  readonly anchored: string | null;
+  readonly ownNamespace: string | null;
+}
+
+async function askCluster(flags: KubeconfigFlags, isPiped: boolean): Promise<ClusterFacts> {
+  // An unreachable cluster is an error only if the user has named it, and the output is about to be applied.
+  const isNeeded = isPiped && (flags.kubeconfig ?? flags.context) !== undefined;
+  const ask = async (question: (client: KubeClient) => Promise<string | null>): Promise<string | null> => {
+    try {
+      return await withKubeClient(kubeconfigOf(flags), (client) =>
+        question({ ...client, request: (request) => client.request({ ...request, timeoutMs }) }),
+      );
+    } catch (error) {
+      if (!isNeeded && (error instanceof KubeError || error instanceof LockwardenError)) return null;
+      throw error;
+    }
+  };
+  return {
+    // A pipe may end in `kubectl delete`, so it gets no needless anchor. A file always gets one, because it may be applied to any cluster.
+    anchored: isPiped ? await ask(serverWithAnchor) : null,
+    ownNamespace: await ask(findOwnNamespace),
+  };
+}
+
+async function serverWithAnchor(client: KubeClient): Promise<string | null> {
+  const found = await readAdmissionPolicies(client, { timeoutMs });
+  return found !== null && hasAnchor(found.policies, found.bindings) ? client.server : null;
 }

@@ -4,7 +4,7 @@ export function addFenceCommands(program: CliCommand): void {
   const fence = withFences(program.command('fence'))
     .description('Print admission policies that reject the writes of a leader that has lost its lock.')
     .enablePositionalOptions()
-    .clusterFlags('if the output is piped: ')
+    .clusterFlags()
     .outputFlag('yaml', 'json')
     .addHelpText('after', fenceExamples)
     .runs(async () => (await import('./fence.ts')).runFenceCommand);
@@ -48,7 +48,9 @@ Examples:
 
 The output includes an anchor. This admission policy rejects nothing, but API servers need it to go on watching Leases, so do not delete it.
 If the output goes into a pipe and the cluster has an anchor already, it is left out, so that \`kubectl delete -f -\` is safe. Give this
-command the same --kubeconfig and --context as kubectl.`;
+command the same --kubeconfig and --context as kubectl.
+
+The command also looks up lockwarden’s namespace in the cluster, so that \`lockwarden suspend\` stops the fence.`;
 
 const suggestExamples = `
 Examples:

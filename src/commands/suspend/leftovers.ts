@@ -144,7 +144,8 @@ async function deafPolicies(client: KubeClient, ownNamespace: string): Promise<r
 
 /** Null if it is neither a fence nor the stand-in. */
 function describePolicy(policy: AdmissionPolicy): string | null {
-  if (isFencePolicy(policy)) return 'a fence that was applied by hand, or by an earlier release,';
+  if (isFencePolicy(policy))
+    return 'a fence of an earlier release, or for an installation in another namespace,';
   const isStandIn = Object.values(standInPolicyNames).some((name) => metadataNameOf(policy).includes(name));
   return isStandIn ? 'the stand-in of an earlier release, or of another namespace,' : null;
 }

@@ -1,6 +1,7 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { anchorName, anchorObjects, fenceAnchorName } from '../../../../src/webhook/registration/anchors.ts';
+import { isSuspendedCel, withSuspensionCheck } from '../../../../src/webhook/registration/suspension.ts';
 import { runFenceCommand } from '../../../../src/commands/fence/fence.ts';
 import { fenceObjects } from '../../../../src/features/fences/objects.ts';
 import { fence as operator, manifestWith } from '../../features/fences/support/fence.ts';
@@ -29,7 +30,8 @@ async function run(standardInput: string, output = 'yaml'): Promise<string> {
 
 describe('lockwarden fence', () => {
   it('prints the objects for kubectl, the anchor first', async () => {
-    const expected = [...anchorObjects('Validating', fenceAnchorName), ...fenceObjects(operator)];
+    const objects = fenceObjects(operator).map((each) => withSuspensionCheck(each, 'lockwarden-system'));
+    const expected = [...anchorObjects('Validating', fenceAnchorName), ...objects];
     const documents = parseAllDocuments(await run(file('operator')));
     expect(documents.map((document) => document.toJS() as unknown)).toEqual(expected);
     expect(JSON.parse(await run(file('operator'), 'json'))).toMatchObject({ kind: 'List', items: expected });
@@ -50,6 +52,28 @@ describe('lockwarden fence', () => {
     await expect(run(file('No_Lock'))).rejects.toThrow(/^<standard input>:9: `spec\.lock`: /);
     await expect(run('kind: ConfigMap\n')).rejects.toThrow('there is no LockFence');
     await expect(run('a: [')).rejects.toThrow(/^<standard input>:\d+: /);
+  });
+});
+
+describe('the namespace whose suspension stops the fence', () => {
+  let cluster: Cluster;
+  const { kubeconfig } = clusterPerTest((started) => (cluster = started));
+
+  it.each([true, false])('is that of the installation (piped: %s)', async (isPiped) => {
+    cluster.objects.set('/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/lockwarden', {
+      subjects: [{ kind: 'ServiceAccount', namespace: 'guards' }],
+    });
+    const io = testIo({ input: file('operator') });
+    await runFenceCommand({ files: ['-'], output: 'json', kubeconfig }, io, isPiped);
+    expect(io.text).toContain(isSuspendedCel('guards'));
+    expect(io.errors).toContain('`guards`, as in this cluster');
+  });
+
+  it.each(['', '.missing'])('is the default one if kubeconfig%s leads to no installation', async (suffix) => {
+    const io = testIo({ input: file('operator') });
+    await runFenceCommand({ files: ['-'], output: 'json', kubeconfig: kubeconfig + suffix }, io, false);
+    expect(io.text).toContain(isSuspendedCel('lockwarden-system'));
+    expect(io.errors).toContain('no installation was found');
   });
 });
 
