@@ -3,6 +3,8 @@ declare module 'playwright-core' {
   export interface Locator {
     textContent(): Promise<string | null>;
     getAttribute(name: string): Promise<string | null>;
+    allTextContents(): Promise<string[]>;
+    focus(): Promise<void>;
     count(): Promise<number>;
     waitFor(): Promise<void>;
   }
@@ -10,6 +12,9 @@ declare module 'playwright-core' {
   export interface Page {
     readonly keyboard: { press(key: string): Promise<void>; type(text: string): Promise<void> };
     goto(url: string): Promise<unknown>;
+    setContent(html: string): Promise<void>;
+    setViewportSize(size: { readonly width: number; readonly height: number }): Promise<void>;
+    emulateMedia(media: { readonly colorScheme: 'light' | 'dark' }): Promise<void>;
     url(): string;
     locator(selector: string): Locator;
     click(selector: string): Promise<void>;

@@ -23,15 +23,15 @@ button { width: auto; } .live button { display: none; }
 .problems a { font-size: 13px; color: var(--ink); border: 1px solid var(--line); border-radius: 16px; padding: 4px 12px; } .problems a:hover { background: var(--stripe); text-decoration: none; }
 .problems [aria-current] { background: var(--ink); border-color: var(--ink); color: var(--paper); } .problems [aria-current]:hover { background: var(--ink); }
 .scale { display: flex; justify-content: space-between; align-items: end; font-size: 12px; } .scale p { margin: 0 10px 6px; } .scale .key span { margin-right: 12px; }
-.scale > p:last-child { display: flex; justify-content: space-between; flex: 0 0 calc(42% - 10px); }
-ol { list-style: none; margin: 0; padding: 0; } .locks { border-top: 1px solid var(--line); }
-.locks a { display: grid; grid-template-columns: 19% 16% 13% 10% 42%; align-items: center; padding: 7px 10px; border-bottom: 1px solid var(--line); color: inherit; }
+.scale > p:last-child { display: flex; justify-content: space-between; flex: 0 0 calc(34% - 7px); }
+ol { list-style: none; margin: 0; padding: 0; } .columns span { color: var(--soft); font-size: 13px; font-weight: 600; }
+.locks a, .columns { display: grid; grid-template-columns: 17% 14% 13% 12% 10% 34%; align-items: center; padding: 7px 10px; border-bottom: 1px solid var(--line); color: inherit; }
 .locks a:hover { background: var(--stripe); text-decoration: none; } .locks span { overflow: hidden; text-overflow: ellipsis; white-space: nowrap; padding-right: 16px; }
 .name small { display: block; overflow: hidden; text-overflow: ellipsis; } .holder, .protection { font-size: 14px; }
 .locks .holder { display: flex; } .holder span { padding: 0; white-space: pre; } .holder span:last-child { flex: none; }
 .locks .chips { display: flex; flex-wrap: wrap; gap: 3px; } i { font-style: normal; }
 .chips i, .findings i { font-size: 12px; line-height: 18px; padding: 0 7px; border-radius: 9px; border: 1px solid currentColor; color: var(--warn); }
-i.rejected, i.expired, i.pod-gone, i.shared-identity { color: var(--deny); } i.abandoned, i.unguarded, i.recorded { color: var(--soft); }
+i.expired, i.pod-gone, i.shared-identity { color: var(--deny); } i.abandoned, i.unguarded, .remarks i { color: var(--soft); }
 svg.strip { min-width: 0; width: 100%; height: 26px; } .strip .open { opacity: 1; } .strip rect { stroke: var(--paper); vector-effect: non-scaling-stroke; }
 .strip .held { fill-opacity: .6; } .strip .unknown { fill: var(--unknown); fill-opacity: .35; }
 .strip line { stroke: currentColor; stroke-width: 3; vector-effect: non-scaling-stroke; }
@@ -45,10 +45,10 @@ b.Deny, b.Warn, b.Audit { background: none; } article { min-width: 0; } article 
 dl { display: grid; grid-template-columns: 84px 1fr; gap: 10px 16px; margin: 0; } dt { color: var(--soft); } dd { margin: 0; min-width: 0; overflow-wrap: anywhere; }
 code, pre { font: 13px/1.5 ui-monospace, monospace; background: var(--stripe); border-radius: 4px; } code { padding: 1px 4px; } pre { margin: 6px 0 0; padding: 6px 10px; overflow-x: auto; }
 @media (max-width: 850px) {
-  header, main { padding-left: 16px; padding-right: 16px; } label { flex-basis: 40%; } label:first-child { flex-basis: 100%; } .scale { display: block; } .scale p { margin: 0 0 6px; } footer, .wide { display: none; } .narrow { display: block; }
+  header, main { padding-left: 16px; padding-right: 16px; } label { flex-basis: 40%; } label:first-child { flex-basis: 100%; } .scale { display: block; } .scale p { margin: 0 0 6px; } footer, .wide, .columns { display: none; } .narrow { display: block; }
   tr > :nth-child(2), tr > :nth-child(5) { display: none; } td.time:first-child { white-space: normal; width: 96px; } .key span { display: inline-block; }
   .locks a { grid-template-columns: 1fr auto; gap: 2px 8px; padding: 10px 0; } .locks .name { grid-column: 1; } .locks .chips { grid-column: 2; grid-row: 1; padding: 0; justify-content: end; }
-  .locks .protection { padding: 0; text-align: end; } svg.strip { grid-column: 1 / -1; } .rejections, dl { grid-template-columns: minmax(0, 1fr); } dl { gap: 2px; } dd { margin-bottom: 10px; }
+  .locks .remarks { grid-area: 3 / 1 / auto / -1; justify-content: start; } .locks .protection { padding: 0; text-align: end; } svg.strip { grid-column: 1 / -1; } .rejections, dl { grid-template-columns: minmax(0, 1fr); } dl { gap: 2px; } dd { margin-bottom: 10px; }
 }
 `;
 
@@ -59,6 +59,15 @@ code, pre { font: 13px/1.5 ui-monospace, monospace; background: var(--stripe); b
 export const refreshScript = `
 const [live, status, protection, form] = ['#live', '#status', '#protection', 'form'].map((each) => document.querySelector(each));
 let answeredAt = new Date();
+// Updates and links replace the focused element, so it is found again by its key and its place among those with the same key.
+const keyOf = (element) => element.tagName + (element.getAttribute('rel') ?? element.getAttribute('href'));
+const withKey = (key) => [...document.querySelectorAll('a, summary, h1, [tabindex]')].filter((each) => keyOf(each) === key);
+const placeOf = (element) => ({ key: keyOf(element), index: withKey(keyOf(element)).indexOf(element) });
+const elementAt = ({ key, index }) => withKey(key)[index] ?? document.querySelector('h1');
+function focusOn(element, preventScroll) {
+  if (element.matches('h1')) element.tabIndex = -1;
+  element.focus({ preventScroll });
+}
 async function refresh() {
   try {
     const url = location.href;
@@ -76,11 +85,11 @@ async function refresh() {
     if (next === null || url !== location.href || !getSelection().isCollapsed) return;
     next.querySelector('details')?.toggleAttribute('open', isOpen);
     if (next.innerHTML === live.innerHTML) return;
-    const focused = live.contains(document.activeElement) ? document.activeElement.getAttribute('href') : null;
+    const focused = live.contains(document.activeElement) ? placeOf(document.activeElement) : null;
     const scrolled = [...live.querySelectorAll('.rejections ol')].map((each) => [each.scrollLeft, each.scrollTop]);
     live.replaceChildren(...next.childNodes);
     live.querySelectorAll('.rejections ol').forEach((each, index) => each.scrollTo(...(scrolled[index] ?? [0, 0])));
-    if (focused !== null) [...live.querySelectorAll('a')].find((each) => each.getAttribute('href') === focused)?.focus({ preventScroll: true });
+    if (focused !== null) focusOn(elementAt(focused), true);
   } catch {
     status.className = 'lost';
     protection.innerHTML = '<p class="doubtful"><b>Protection is not known</b> this page gets no answer</p>';
@@ -110,6 +119,21 @@ form?.addEventListener('submit', async (event) => {
   event.preventDefault();
   await filter();
   document.querySelector('.locks a')?.focus();
+});
+document.addEventListener('click', (event) => {
+  const link = event.target.closest('a');
+  // A click without a count comes from the keyboard.
+  if (link === null || event.detail > 0) return;
+  sessionStorage.setItem('left', JSON.stringify({ ...placeOf(link), path: location.pathname }));
+  // A link to a fragment of this page loads nothing, but takes the focus away.
+  setTimeout(() => focusOn(link, true));
+});
+addEventListener('pageshow', () => {
+  const left = JSON.parse(sessionStorage.getItem('left'));
+  if (left === null) return;
+  sessionStorage.removeItem('left');
+  const row = [...document.querySelectorAll('.locks a')].find((each) => each.pathname === left.path);
+  focusOn(row ?? elementAt(left), location.hash !== '');
 });
 document.addEventListener('keydown', (event) => {
   if (event.ctrlKey || event.metaKey || event.altKey || event.target.closest('input, select')) return;

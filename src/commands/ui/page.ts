@@ -5,7 +5,7 @@
  */
 import { formatTimeSpan } from '../../core/time/span.ts';
 import { findingCodes, needsAttention } from '../../inspect/locks/finding-codes.ts';
-import { shownFindingsOf, rowProblemsOf } from '../../inspect/cluster/rows/lock-rows.ts';
+import { shownFindingsOf } from '../../inspect/cluster/rows/lock-rows.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
 import {
   renderTimelineFigure,
@@ -70,36 +70,36 @@ function pathOf({ lockKind, namespace, name }: LoggedLockName): string {
   return `/${[lockKind.toLowerCase(), namespace, name].map(encodeURIComponent).join('/')}`;
 }
 
-/** The labels beside a lock: the outcomes of violations in the time window, and current problems. */
-function chipsOf({ row, entries }: ShownLock, { nowMs }: UiPageContent, query: Query): readonly string[] {
+interface LabelledLock {
+  readonly lock: ShownLock;
+  /** As `lockwarden status` counts them. The heading, the filter and the column all use these. */
+  readonly problems: readonly string[];
+  /** The outcomes of violations in the time window, and findings that need no attention. A rejection shows that the protection works. */
+  readonly remarks: readonly string[];
+}
+
+function labelled(lock: ShownLock, { nowMs }: UiPageContent, query: Query): LabelledLock {
   const sinceMs = nowMs - timeWindowLengthMs(query.window);
-  const found = entries.map(
+  const found = lock.entries.map(
     (each) => each.kind === 'rejection' && each.lastMs >= sinceMs && outcomeLabels[each.record.enforcement],
   );
   const violations = Object.values(outcomeLabels).filter((each) => found.includes(each));
-  return [...violations, ...(row === null ? [] : shownFindingsOf(row)).map(({ code }) => code)];
-}
-
-/** Counts as `lockwarden status` does. A rejected write is no problem: it shows that the protection works. */
-const countProblems = ({ lock: { row } }: LockWithProblems): number =>
-  row === null ? 0 : rowProblemsOf(row).length;
-
-interface LockWithProblems {
-  readonly lock: ShownLock;
-  readonly problems: readonly string[];
+  const codes = (lock.row === null ? [] : shownFindingsOf(lock.row)).map(({ code }) => code);
+  const remarks = [...violations, ...codes.filter((code) => !needsAttention(code))];
+  return { lock, problems: codes.filter(needsAttention), remarks };
 }
 
 export function renderLockListPage(content: UiPageContent, params: URLSearchParams): string {
   const query = parseQuery(params);
   const searched = content.locks
     .filter((lock) => matchesSearch(lock, query))
-    .map((lock): LockWithProblems => ({ lock, problems: chipsOf(lock, content, query) }));
+    .map((lock) => labelled(lock, content, query));
   const matching = searched
     .filter((found) => isListed(found, query))
     .sort(
       (a, b) =>
-        countProblems(b) - countProblems(a) ||
-        b.problems.filter(needsAttention).length - a.problems.filter(needsAttention).length,
+        b.problems.length - a.problems.length ||
+        b.remarks.filter(needsAttention).length - a.remarks.filter(needsAttention).length,
     );
   const pages = Math.max(1, Math.ceil(matching.length / pageLength));
   const page = Math.min(query.page, pages);
@@ -110,7 +110,7 @@ export function renderLockListPage(content: UiPageContent, params: URLSearchPara
     content,
   );
   const rows = shown
-    .map(({ lock, problems }) => lockRow(lock, problems, timelineToDraw(lock, period, content), query))
+    .map((each) => lockRow(each, timelineToDraw(each.lock, period, content), query))
     .join('\n');
   const title = titleOf(matching, content);
   return document(
@@ -122,6 +122,7 @@ export function renderLockListPage(content: UiPageContent, params: URLSearchPara
 ${problemLinks(searched, query)}
 ${notes(content)}
 <div class="scale">${renderTimelineLegend(['held', 'free', 'unknown', 'Deny', 'Warn'])}<p><span>${formatTimeSpan(period.toMs - period.fromMs)} ago</span><span>now</span></p></div>
+<div class="columns"><span>Lock</span><span>Holder</span><span>Protection</span><span>Problems</span><span>Notes</span><span>Timeline</span></div>
 <ol class="locks">
 ${rows}
 </ol>
@@ -132,16 +133,19 @@ ${pager(matching.length, page, pages, query)}
   );
 }
 
-/** Says "no problems" only if the banner also reports full protection. */
-function titleOf(listed: readonly LockWithProblems[], { protection, isOutdated }: UiPageContent): string {
+/** Says "no problems" only if the banner also reports full protection, and no violation has passed, which may have been a theft. */
+function titleOf(listed: readonly LabelledLock[], { protection, isOutdated }: UiPageContent): string {
   if (listed.length === 0) return 'No locks';
   const deleted = listed.filter(({ lock }) => lock.row === null).length;
   const locks = `${countWithNoun(listed.length, 'lock')}${deleted === 0 ? '' : `, ${deleted} deleted`}`;
-  const troubled = listed.filter((each) => countProblems(each) > 0).length;
+  const troubled = listed.filter((each) => each.problems.length > 0).length;
   if (troubled > 0) return `${locks}, ${troubled} with a problem`;
   const { verdict, lockedOut, notice } = protection;
   const isWell = verdict.answer === 'yes' && lockedOut.length === 0 && notice == null && isOutdated !== true;
-  return `${locks}${isWell ? ', no problems' : ''}`;
+  const hasPassed = listed.some(
+    ({ remarks }) => remarks.includes(outcomeLabels.Warn) || remarks.includes(outcomeLabels.Audit),
+  );
+  return `${locks}${isWell && !hasPassed ? ', no problems' : ''}`;
 }
 
 function matchesSearch({ namespace, name, now, entries }: ShownLock, query: Query): boolean {
@@ -157,11 +161,11 @@ function matchesSearch({ namespace, name, now, entries }: ShownLock, query: Quer
 /** Such locks are listed only if they have a finding or a rejection, or the user asks for them. */
 const hiddenLabels = ['excluded', 'deleted'];
 
-function isListed(found: LockWithProblems, { problem, lock, holder }: Query): boolean {
+function isListed(found: LabelledLock, { problem, lock, holder }: Query): boolean {
   const label = protectionLabel(found.lock.row);
-  if (problem === '')
-    return lock + holder !== '' || found.problems.length > 0 || !hiddenLabels.includes(label);
-  return problem === 'any' ? countProblems(found) > 0 : [label, ...found.problems].includes(problem);
+  const chips = [...found.problems, ...found.remarks];
+  if (problem === '') return lock + holder !== '' || chips.length > 0 || !hiddenLabels.includes(label);
+  return problem === 'any' ? found.problems.length > 0 : [label, ...chips].includes(problem);
 }
 
 function filters({ lock, holder, problem, window }: Query): string {
@@ -179,7 +183,7 @@ ${input('Holder', 'holder', holder, 'orders-0')}
 </form>`;
 }
 
-function problemLinks(found: readonly LockWithProblems[], query: Query): string {
+function problemLinks(found: readonly LabelledLock[], query: Query): string {
   const links = ['', 'any', ...Object.values(outcomeLabels), ...findingCodes, ...hiddenLabels].map(
     (problem) => {
       const name = problem === 'any' ? 'any problem' : problem || 'overview';
@@ -190,7 +194,7 @@ function problemLinks(found: readonly LockWithProblems[], query: Query): string 
       return `<a class="${problem}" href="${escapeHtml(address)}"${current ? ' aria-current="true"' : ''}>${name} <b>${count}</b></a>`;
     },
   );
-  return `<nav class="problems" aria-label="Problems">${links.join('')}</nav>`;
+  return `<nav class="problems" aria-label="Filters">${links.join('')}</nav>`;
 }
 
 function notes(content: UiPageContent): string {
@@ -200,15 +204,17 @@ function notes(content: UiPageContent): string {
   return `${watch}<details class="notes"><summary>Not everything is known</summary><ul>${items}</ul></details>`;
 }
 
-function lockRow(lock: ShownLock, problems: readonly string[], timeline: LockTimeline, query: Query): string {
+function lockRow({ lock, problems, remarks }: LabelledLock, timeline: LockTimeline, query: Query): string {
   const { lockKind, namespace, name, now } = lock;
   const holder = now.holder ?? 'nobody';
-  const chips = problems.map((each) => `<i class="${each}">${each}</i>`).join(' ');
+  const chips = (labels: readonly string[]): string =>
+    labels.map((each) => `<i class="${each}">${each}</i>`).join(' ');
   return `<li><a href="${escapeHtml(urlOf(pathOf(lock), query))}">
 <span class="name"><b>${escapeHtml(name)}</b><small>${escapeHtml(lockKind.toLowerCase())} in ${escapeHtml(namespace)}</small></span>
 <span class="holder${now.holder === null ? ' none' : ''}" title="${escapeHtml(holder)}"><span>${escapeHtml(holder.slice(0, -tailLength))}</span><span>${escapeHtml(holder.slice(-tailLength))}</span></span>
 <span class="protection">${protectionLabel(lock.row)}</span>
-<span class="chips">${chips}</span>
+<span class="chips">${chips(problems)}</span>
+<span class="chips remarks">${chips(remarks)}</span>
 ${renderTimelineStrip(timeline)}</a></li>`;
 }
 
@@ -220,7 +226,7 @@ function pager(count: number, page: number, pages: number, query: Query): string
       : `<a rel="${rel}" href="${escapeHtml(urlOf('/', { ...query, page: to }))}">${text}</a>`;
   const first = (page - 1) * pageLength + 1;
   const last = Math.min(count, page * pageLength);
-  return `<nav class="pages">${link(page - 1, 'Previous', 'prev')}<span>${first} to ${last} of ${count}</span>${link(page + 1, 'Next', 'next')}</nav>`;
+  return `<nav class="pages" aria-label="Pages">${link(page - 1, 'Previous', 'prev')}<span>${first} to ${last} of ${count}</span>${link(page + 1, 'Next', 'next')}</nav>`;
 }
 
 /** Explains the selected rejection, by default the newest. Null if there is no such lock. */
@@ -286,7 +292,7 @@ function stateOf({ now: { holder, sinceMs }, row }: ShownLock, { nowMs }: UiPage
 function findings({ row }: ShownLock): string {
   const items = row?.findings.map(({ code, message, remedy, policy }) => {
     const advice = remedy === undefined ? '' : `<p>${backticksToHtmlCode(remedy)}</p>`;
-    const yaml = policy === undefined ? '' : `<pre>${escapeHtml(policy)}</pre>`;
+    const yaml = policy === undefined ? '' : `<pre tabindex="0">${escapeHtml(policy)}</pre>`;
     return `<li><i class="${code}">${code}</i> ${escapeHtml(message)}${advice}${yaml}</li>`;
   });
   return items === undefined || items.length === 0 ? '' : `<ul class="findings">${items.join('')}</ul>`;
@@ -311,7 +317,7 @@ function rejectionSection(
       title === 'Rule'
         ? `${backticksToHtmlCode(sentences[0] ?? '')} (${escapeHtml(selected.record.rule)})`
         : sentences.map(backticksToHtmlCode).join(' ');
-    return `<dt>${title}</dt><dd>${text}${lines.map((line) => `<pre>${escapeHtml(line)}</pre>`).join('')}</dd>`;
+    return `<dt>${title}</dt><dd>${text}${lines.map((line) => `<pre tabindex="0">${escapeHtml(line)}</pre>`).join('')}</dd>`;
   });
   return `<section class="rejections"><ol>${items.join('')}</ol>
 <article id="story"><h2>${escapeHtml(selected.record.reason)} <small>${describeOutcome(selected)}, ${formatRfc3339Seconds(selected.atMs)}</small></h2><dl>${definitions.join('')}</dl></article></section>`;

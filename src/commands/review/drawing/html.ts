@@ -69,7 +69,7 @@ ${timeline.rejections.length === 0 ? '<p>None.</p>' : rejectionTable(timeline)}
 
 export const timelineCss = `
 :root { color-scheme: light dark; --ink: #1d2433; --soft: #5b6475; --line: #d8dce5; --paper: #fff; --stripe: #f5f7fa;
-  --held: #2f7d5b; --free: #aab2c0; --unknown: #c9962c; --deny: #c8323c; --warn: #b87400; --audit: #6b7589; }
+  --held: #2f7d5b; --free: #aab2c0; --unknown: #c9962c; --deny: #c8323c; --warn: #9a6100; --audit: #626c80; }
 @media (prefers-color-scheme: dark) { :root { --ink: #e6e9ef; --soft: #a2abbc; --line: #363d4a; --paper: #14181f;
   --stripe: #1b212b; --held: #4fb288; --free: #5d6677; --unknown: #d9a93f; --deny: #ff6b72; --warn: #f0a93a; --audit: #93a0b5; } }
 body { margin: 0; background: var(--paper); color: var(--ink); font: 15px/1.5 system-ui, sans-serif; }
@@ -118,7 +118,7 @@ export function renderTimelineFigure(timeline: LockTimeline, linkTo?: (reviewUid
       return linkTo ? `<a href="${escapeHtml(linkTo(rejection.record.reviewUid))}">${shape}</a>` : shape;
     });
   return [
-    `<figure><svg viewBox="0 0 ${width} ${axisY + axisHeight}" role="img" aria-label="Timeline of ${escapeHtml(lockDisplayName(timeline.lock))}">`,
+    `<figure tabindex="0"><svg viewBox="0 0 ${width} ${axisY + axisHeight}" role="${linkTo ? 'group' : 'img'}" aria-label="Timeline of ${escapeHtml(lockDisplayName(timeline.lock))}">`,
     '<defs><pattern id="hatch" width="7" height="7" patternUnits="userSpaceOnUse" patternTransform="rotate(45)"><line class="hatch" x1="0" y1="0" x2="0" y2="7"/></pattern></defs>',
     ...lanes.map(({ label }, index) => laneBackground(label, index)),
     ...Array.from(timeAxisTicks(timeline, 10), ([atMs, label]) => tick(label, x(atMs), axisY)),
@@ -217,7 +217,7 @@ function table<Row>(rows: readonly Row[], columns: Record<string, (row: Row) => 
   const head = Object.keys(columns).map((title) => `<th>${title}</th>`);
   const cells = Object.values(columns);
   const body = rows.slice(-listMax).map((row) => `<tr>${cells.map((cellOf) => cellOf(row)).join('')}</tr>`);
-  return `<div class="scroll"><table><thead><tr>${head.join('')}</tr></thead><tbody>\n${body.join('\n')}\n</tbody></table></div>`;
+  return `<div class="scroll" tabindex="0"><table><thead><tr>${head.join('')}</tr></thead><tbody>\n${body.join('\n')}\n</tbody></table></div>`;
 }
 
 function cell(text: string, className = ''): string {

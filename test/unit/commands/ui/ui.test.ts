@@ -11,6 +11,7 @@ import { processReviewIo } from '../../../../src/commands/cli/review-io.ts';
 import { renderLockDetailPage, renderLockListPage } from '../../../../src/commands/ui/page.ts';
 import { describeWatch, periodToDraw, timelineToDraw } from '../../../../src/commands/ui/period.ts';
 import { serveUi, type RunningUiServer } from '../../../../src/commands/ui/server.ts';
+import { parseLogLine } from '../../../../src/inspect/logs/entry.ts';
 import { kubeconfigText } from '../../kube-client/support/fake-api-server.ts';
 import { lease, t0 } from '../../inspect/support/leases.ts';
 import { fakeIo } from '../review/support/commands.ts';
@@ -114,6 +115,33 @@ describe('lockwarden ui', () => {
   ])('filters by %s', async (query, expected) => {
     const found = rows((await get(`/?${query}`)).body).map((href) => href.replace(/\?.*/, ''));
     expect(found.toSorted()).toEqual(expected);
+  });
+
+  it('lists as problems only what its heading counts', async () => {
+    const { body } = await get('/?lock=team/');
+    expect(body).toContain(', 1 with a problem</h1>');
+    expect(body.match(/(?<=class="chips"><i class=")\w+/g)).toEqual(['expired']);
+    expect(body.match(/(?<=class="chips remarks"><i class=")\w+/g)).toEqual(['rejected', 'rejected']);
+  });
+
+  it.each([
+    ['Deny', true],
+    ['Warn', false],
+    ['Audit', false],
+  ] as const)('says "no problems" after a violation under %s: %s', (enforcement, expected) => {
+    const line = rejectionLine('', {
+      time: minutesAgo(1),
+      msg: violationLogMessages[enforcement],
+      enforcement,
+    });
+    const entries = parseLogLine(line).filter(
+      (each) => typeof each === 'object' && each.kind === 'rejection',
+    );
+    const now = { holder: null, sinceMs: null, expiredMs: null };
+    const locks = [{ lockKind: 'Lease', namespace: 'team', name: 'orders', row: null, entries, now }];
+    const protection = { verdict: { answer: 'yes', sentence: '' }, lockedOut: [] } as const;
+    const content = { context: '', nowMs: t0, locks, protection, seen: [], caveats: [] };
+    expect(renderLockListPage(content, new URLSearchParams()).includes('no problems')).toBe(expected);
   });
 
   it('has as many rows behind each count as it says', async () => {

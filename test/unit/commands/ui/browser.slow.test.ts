@@ -1,0 +1,137 @@
+/** The live page and the HTML timeline in Chromium: what axe-core finds, and where the focus is. */
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Page } from 'playwright-core';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { processReviewIo } from '../../../../src/commands/cli/review-io.ts';
+import { renderTimelinePage } from '../../../../src/commands/review/drawing/html.ts';
+import { serveUi, type RunningUiServer } from '../../../../src/commands/ui/server.ts';
+import { timeCoverageOf } from '../../../../src/features/summary/coverage.ts';
+import { parseLogLine } from '../../../../src/inspect/logs/entry.ts';
+import { lockTimelineOf } from '../../../../src/inspect/logs/timeline.ts';
+import { violationLogMessages } from '../../../../src/webhook/log/record.ts';
+import { startChromium } from '../../../support/chromium.ts';
+import { Cluster } from '../../inspect/support/cluster.ts';
+import { t0 } from '../../inspect/support/leases.ts';
+import { rejectionLine } from '../../inspect/support/log-lines.ts';
+import { kubeconfigText } from '../../kube-client/support/fake-api-server.ts';
+
+const browser = await startChromium();
+const axe = await readFile(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
+const [desktop, phone] = [
+  { width: 1280, height: 800 },
+  { width: 390, height: 800 },
+];
+
+const log = Object.entries(violationLogMessages).map(([enforcement, msg], index) => {
+  const time = new Date(t0 - (index + 1) * 60_000).toISOString();
+  return rejectionLine('', { time, msg, enforcement, reviewUid: enforcement });
+});
+
+describe.skipIf(browser === null)('in Chromium', () => {
+  let folder: string;
+  let cluster: Cluster;
+  let served: RunningUiServer;
+  let page: Page;
+
+  beforeAll(async () => {
+    folder = await mkdtemp(join(tmpdir(), 'lockwarden-ui-'));
+    cluster = await Cluster.start();
+    cluster.leases('team', {
+      orders: { holder: 'a-0', renewedAgoMs: 1_000 },
+      payments: { holder: 'p-0', renewedAgoMs: 600_000 },
+    });
+    cluster.runElector('team');
+    const [file, kubeconfig] = [join(folder, 'log'), join(folder, 'kubeconfig')];
+    await writeFile(file, `${log.toReversed().join('\n')}\n`);
+    await writeFile(kubeconfig, kubeconfigText(cluster.server.url, 'team'));
+    // The missing file gives the page a caveat to show.
+    const options = { kubeconfig, files: [file, `${file}.missing`], port: '0' };
+    served = await serveUi({ ...options, lockwardenNamespace: 'lockwarden-system' }, processReviewIo());
+    page = await browser!.newPage({ viewport: desktop, colorScheme: 'light' });
+    page.setDefaultTimeout(60_000);
+    await page.goto(served.url);
+    await page.locator('i.rejected').waitFor();
+  });
+
+  afterAll(async () => {
+    await browser?.close();
+    await served.stop();
+    await cluster.server.close();
+    await rm(folder, { recursive: true });
+  });
+
+  async function seriousFindings(): Promise<readonly unknown[]> {
+    // A hidden page is not updated, so no element is replaced while axe-core looks at it.
+    await page.evaluate(`Object.defineProperty(document, 'hidden', { value: true }); ${axe}; null`);
+    const found = [];
+    for (const size of [phone, desktop])
+      for (const colorScheme of ['dark', 'light'] as const) {
+        await page.setViewportSize(size);
+        await page.emulateMedia({ colorScheme });
+        found.push(
+          await page.evaluate(`axe.run().then(({ violations }) => violations
+          .filter(({ impact }) => impact === 'serious' || impact === 'critical')
+          .map(({ id, nodes }) => '${size.width} ${colorScheme} ' + id + ': ' + nodes[0].html))`),
+        );
+      }
+    return found.flat();
+  }
+
+  it.each(['', 'lease/team/orders', 'lease/team/payments', 'none'])(
+    'axe-core finds nothing serious at /%s',
+    async (path) => {
+      await page.goto(served.url + path);
+      expect(await seriousFindings()).toEqual([]);
+    },
+  );
+
+  it('axe-core finds nothing serious in the HTML timeline', async () => {
+    const entries = log
+      .flatMap((line) => parseLogLine(line))
+      .filter((each) => typeof each === 'object' && each.kind === 'rejection');
+    expect(entries).toHaveLength(3);
+    const timeline = lockTimelineOf({ lockKind: 'Lease', namespace: 'team', name: 'orders' }, entries);
+    await page.goto('about:blank');
+    await page.setContent(renderTimelinePage(timeline, timeCoverageOf(timeline, [])));
+    expect(await seriousFindings()).toEqual([]);
+  });
+
+  it('each column has a heading above it', async () => {
+    await page.goto(served.url);
+    const edgesIn = (selector: string) =>
+      page.evaluate(
+        `[...document.querySelector('${selector}').children].map((each) => each.getBoundingClientRect().left)`,
+      );
+    expect((await page.locator('.columns span').allTextContents()).join(' ')).toBe(
+      'Lock Holder Protection Problems Notes Timeline',
+    );
+    expect(await edgesIn('.columns')).toEqual(await edgesIn('.locks a'));
+  });
+
+  /** Also waits for an update, which the removal of an attribute provokes. */
+  async function press(key: string, focused: string): Promise<void> {
+    await page.keyboard.press(key);
+    await page.locator(`${focused}:focus`).waitFor();
+    await page.evaluate(`document.querySelector('.seen').removeAttribute('class')`);
+    await page.locator('.seen').waitFor();
+    expect(await page.locator(`${focused}:focus`).count(), `${focused} after ${key}`).toBe(1);
+  }
+
+  it('the focus outlasts Enter, Esc and updates', async () => {
+    const [row, rejection] = ['.locks a[href*=orders]', '.rejections a[href*=Warn][aria-current]'];
+    await page.goto(served.url);
+    await page.locator(row).focus();
+    await press('Enter', 'h1');
+    await page.keyboard.type('jj');
+    await press('Enter', rejection);
+    await press('Enter', rejection);
+    await press('Escape', row);
+    await page.locator('.problems .rejected').focus();
+    await press('Enter', '.problems .rejected[aria-current]');
+    await page.locator('summary').focus();
+    await press('Enter', '[open] summary');
+  });
+});
