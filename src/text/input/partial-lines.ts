@@ -17,17 +17,21 @@ export class PartialLines {
     this.#emit = emit;
   }
 
-  /** A joined line keeps the header of its first part. */
   push(piece: LogPiece): void {
-    if ('tooLong' in piece || !this.#mayBePart(piece.bytes)) return this.#emit(piece);
-    const [prefix = '', stream, mark] = header.exec(piece.bytes.toString('latin1', 0, headerMax)) ?? [];
-    if (stream === undefined) return this.#emit(piece);
+    const mayBePart = 'bytes' in piece && this.#mayBePart(piece.bytes);
+    const found = mayBePart && header.exec(piece.bytes.toString('latin1', 0, headerMax));
+    if (mayBePart && found) this.#addPart(piece.bytes, piece.complete, found);
+    else this.#emit(piece);
+  }
+
+  /** A joined line keeps the header of its first part. */
+  #addPart(part: Buffer, complete: boolean, [prefix, stream = '', mark]: RegExpExecArray): void {
     const line = this.#begun.get(stream) ?? new PieceBuffer(this.#bytesMax);
-    line.add(piece.bytes.subarray(line.length > 0 ? prefix.length : 0));
+    line.add(part.subarray(line.length > 0 ? prefix.length : 0));
     if (mark === 'P') this.#begun.set(stream, line);
     else {
       this.#begun.delete(stream);
-      this.#emit(line.take(piece.complete));
+      this.#emit(line.take(complete));
     }
   }
 
