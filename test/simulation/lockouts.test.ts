@@ -1,7 +1,7 @@
 /** The report of a lockout ends with its cause, although no candidate takes the lock. */
 import { expect, test } from 'vitest';
 import { lockoutsConfigMapName } from '../../src/webhook/replica/names.ts';
-import { lockoutEndMessage, readLockouts } from '../../src/features/lockouts/lockout.ts';
+import { lockoutEndMessage, lockoutExpiryMs, readLockouts } from '../../src/features/lockouts/lockout.ts';
 import { readingOf, releasedRecord, withRecord } from './dialects.ts';
 import { pause } from './faults.ts';
 import { Stage } from './habits/stage.ts';
@@ -80,8 +80,10 @@ test('a single rejection is reported for 20 seconds, and a candidate that retrie
         expect(reported()).toHaveLength(1);
         await stage.wait(20_000);
         expect(reported()).toHaveLength(remaining);
-        expect(scenario.logged(lockoutEndMessage)).toHaveLength(1);
+        expect(scenario.logged(lockoutEndMessage)).toEqual([]);
       }
+      await stage.wait(lockoutExpiryMs);
+      expect(scenario.logged(lockoutEndMessage)).toHaveLength(1);
     },
     { replicas: 1 },
   ));

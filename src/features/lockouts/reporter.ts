@@ -148,9 +148,9 @@ export class LockoutReporter extends ConfigMapPublisher<Options> {
   /** The log outlives the ConfigMap's record, so `lockwarden diagnose` can report the lockout later. */
   #log(all: readonly Lockout[]): void {
     const { logger } = this.options;
-    const sinceByLock = new Map(all.map(({ lock, sinceMs }) => [lock, sinceMs]));
     for (const [lock, last] of this.#logged) {
-      if (sinceByLock.get(lock) === last.sinceMs) continue;
+      // One that no longer alarms has not ended yet: its candidate may be slow to try again.
+      if (this.#lockouts.get(lock)?.sinceMs === last.sinceMs) continue;
       this.#logged.delete(lock);
       logger.info({ ...last, endedAtMs: Math.round(this.options.nowMs()) }, lockoutEndMessage);
     }
