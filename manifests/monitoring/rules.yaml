@@ -40,6 +40,16 @@ groups:
             An API server stored the write without an answer from lockwarden, so thefts may pass. `lockwarden status` names the lock. Check
             that every API server reaches lockwarden's pods.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardenbypassed
+      - alert: LockwardenLockStolen
+        expr: sum by (cluster, namespace) (increase(lockwarden_thefts_total[10m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A live lock was stolen, because its policy does not reject thefts.
+          description: >-
+            Two processes may have led at once. `lockwarden review --cluster --since 1h` names the lock and the writer, and so does
+            `lock stolen` in lockwarden's log.
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockstolen
       - alert: LockwardenServerNotCalling
         expr: max by (cluster, namespace) (lockwarden_api_servers{state="uncalled"}) > 0
         for: 2m
@@ -186,10 +196,13 @@ groups:
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardentwoleaders
       - alert: LockwardenRejectionsSpike
         # LIMIT: a rejected candidate retries every two to four seconds, so twenty rejections are about a minute of retries.
+        # The first metric has the kind, and the second leaves out dry runs.
         expr: |-
           sum by (cluster, namespace, kind, reason) (
             increase(lockwarden_admission_decisions_total{outcome="Deny", reason!="DuplicateIdentity"}[10m])
           ) > 20
+          unless on (cluster, namespace, reason)
+          sum by (cluster, namespace, reason) (increase(lockwarden_rejections_total[10m])) <= 20
         labels:
           severity: warning
         annotations:

@@ -215,6 +215,8 @@ export interface LockWrite {
   readonly after: LockState | null;
   readonly requester: Requester;
   readonly dryRun: boolean;
+  /** The old object has the label of Apache Camel. Anybody can set it, so it permits nothing. */
+  readonly isOfCamel?: true;
   /** The field manager, if the request names one. Otherwise the API server derives it from the user agent. */
   readonly manager?: string;
   /** Given if the write comes from `lockwarden release`. It is logged, and grants no permission. */

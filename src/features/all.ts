@@ -12,6 +12,7 @@ import type { ProtectionReporter } from './protection/protection-report.ts';
 import { addReadApi } from './read-api/plug-in.ts';
 import { addStandIn } from './stand-in/plug-in.ts';
 import { addSummary } from './summary/plug-in.ts';
+import { addThefts } from './thefts/plug-in.ts';
 
 export function addFeatures(replica: Replica): { readonly protection: ProtectionReporter } {
   const standInKeeper = addStandIn(replica);
@@ -22,6 +23,7 @@ export function addFeatures(replica: Replica): { readonly protection: Protection
   addPolicyConditions(replica, { standInKeeper, checks: lint, failover, protection });
   const summary = addSummary(replica);
   addLockouts(replica);
+  addThefts(replica);
   addDiagnosis(replica, addBypasses(replica, protection, summary), summary);
   addReadApi(replica);
   return { protection };

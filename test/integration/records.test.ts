@@ -78,7 +78,8 @@ async function rejectionsFromApi(): Promise<readonly unknown[]> {
 }
 
 /** Extracts the record from a log line, and validates it against its schema. */
-function recordIn({ level, time, msg, ...record }: LogLine): RejectionRecord {
+function recordIn({ level, time, msg, lockNamespace, lockName, ...record }: LogLine): RejectionRecord {
+  expect(record).toMatchObject({ namespace: lockNamespace, name: lockName });
   expect([level, msg]).toEqual(['warn', writeRejectedLogMessage]);
   expect(Date.parse(time)).not.toBeNaN();
   return rejectionRecordSchema.parse(record);

@@ -206,6 +206,7 @@ const rows: readonly Row[] = [
         query(`max by (kind) (lockwarden_lock_holders{${selector}})`, '{{kind}}: holders'),
         query(`max by (state) (lockwarden_locks_by_protection{${selector}}) > 0`, 'protection: {{state}}'),
         query(`sum(increase(lockwarden_bypasses_total{${selector}}[$__rate_interval])) > 0`, 'bypasses'),
+        query(`sum(increase(lockwarden_thefts_total{${selector}}[$__rate_interval])) > 0`, 'thefts'),
       ),
       graph(
         'Watch lag',

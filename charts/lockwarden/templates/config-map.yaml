@@ -518,6 +518,12 @@ data:
               "datasource": { "type": "prometheus", "uid": "${datasource}" },
               "expr": "sum(increase(lockwarden_bypasses_total{job=~\"$job\", instance=~\"$instance\"}[$__rate_interval])) > 0",
               "legendFormat": "bypasses"
+            },
+            {
+              "refId": "F",
+              "datasource": { "type": "prometheus", "uid": "${datasource}" },
+              "expr": "sum(increase(lockwarden_thefts_total{job=~\"$job\", instance=~\"$instance\"}[$__rate_interval])) > 0",
+              "legendFormat": "thefts"
             }
           ]
         },

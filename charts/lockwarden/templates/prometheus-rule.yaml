@@ -44,6 +44,14 @@ spec:
           expr: sum by (cluster, namespace) (increase(lockwarden_bypasses_total[10m])) > 0
           labels:
             severity: warning
+        - alert: LockwardenLockStolen
+          annotations:
+            description: Two processes may have led at once. `lockwarden review --cluster --since 1h` names the lock and the writer, and so does `lock stolen` in lockwarden's log.
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockstolen
+            summary: A live lock was stolen, because its policy does not reject thefts.
+          expr: sum by (cluster, namespace) (increase(lockwarden_thefts_total[10m])) > 0
+          labels:
+            severity: warning
         - alert: LockwardenServerNotCalling
           annotations:
             description: Thefts in two steps pass through that server. The stand-in is awake, and rejects early takeovers of Leases. `lockwarden status` names the server and the cause.
@@ -166,6 +174,8 @@ spec:
             sum by (cluster, namespace, kind, reason) (
               increase(lockwarden_admission_decisions_total{outcome="Deny", reason!="DuplicateIdentity"}[10m])
             ) > 20
+            unless on (cluster, namespace, reason)
+            sum by (cluster, namespace, reason) (increase(lockwarden_rejections_total[10m])) <= 20
           labels:
             severity: warning
         - alert: LockwardenSharedIdentity

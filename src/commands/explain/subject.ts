@@ -73,7 +73,9 @@ export function explanationInputsIn(
       ...lockedOut.filter((each) => each.lock === key).map(({ message }) => `it has no leader: ${message}`),
       ...policyFaultsOf(store, lock, record?.holder == null ? null : { record, requester: account }),
       ...(fences?.length && own.state === 'Suspended'
-        ? ['while lockwarden is suspended, only fences that were applied by hand reject anything']
+        ? [
+            'while lockwarden is suspended, a fence rejects only if it was printed by an earlier release, or for an installation in another namespace',
+          ]
         : []),
       ...fenceFaults,
     ],

@@ -301,7 +301,7 @@ function findings({ row }: ShownLock): string {
 function rejectionSection(
   newestFirst: readonly LoggedViolation[],
   selected: LoggedViolation,
-  { entries }: ShownLock,
+  { entries, observed = [] }: ShownLock,
   linkTo: (reviewUid: string) => string,
 ): string {
   const items = newestFirst.slice(0, rejectionsMax).map((each) => {
@@ -310,7 +310,11 @@ function rejectionSection(
     const times = record.count === 1 ? '' : `, ${record.count} times`;
     return `<li><a href="${escapeHtml(linkTo(record.reviewUid))}"${current}><b class="${record.enforcement}">${escapeHtml(record.reason)}</b><small>${formatRfc3339Seconds(atMs)}<br>${escapeHtml(`${describeOutcome(each)}${times}, by ${describeWriter(record)}`)}</small></a></li>`;
   });
-  const { chapters } = explainRejection(selected, entries);
+  const { chapters } = explainRejection(
+    selected,
+    entries,
+    observed.map(({ loss }) => loss),
+  );
   const definitions = chapters.map(({ title, sentences, lines = [] }) => {
     // Only the first sentence about the rule is shown. The rest quotes docs/semantics.md and repeats earlier sections.
     const text =

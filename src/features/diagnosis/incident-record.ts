@@ -67,7 +67,11 @@ export function incidentEvent(
   return {
     regarding: { apiVersion: apiVersionOf(lock.kind), ...lock },
     type: isOrderly ? 'Normal' : 'Warning',
-    reason: isOrderly ? 'LeaderHandedOver' : 'LeaderLost',
+    reason: !isOrderly
+      ? 'LeaderLost'
+      : incident.abandoned === undefined
+        ? 'LeaderHandedOver'
+        : 'LockAbandoned',
     action: 'Diagnose',
     note: truncateEventNote(note),
     id,

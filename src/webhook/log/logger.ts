@@ -55,7 +55,20 @@ const placeholders = Object.fromEntries(['msg', ...leadingKeys].map((key) => [ke
 
 /** pino would put `msg` last, beyond the edge of any screen. A key keeps the place of its placeholder, and pino omits undefined values. */
 function inReadingOrder(fields: object | null, msg: unknown): object {
-  return { ...placeholders, ...fields, msg };
+  return { ...placeholders, ...fields, ...lockKeysOf(fields ?? {}), msg };
+}
+
+/** Some lines name their lock in one key, and others in three. Collectors also write their own `namespace` over that of a line. */
+function lockKeysOf({
+  lock,
+  lockKind,
+  namespace,
+  name,
+}: Partial<Record<'lock' | 'lockKind' | 'namespace' | 'name', unknown>>): object {
+  if (typeof lock !== 'string')
+    return lockKind === undefined ? {} : { lockNamespace: namespace, lockName: name };
+  const [lockNamespace, lockName] = lock.split('/').slice(-2);
+  return { lockNamespace, lockName };
 }
 
 const secretKeys = ['token', 'authorization', 'Authorization', 'password', 'keyPem', 'clientKey', 'bearer'];
@@ -98,7 +111,7 @@ function containsToken(word: string): boolean {
 const hiddenKeys =
   'recordVersion,namespace,name,lockUid,operation,transition,holder,podUid,rule,policy,alsoViolated,' +
   'evidence,elapsedMinMs,elapsedMaxMs,leaseDurationMs,newHolder,remainingMinMs,remainingMaxMs,' +
-  'dryRun,enforcement,firstSeen,lastSeen,instance,count,leaseTransitions,observed,neverRefusedFor';
+  'dryRun,enforcement,firstSeen,lastSeen,instance,count,leaseTransitions,observed,neverRefusedFor,lockNamespace,lockName';
 
 /** A change of holder has no `detail`, so its message gets the lock and both holders. */
 function sentenceOf(line: Readonly<Record<string, unknown>>, messageKey: string): string {

@@ -26,6 +26,12 @@ export const rejectionRecordSchema = z.strictObject({
   lockKind: z.enum(lockKinds).describe('Kind of the lock object.'),
   namespace: text.describe('Namespace of the lock object.'),
   name: text.describe('Name of the lock object.'),
+  lockNamespace: text
+    .optional()
+    .describe('Only in the log: the namespace, under the key that every line about a lock has.'),
+  lockName: text
+    .optional()
+    .describe('Only in the log: the name, under the key that every line about a lock has.'),
   lockUid: text.describe('UID of the lock object; empty for a creation.'),
   operation: z.enum(['CREATE', 'UPDATE', 'DELETE']).describe('Operation of the request.'),
   transition: text.describe('Type of the requested change to the lock, such as `takeover`.'),

@@ -28,6 +28,11 @@ export function createDecisionMetrics(registry: MetricRegistry): DecisionMetrics
     'reason',
     'enforcement',
   );
+  const rejections = registry.counter(
+    'lockwarden_rejections_total',
+    'Rejected lock writes without dry runs, by reason (the rule).',
+    'reason',
+  );
   const evidence = registry.counter(
     'lockwarden_admission_evidence_total',
     'Decisions by the evidence for the age of the lease (observed, stamped, recorded, none) and the verdict on it.',
@@ -58,6 +63,7 @@ export function createDecisionMetrics(registry: MetricRegistry): DecisionMetrics
     reason: ['None'],
     enforcement: ['None'],
   });
+  initAtZero(rejections, { reason: allViolationReasons });
   initAtZero(evidence, { source: sources, verdict: ['live', 'expired', 'doubt'] });
   initAtZero(evidence, { source: ['none'], verdict: ['untimed', 'free'] });
   initAtZero(takeovers, { kind: lockKinds, source: [...sources, 'none'] });
@@ -66,7 +72,9 @@ export function createDecisionMetrics(registry: MetricRegistry): DecisionMetrics
     record: (write, decision, tookMs) => {
       const { expiry, outcome, transition } = decision;
       const source = isTimed(expiry) ? expiry.source : 'none';
-      decisions.inc({ kind: write.lock.kind, ...labelsOf(decision) });
+      const labels = { kind: write.lock.kind, ...labelsOf(decision) };
+      decisions.inc(labels);
+      if (outcome === 'Deny' && !write.dryRun) rejections.inc({ reason: labels.reason });
       durationSeconds.observe(tookMs / 1000);
       evidence.inc({ source, verdict: expiry.verdict });
       if (transition === 'takeover' && outcome === 'Allow' && !write.dryRun)

@@ -54,7 +54,7 @@ export class LockWatches {
   /** Why each disconnected watch has failed, for `/readyz`. */
   readonly #problems = new Map<WatchName, string>();
   readonly #neighbours = new Set<string>();
-  #onEvent: LockEventListener = () => undefined;
+  readonly #listeners: LockEventListener[] = [];
   #hasWarnedOfLimit = false;
   #isStopped = false;
 
@@ -64,7 +64,11 @@ export class LockWatches {
 
   /** The listener gets each event before the lock's memory does, and no items of a list. */
   onEvent(listener: LockEventListener): void {
-    this.#onEvent = listener;
+    this.#listeners.push(listener);
+  }
+
+  #onEvent(...event: Parameters<LockEventListener>): void {
+    for (const listener of this.#listeners) listener(...event);
   }
 
   start(): void {

@@ -63,6 +63,8 @@ export const healthy: Samples = {
   // One rejection every two and a half minutes.
   [rejected('PrematureTakeover')]: '0+0.2x300',
   [rejected('LiveLockDeleted')]: steady(0),
+  'lockwarden_rejections_total{reason="PrematureTakeover", instance="a"}': '0+0.2x300',
+  'lockwarden_thefts_total{kind="Lease", instance="a"}': steady(0),
   'lockwarden_flapping_locks{kind="Lease", instance="a"}': steady(0),
   'lockwarden_near_misses_total{kind="Lease", instance="a"}': steady(0),
   'lockwarden_leaderless_locks{instance="a"}': steady(0),
@@ -139,6 +141,15 @@ export const cases: readonly Case[] = [
     moments: [
       { at: 29, fires: [] },
       { at: 31, fires: ['LockwardenBypassed'] },
+      { at: 45, fires: [] },
+    ],
+  },
+  {
+    title: 'one theft that a policy lets pass',
+    changed: { 'lockwarden_thefts_total{kind="Lease", instance="a"}': then(0, 60, 1) },
+    moments: [
+      { at: 29, fires: [] },
+      { at: 31, fires: ['LockwardenLockStolen'] },
       { at: 45, fires: [] },
     ],
   },
@@ -283,6 +294,14 @@ export const cases: readonly Case[] = [
       { at: 33, fires: ['LockwardenRejectionsSpike'] },
     ],
   },
+  ...[0, 10].map((step) => ({
+    title: `many rejections, of which ${step} in ten are no dry runs`,
+    changed: {
+      [rejected('LiveLockDeleted')]: grows(60, 10),
+      'lockwarden_rejections_total{reason="LiveLockDeleted", instance="a"}': grows(60, step),
+    },
+    moments: [{ at: 33, fires: step === 0 ? [] : ['LockwardenRejectionsSpike'] }],
+  })),
   {
     title: 'rejections by the dozen, of many reasons',
     changed: { [rejected('LiveLockDeleted')]: '0+0.8x300', [rejected('ForeignRelease')]: '0+0.8x300' },

@@ -1,4 +1,5 @@
 /** lockwarden's reports about itself are true: the canary, readiness, the gauges and the log. Without a fault it is quiet. */
+import { theftMessage } from '../../../src/features/thefts/reporter.ts';
 import type { KubeRequest } from '../../../src/kube-client/client.ts';
 import { textAt } from '../../../src/core/locks/json.ts';
 import { writeRejectedLogMessage } from '../../../src/webhook/log/record.ts';
@@ -22,6 +23,7 @@ const requestsPerSecondMax = 160;
 const ofUsers: readonly string[] = [
   writeRejectedLogMessage,
   lockoutMessage,
+  theftMessage,
   'lockwarden suspended',
   'lock in lockwarden’s namespace',
   'lock policy over the limit',

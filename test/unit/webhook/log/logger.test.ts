@@ -56,8 +56,18 @@ describe('the log', () => {
     const text = await logged((log) => log.warn(fields, msg));
     const [line = {}] = parse(text);
     expect(Object.keys(line).slice(0, 3 + keys.length)).toEqual(['level', 'time', 'msg', ...keys]);
-    expect(Object.keys(line)).toHaveLength(3 + Object.keys(fields).length);
+    expect(Object.keys(line)).toHaveLength(('lockKind' in fields ? 5 : 3) + Object.keys(fields).length);
     expect(text.match(/"msg"/g)).toHaveLength(1);
+  });
+
+  it.each([
+    [{ lock: 'lease/team/orders' }, 'team', 'orders'],
+    [{ lock: 'own/lockwarden' }, 'own', 'lockwarden'],
+    [{ lockKind: 'Lease', namespace: 'team', name: 'orders' }, 'team', 'orders'],
+    [{ namespace: 'lockwarden-system', name: 'facts' }, undefined, undefined],
+  ])('gives a line with %j the lock’s namespace %s and name %s', async (fields, namespace, name) => {
+    const [line = {}] = parse(await logged((log) => log.info(fields, 'something')));
+    expect([line['lockNamespace'], line['lockName']]).toEqual([namespace, name]);
   });
 
   it('has rejections that are read like those with `msg` last, and are noticed if their end is lost', async () => {

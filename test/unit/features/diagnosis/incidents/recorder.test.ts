@@ -12,7 +12,7 @@ describe('the incident recorder', () => {
   });
 
   it.each([
-    ['the next revision', 'app-5c9f7b6d48-ddddd', 0, 'LeaderHandedOver', /abandoned.*newer instead/],
+    ['the next revision', 'app-5c9f7b6d48-ddddd', 0, 'LockAbandoned', /abandoned.*newer instead/],
     ['another shard', 'app-7d4b9c8f6d-ccccc', 1, 'LeaderLost', /no leader/],
   ])(
     'tells an abandoned lock from an outage if %s holds a newer one',
