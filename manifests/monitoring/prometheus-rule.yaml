@@ -51,8 +51,9 @@ spec:
           annotations:
             summary: A live lock was stolen, because its policy does not reject thefts.
             description:
-              Two processes may have led at once. `lockwarden review --cluster --since 1h` names the lock and
-              the writer, and so does `lock stolen` in lockwarden's log.
+              'Two processes may have led at once. The log names the lock and the writer: `kubectl logs -n {{
+              or $labels.namespace "NAMESPACE" }} -l app.kubernetes.io/name=lockwarden --tail=-1 | grep
+              ''lock stolen''`.'
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockstolen
         - alert: LockwardenServerNotCalling
           expr: max by (cluster, namespace) (lockwarden_api_servers{state="uncalled"}) > 0

@@ -46,7 +46,7 @@ spec:
             severity: warning
         - alert: LockwardenLockStolen
           annotations:
-            description: Two processes may have led at once. `lockwarden review --cluster --since 1h` names the lock and the writer, and so does `lock stolen` in lockwarden's log.
+            description: "Two processes may have led at once. The log names the lock and the writer: `kubectl logs -n {{ "{{" }} or $labels.namespace \"NAMESPACE\" }} -l app.kubernetes.io/name=lockwarden --tail=-1 | grep 'lock stolen'`."
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockstolen
             summary: A live lock was stolen, because its policy does not reject thefts.
           expr: sum by (cluster, namespace) (increase(lockwarden_thefts_total[10m])) > 0
