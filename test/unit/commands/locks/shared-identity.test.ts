@@ -86,7 +86,7 @@ it('the page shows it with the cure and the policy', async () => {
   });
   onTestFinished(() => live.stop());
   expect(renderLockDetailPage(await live.content(), '/lease/team/orders', new URLSearchParams())).toMatch(
-    /shared-identity<\/i> &\S+twins&\S+<p>Give each process its own identity.*<pre>.*kind: LockPolicy/s,
+    /shared-identity<\/i> &\S+twins&\S+<p>Give each process its own identity.*<pre tabindex="0">.*kind: LockPolicy/s,
   );
 });
 
