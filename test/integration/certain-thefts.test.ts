@@ -165,7 +165,7 @@ async function check(store: PolicyStore, write: Write, namespace: string): Promi
 
 test(
   'no write meets an error or two webhooks, and only thefts fail closed',
-  { timeout: 600_000 },
+  { tags: 'also-trial', timeout: 600_000 },
   async () => {
     let selected = 0;
     const places = fc.oneof(fc.constant('team'), fc.constantFrom(...namespaces));

@@ -294,7 +294,12 @@ describe('the webhook configuration', () => {
   };
 
   it('has an entry for a namespace with stricter settings while its policy exists', async () => {
-    const before = await entries();
+    // The configuration may still reflect the policies of the test before.
+    const before = await vi.waitFor(async () => {
+      const now = await entries();
+      expect(JSON.stringify(now)).not.toContain(cluster.namespace);
+      return now;
+    }, eventually);
     expect(Object.keys(before)).toEqual([
       'leases.lockwarden.dev',
       'not-expired.leases.lockwarden.dev',

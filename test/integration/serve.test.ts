@@ -218,6 +218,8 @@ describe('serving', () => {
         lockKind: 'Lease',
         namespace: namespace.name,
         name: 'taken',
+        lockNamespace: namespace.name,
+        lockName: 'taken',
         lockUid: textAt(objectAt(lock, 'metadata'), 'uid'),
         operation: 'UPDATE',
         transition: 'takeover',

@@ -20,7 +20,8 @@ describe('explain', () => {
     ['While lockwarden is down, the stand-in rejects', {}],
     ['\nA replica that has seen the last renewal may know better', { afterMs: 14_500 }],
     ['While lockwarden is down, a policy fails closed', { whileDown: 'Closed' }],
-    ['While lockwarden is down, whoever may', { whileDown: 'Nothing' }],
+    ['While lockwarden is down, whoever may', { whileDown: 'Nothing', rejectsAtOnce: false }],
+    ['although no stand-in covers the lock', { whileDown: 'Nothing', rejectsAtOnce: true }],
     ['Its record cannot be read (it is not JSON)', { state: unreadable }],
     [
       'If the holder is dead: lockwarden release lease/election -n team --force --reason TEXT',
