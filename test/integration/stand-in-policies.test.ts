@@ -275,7 +275,7 @@ describe('a standalone process', () => {
       expect((await theft('guarded'))?.message).toContain('admission webhook');
       await process?.kill();
       // The heartbeat is still fresh, so the stand-in is asleep, and the webhook does not answer.
-      expect(await theft('unguarded')).toBeNull();
+      expect((await theft('unanswered'))?.message).toContain('failed calling webhook "not-expired.');
       // Stamps have whole seconds, so the theft's stamp may be up to a second in the past.
       await sleep(11_500);
       const rejected = await theft('stood-in-for');
