@@ -100,7 +100,7 @@ async function rejectedIn(namespace: TestNamespace, name: string): Promise<JsonO
 
 test('the API returns the logged record of a rejection, only to readers of its namespace', async () => {
   const line = await rejectedIn(team, 'orders');
-  const logKeys = ['level', 'time', 'msg'];
+  const logKeys = ['level', 'time', 'msg', 'lockNamespace', 'lockName'];
   const record = Object.fromEntries(Object.entries(line).filter(([key]) => !logKeys.includes(key)));
   await rejectedIn(other, 'hidden');
   const token = await tokenOf(team.name, 'reader', ['lockwarden-review']);
