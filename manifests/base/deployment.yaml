@@ -64,7 +64,7 @@ spec:
               app.kubernetes.io/component: webhook
       containers:
         - name: lockwarden
-          image: ghcr.io/lockwarden/lockwarden:0.2.0
+          image: ghcr.io/lockwarden/lockwarden:0.3.0
           imagePullPolicy: IfNotPresent
           args:
             - serve
