@@ -5,7 +5,7 @@
  *     const elector = new Elector({ lock, onStartedLeading: (term) => reconcileUntil(term), onStoppedLeading: () => {} });
  *     await elector.run(signal);
  *
- * It follows client-go's contract (docs/decisions/0016-differences-from-client-go.md), and enforces its deadlines. A Lease alone does not guarantee mutual exclusion:
+ * It follows client-go's contract (docs/development/decisions/0016-differences-from-client-go.md), and enforces its deadlines. A Lease alone does not guarantee mutual exclusion:
  * a process may stall between checking and writing. So await `term.whenCertain()` right before each important write, and give the write a
  * precondition (a resource version, or `term.token`) that fails if it arrives late.
  */

@@ -1,5 +1,5 @@
 # Separate from the Service `lockwarden`, which API servers call. It uses the webhook's certificate, so clients must verify the name
-# `lockwarden.lockwarden-system.svc` (docs/decisions/0011-read-api.md).
+# `lockwarden.lockwarden-system.svc` (docs/development/decisions/0011-read-api.md).
 apiVersion: v1
 kind: Service
 metadata:

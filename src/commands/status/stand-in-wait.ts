@@ -1,6 +1,6 @@
 /**
  * Tests whether the stand-in works. Its objects do not show that: on an API server with a frozen view of Leases, it either does nothing or
- * rejects in the webhook's place, and the leader needs some time to notice (docs/decisions/0012-stand-in.md#a-frozen-view).
+ * rejects in the webhook's place, and the leader needs some time to notice (docs/development/decisions/0012-stand-in.md#a-frozen-view).
  */
 import { isAdmissionPolicy } from '../../webhook/registration/admission-paths.ts';
 import type { AdmissionPolicy, KubeObject } from '../../kube-client/objects.ts';

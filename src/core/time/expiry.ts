@@ -15,7 +15,7 @@
  *
  * The verdicts `live` and `expired` are proven. Anything else is `doubt`, which never causes a rejection. Every candidate may take over
  * early by the same tolerance: clients that go by the renew time take over with a margin of about zero, and their clocks are only accurate
- * to some milliseconds (docs/decisions/0002-tolerance.md).
+ * to some milliseconds (docs/development/decisions/0002-tolerance.md).
  */
 import type { RenewalObservation } from '../facts.ts';
 import { protectedLeaseMaxMs, type LockState } from '../lock.ts';

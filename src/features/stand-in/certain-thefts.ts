@@ -1,6 +1,6 @@
 /**
  * Selects the takeovers that fail if no replica answers in time: those that the stand-in would reject under the cluster's default settings
- * (docs/decisions/0018-certain-thefts.md). Pure.
+ * (docs/development/decisions/0018-certain-thefts.md). Pure.
  *
  * INVARIANT: the condition never fails, because that would reject the write even while lockwarden is healthy. So it has no text of a team,
  * and whatever a writer can make large has a limit.

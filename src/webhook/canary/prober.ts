@@ -1,6 +1,6 @@
 /**
  * Probes each API server to learn whether it calls the webhook, what its clock says, and whether this replica's Lease watch is behind
- * (docs/decisions/0008-canary.md). Each response is processed as it arrives, so a slow server cannot delay the heartbeat.
+ * (docs/development/decisions/0008-canary.md). Each response is processed as it arrives, so a slow server cannot delay the heartbeat.
  */
 import { KubeError } from '../../kube-client/errors.ts';
 import type { Endpoints } from '../../kube-client/objects.ts';

@@ -1,6 +1,6 @@
 /**
  * Copes with a frozen view: an API server's cache of Leases for admission policies has stopped updating, so the stand-in sees an old
- * heartbeat and takes lockwarden for down (docs/decisions/0012-stand-in.md#a-frozen-view). Pure.
+ * heartbeat and takes lockwarden for down (docs/development/decisions/0012-stand-in.md#a-frozen-view). Pure.
  *
  * The stand-in answers the question, a special dry run on the canary, with the renew time that it sees. The leader notes the frozen times
  * in an annotation, and the stand-in rejects nothing where it sees exactly those. So it goes on working at other API servers, and at one

@@ -1,7 +1,7 @@
 /**
  * Detects an API server whose admission policies see outdated Leases, which breaks fences and the stand-in. A dry run makes an admission
  * policy quote the renew time of its parameter Lease, and that quote is compared with the stored Lease
- * (docs/decisions/0012-stand-in.md#a-frozen-view). Pure.
+ * (docs/development/decisions/0012-stand-in.md#a-frozen-view). Pure.
  */
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 

@@ -1,5 +1,5 @@
 /**
- * Lets the API server find out by itself that an administrator has suspended lockwarden (docs/decisions/0014-suspension.md).
+ * Lets the API server find out by itself that an administrator has suspended lockwarden (docs/development/decisions/0014-suspension.md).
  *
  * A suspension is a RoleBinding in lockwarden's namespace. It grants a permission that means nothing else, to a ServiceAccount that does
  * not exist. The CEL of lockwarden's webhooks and admission policies asks the authorizer for that permission, just before they would reject

@@ -1,4 +1,4 @@
-/** Decides whether the webhook is out of every API server's reach, as behind a firewall (docs/decisions/0017-withdrawal.md). */
+/** Decides whether the webhook is out of every API server's reach, as behind a firewall (docs/development/decisions/0017-withdrawal.md). */
 import type { MonotonicClock } from '../../runtime/ports.ts';
 
 /** LIMIT: by then the stand-in is awake, and readiness has taken a hanging replica out of the Service. */

@@ -1,4 +1,4 @@
-/** Decides when the leader stops the calls that only make clients wait, and when it resumes them (docs/decisions/0017-withdrawal.md). Pure. */
+/** Decides when the leader stops the calls that only make clients wait, and when it resumes them (docs/development/decisions/0017-withdrawal.md). Pure. */
 
 /** In `withdrawing` and `resuming`, the leader has decided, and has yet to store that. */
 export type WithdrawalState = 'calling' | 'withdrawing' | 'withdrawn' | 'resuming';

@@ -35,13 +35,13 @@ it.each(Object.keys(reasonDescriptions))('docs/policy-reference.md has a row for
   ),
 );
 
-describe('docs/dependencies.md', () =>
+describe('docs/development/dependencies.md', () =>
   it('gives a reason for each dependency', () => {
     const { dependencies, devDependencies } = JSON.parse(read('package.json')) as Record<
       string,
       Record<string, string>
     >;
-    const documented = read('docs/dependencies.md');
+    const documented = read('docs/development/dependencies.md');
     const names = [...Object.keys(dependencies ?? {}), ...Object.keys(devDependencies ?? {})];
     expect(names.length).toBeGreaterThan(10);
     expect(names.filter((name) => !documented.includes(`\`${name}\``))).toEqual([]);
@@ -55,8 +55,9 @@ it('the documents name only source files that exist', () => {
   expect(named.filter((name) => !sources.some((path) => `/${path}`.endsWith(`/${name}`)))).toEqual([]);
 });
 
-it('docs/ARCHITECTURE.md names every file that writes to a cluster', () => {
-  const [, listed = ''] = /## What writes to the cluster([^#]*)/.exec(read('docs/ARCHITECTURE.md')) ?? [];
+it('docs/development/ARCHITECTURE.md names every file that writes to a cluster', () => {
+  const [, listed = ''] =
+    /## What writes to the cluster([^#]*)/.exec(read('docs/development/ARCHITECTURE.md')) ?? [];
   const writes = [
     /method(?::| =) [^,\n]*'(?:POST|PUT|PATCH|DELETE)'/,
     /import \{[^}]*\b(?:create|update|patch|remove)\b[^}]*\} from '[^']*\/requests\.ts'/,
