@@ -1,5 +1,6 @@
 /** A token bucket for rate limiting. The caller passes in the current time, so the bucket reads no clock. */
 import type { MonotonicMs } from '../core/time/time.ts';
+import { setInLruMap } from './lru.ts';
 
 /** Allows up to `burst` events at once after an idle period, and `perSecond` events in the long run. */
 export interface RateLimit {
@@ -26,5 +27,26 @@ export class TokenBucket {
     if (this.#tokens < amount) return false;
     this.#tokens -= amount;
     return true;
+  }
+}
+
+/** LIMIT: a key that was forgotten starts with a full bucket, and the total still limits it. */
+const keysMax = 10_000;
+
+/** A limit for each key, and one for all together. A key that is over its own limit takes nothing from the total. */
+export class KeyedBuckets {
+  readonly #perKey: RateLimit;
+  readonly #byKey = new Map<string, TokenBucket>();
+  readonly #total: TokenBucket;
+
+  constructor(perKey: RateLimit, total: RateLimit) {
+    this.#perKey = perKey;
+    this.#total = new TokenBucket(total);
+  }
+
+  take(key: string, now: MonotonicMs): boolean {
+    const bucket = this.#byKey.get(key) ?? new TokenBucket(this.#perKey);
+    setInLruMap(this.#byKey, key, bucket, keysMax);
+    return bucket.take(now) && this.#total.take(now);
   }
 }

@@ -5,7 +5,7 @@ import type { ObservedStoredLock } from '../../core/memory/stored.ts';
 import { isTimed } from '../../core/time/expiry.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
-import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
+import { KeyedBuckets, type RateLimit } from '../../runtime/token-bucket.ts';
 import { printable } from '../../text/print/text.ts';
 import { recordTextLengthMax } from '../../webhook/log/record-schema.ts';
 import { initAtZero } from '../../webhook/metrics/registry.ts';
@@ -33,8 +33,7 @@ export class TheftReporter {
   readonly #options: Options;
   readonly #count;
   readonly #suspects = new Map<string, readonly NamedSuspect[]>();
-  readonly #linesByLock = new Map<string, TokenBucket>();
-  readonly #lines = new TokenBucket(lines);
+  readonly #lines = new KeyedBuckets(linesPerLock, lines);
 
   constructor(options: Options) {
     this.#options = options;
@@ -95,9 +94,7 @@ export class TheftReporter {
   #report(ref: LockRef, { holder, fields }: NamedSuspect, newHolder: string | null): void {
     const [{ clock, logger }, lock] = [this.#options, describeLock(ref)];
     this.#count.inc({ kind: ref.kind });
-    const bucket = this.#linesByLock.get(lock) ?? new TokenBucket(linesPerLock);
-    setInLruMap(this.#linesByLock, lock, bucket, locksMax);
-    if (bucket.take(clock.monotonicMs()) && this.#lines.take(clock.monotonicMs()))
+    if (this.#lines.take(lock, clock.monotonicMs()))
       logger.warn({ lock, holder, newHolder, ...fields }, theftMessage);
   }
 }

@@ -7,7 +7,6 @@ import type { Decision } from '../../core/decision.ts';
 import type { LockRef, LockWrite } from '../../core/lock.ts';
 import type { MonotonicMs } from '../../core/time/time.ts';
 import { ViolationDeduplicator, type ViolationReport } from './deduplicator.ts';
-import { setInLruMap } from '../../runtime/lru.ts';
 import type { RecentRejectionsStore } from './recent-rejections.ts';
 import {
   holderChangedLogMessage,
@@ -19,7 +18,7 @@ import {
 } from './record.ts';
 import type { RejectionRecord } from './record-schema.ts';
 import { violationEvent } from './rejection-event.ts';
-import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
+import { KeyedBuckets, type RateLimit } from '../../runtime/token-bucket.ts';
 
 /** Hears of every record before the log's rate limits apply, because under those a noisy tenant can crowd out the others. */
 export interface RecordListener {
@@ -57,7 +56,6 @@ const tickMs = 1_000;
  */
 const changesPerLock: RateLimit = { burst: 20, perSecond: 0.1 };
 const changesInTotal: RateLimit = { burst: 20_000, perSecond: 50 };
-const changingLocksMax = 10_000;
 /** LIMIT: a lock that is still needed exists again within minutes, and at 6 KiB each the records take 6 MiB at most. */
 const creationsKeptMs = 600_000;
 const creationsMax = 1_000;
@@ -67,8 +65,7 @@ const [lateMinMs, lateMaxMs] = [2_000, 120_000];
 export class DecisionReporter {
   readonly #options: DecisionReporterOptions;
   readonly #violations = new ViolationDeduplicator();
-  readonly #changes = new TokenBucket(changesInTotal);
-  readonly #changesByLock = new Map<string, TokenBucket>();
+  readonly #changes = new KeyedBuckets(changesPerLock, changesInTotal);
   /** Rejected creations of locks that do not exist yet, by their group of repeated violations. */
   readonly #creations = new Map<number, RejectionRecord>();
   readonly #stopping = new AbortController();
@@ -121,9 +118,7 @@ export class DecisionReporter {
     for (const each of listeners) each.changed(change.namespace, judged.atMs);
     // The record's names are truncated, while a review may contain names of any length.
     const lock = JSON.stringify([change.lockKind, change.namespace, change.name]);
-    const bucket = this.#changesByLock.get(lock) ?? new TokenBucket(changesPerLock);
-    setInLruMap(this.#changesByLock, lock, bucket, changingLocksMax);
-    if (bucket.take(now) && this.#changes.take(now)) log.info(change, holderChangedLogMessage);
+    if (this.#changes.take(lock, now)) log.info(change, holderChangedLogMessage);
     else dropped.inc({ record: 'change' });
   }
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { monotonicMs } from '../../../src/core/time/time.ts';
-import { TokenBucket } from '../../../src/runtime/token-bucket.ts';
+import { KeyedBuckets, TokenBucket } from '../../../src/runtime/token-bucket.ts';
 
 describe('TokenBucket', () => {
   it('allows a burst, and refills over time up to the burst', () => {
@@ -13,5 +13,13 @@ describe('TokenBucket', () => {
   it('gains nothing if the clock goes back', () => {
     const bucket = new TokenBucket({ burst: 1, perSecond: 1 });
     expect([10_000, 0, 500].map((ms) => bucket.take(monotonicMs(ms)))).toEqual([true, false, false]);
+  });
+});
+
+describe('KeyedBuckets', () => {
+  it('keeps a noisy key from using up the total, and limits all keys together', () => {
+    const buckets = new KeyedBuckets({ burst: 1, perSecond: 1 }, { burst: 2, perSecond: 1 });
+    const taken = ['a', 'a', 'a', 'b', 'c'].map((key) => buckets.take(key, monotonicMs(0)));
+    expect(taken).toEqual([true, false, false, true, false]);
   });
 });

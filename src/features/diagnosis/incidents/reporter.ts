@@ -15,14 +15,12 @@ import { incidentsOf } from '../incident.ts';
 import { circumstancesOf } from '../circumstances.ts';
 import { indexFacts } from '../fact-index.ts';
 import { KnownPods } from '../known-pods.ts';
-import { setInLruMap } from '../../../runtime/lru.ts';
-import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
+import { KeyedBuckets, TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
 import type { KubernetesEventSink, PickDependencies } from '../../../webhook/replica/context.ts';
 import { initAtZero } from '../../../webhook/metrics/registry.ts';
 
 /** LIMIT: a lock that loses its leader more often than once a minute is unhealthy, and a few log lines show why. */
 const perLock: RateLimit = { burst: 10, perSecond: 1 / 60 };
-const locksMax = 10_000;
 /** LIMIT: such a line has 2 KiB, and a kubelet keeps 10 MiB. One outage must not push out all earlier lines. */
 const lines: RateLimit = { burst: 1_000, perSecond: 2 };
 /** LIMIT: an API server that has just recovered should not get an Event for every lock. */
@@ -38,8 +36,7 @@ export class LockLossReporter {
   readonly #options: Options;
   readonly #count: Counter<'cause'>;
   readonly #dropped: Counter;
-  readonly #byLock = new Map<string, TokenBucket>();
-  readonly #lines = new TokenBucket(lines);
+  readonly #lines = new KeyedBuckets(perLock, lines);
   readonly #events = new TokenBucket(events);
 
   constructor(options: Options) {
@@ -86,10 +83,7 @@ export class LockLossReporter {
   }
 
   #mayLog(lock: string): boolean {
-    const now = this.#options.clock.monotonicMs();
-    const bucket = this.#byLock.get(lock) ?? new TokenBucket(perLock);
-    setInLruMap(this.#byLock, lock, bucket, locksMax);
-    const mayLog = bucket.take(now) && this.#lines.take(now);
+    const mayLog = this.#lines.take(lock, this.#options.clock.monotonicMs());
     if (!mayLog) this.dropped();
     return mayLog;
   }
