@@ -1,4 +1,4 @@
-/** The express router of the health port and the read API. */
+/** The express router of every port. An express application would swap the prototype of each request, which slows down Node's HTTP code. */
 import type { RequestListener } from 'node:http';
 import { Router, type Request, type Response } from 'express';
 
