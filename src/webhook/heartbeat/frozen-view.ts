@@ -70,7 +70,7 @@ export function heartbeatAnswerCel(ownNamespace: string): {
   };
 }
 
-/** The stand-ins of earlier releases do not. */
+/** Whether this stand-in can say which heartbeat an API server sees. One that an earlier release has written may not be able to. */
 export function answersHeartbeatQuestion(policy: AdmissionPolicy | null): boolean {
   return (policy?.spec?.validations ?? []).some((each) => each.messageExpression?.includes(answerStart));
 }

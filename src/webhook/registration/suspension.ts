@@ -48,7 +48,7 @@ export function withSuspensionCheck<T extends AdmissionObject>(object: T, ownNam
   };
 }
 
-/** The admission policies and webhooks of earlier releases have none. */
+/** Whether an admission policy or a webhook stops during a suspension. One that an earlier release has written may go on rejecting. */
 export function hasSuspensionCheck(object: unknown): boolean {
   return JSON.stringify(object).includes(celString(suspensionName));
 }

@@ -277,7 +277,7 @@ export function exposingGapsOf(row: LockRow): readonly ProtectionGap[] {
   return isOnlyObserved(row) ? [] : gapsThatMatter(row);
 }
 
-/** How the holder of an abandoned lock used to write no longer does. */
+/** Nobody writes an abandoned lock any more, so this leaves out its gaps that come from how it was written, such as a short lease. */
 export function gapsThatMatter(row: Pick<LockRow, 'findings' | 'gaps'>): readonly ProtectionGap[] {
   const gaps = row.gaps ?? [];
   return isAbandonedLock(row) ? gaps.filter(({ cause }) => !causesInLock.includes(cause)) : gaps;
