@@ -1,5 +1,5 @@
 /** The reference pages of the CRD fields and of the commands, from their definitions. `npm run generate` writes them. */
-import { Help, type Argument, type Command, type Option } from 'commander';
+import { Help, Option, type Argument, type Command } from 'commander';
 import { buildCommandTree } from '../src/commands/program.ts';
 import { lockFenceKind } from '../src/features/fences/api.ts';
 import type { JsonSchema } from '../src/text/input/json-schema.ts';
@@ -44,22 +44,24 @@ export function typeOf(schema: JsonSchema): string {
   return values.length > valuesMax ? '[reason](policy-reference.md#reasons)' : values.map(code).join(', ');
 }
 
-/** The published CRDs keep their descriptions. The page uses the manual's words, and lists only the conditions that a kind has. */
-function reworded(description: string, kind: CustomKindDefinition): string {
+/** The published CRDs keep their descriptions. The page uses the manual's words, and says once what holds for many fields. */
+function reworded(description: string): string {
   return description
     .replace('in its denials', 'in its rejections')
     .replace('The denial message', 'The message of a rejection')
     .replace('each denial', 'each rejection')
     .replace('plain renewals are also reviewed', 'ordinary renewals are also checked')
     .replace('lockwarden skips by default', 'lockwarden excludes by default')
-    .replace(/^(.*) A LockFence has only Ready\.$/u, kind === lockFenceKind ? 'Always Ready.' : '$1');
+    .replace(/ Numbers with units: .*/u, '')
+    .replace('Inherited if unset; the built-in default is', 'Default:')
+    .replace(/ Variables: .*/u, ' See [expressions](policy-reference.md#expressions).');
 }
 
 function rowsOf(kind: CustomKindDefinition): readonly FieldRow[] {
   const { properties = {} } = jsonSchemaOfKind(kind);
   return ['spec', 'status']
     .flatMap((part) => [...fieldRows(properties[part] ?? {}, part)])
-    .map(([path, type, description]) => [path, type, reworded(description, kind)]);
+    .map(([path, type, description]) => [path, type, reworded(description)]);
 }
 
 export function fieldReference(): string {
@@ -70,14 +72,18 @@ export function fieldReference(): string {
   return `${[
     '# Fields of policies and fences',
     generatedBy('src/policy/api.ts and src/features/fences/api.ts'),
-    'All kinds have the `apiVersion` `lockwarden.dev/v1alpha1`. [Policies](policies.md) and [fences](fences.md) explain how to use them.',
+    'All kinds have the `apiVersion` `lockwarden.dev/v1alpha1`. [Policies](policies.md) and [fences](fences.md) explain how to use them. A field that a policy leaves out is [inherited](policies.md#what-holds-for-a-lock). Durations are numbers with units: `500ms`, `15s`, `1m30s`.',
     section(lockPolicyDefinition, rowsOf(lockPolicyDefinition)),
     section(
       clusterPolicyDefinition,
       rowsOf(clusterPolicyDefinition).filter((row) => !shared.has(String(row))),
       ' It has all fields of a LockPolicy, and these:',
     ),
-    section(lockFenceKind, rowsOf(lockFenceKind)),
+    section(
+      lockFenceKind,
+      rowsOf(lockFenceKind).filter((row) => !shared.has(String(row))),
+      ' Its `status` has `observedGeneration` and `conditions`, as above.',
+    ),
   ].join('\n\n')}\n`;
 }
 
@@ -90,67 +96,104 @@ function* commandsOf(command: Command, name: string): Generator<readonly [string
   }
 }
 
-function meaningOf({ description, argChoices }: Argument | Option): string {
-  if (argChoices === undefined) return description;
-  return `${description} (choices: ${argChoices.map(code).join(', ')})`;
+/** As in `--help`, the choices, the default and the variable follow the description. */
+function meaningOf(input: Argument | Option): string {
+  const { description, argChoices, defaultValueDescription } = input;
+  const defaultValue: unknown = input.defaultValue;
+  const isFlag = input instanceof Option;
+  const details = [];
+  if (isFlag ? input.mandatory : input.required) details.push('required');
+  if (argChoices !== undefined) details.push(`choices: ${argChoices.map(code).join(', ')}`);
+  if (typeof defaultValue === 'string' || defaultValue === true)
+    details.push(`default: ${defaultValueDescription ?? code(String(defaultValue))}`);
+  if (isFlag && input.envVar !== undefined) details.push(code(`$${input.envVar}`));
+  // The flags that select a cluster are the same for every command.
+  const text = description.replace(/ \(required\)$|^with --cluster: (?=kubeconfig|context|lockwarden)/u, '');
+  return details.length === 0 ? text : `${text} (${details.join('; ')})`;
 }
 
-function defaultOf({ defaultValue, defaultValueDescription }: Argument | Option): string {
-  if (typeof defaultValue !== 'string' && defaultValue !== true) return '';
-  return defaultValueDescription ?? code(String(defaultValue));
-}
+type Row = readonly [name: string, meaning: string];
 
-function argumentRow(argument: Argument): readonly string[] {
+function rowsOfCommand({ registeredArguments, options }: Command): readonly Row[] {
   return [
-    code(argument.name()),
-    meaningOf(argument),
-    argument.required ? 'required' : defaultOf(argument),
-    '',
+    ...registeredArguments.map((each): Row => [code(each.name()), meaningOf(each)]),
+    ...options.filter(({ hidden }) => !hidden).map((each): Row => [code(each.flags), meaningOf(each)]),
   ];
 }
 
-function flagRow(option: Option): readonly string[] {
-  const { flags, envVar, mandatory } = option;
-  return [
-    code(flags),
-    meaningOf(option),
-    mandatory ? 'required' : defaultOf(option),
-    envVar === undefined ? '' : code(envVar),
-  ];
+const isAmong = (rows: readonly Row[], row: Row): boolean =>
+  rows.some((each) => String(each) === String(row));
+
+/** For each flag, its most common meaning, if at least three commands have that. The formats of `--output` stay with their command. */
+function sharedRows(commands: readonly Command[]): readonly Row[] {
+  const flags = commands.flatMap(rowsOfCommand).filter(([name]) => /^`-(?!o,)/u.test(name));
+  return [...Map.groupBy(flags, ([name]) => name).values()].flatMap((rows) => {
+    const [commonest = []] = [...Map.groupBy(rows, String).values()].sort((a, b) => b.length - a.length);
+    return commonest.length >= 3 ? commonest.slice(0, 1) : [];
+  });
 }
 
-/** The examples and notes that `--help` prints after the flags. */
+/** The examples and notes that `--help` prints after the flags, without the exit code that all commands share. */
 function notesOf(command: Command): string {
   let text = '';
   command.configureOutput({ writeOut: (part) => (text += part) }).outputHelp();
-  return text.replace(command.helpInformation(), '').trim();
+  return text
+    .replace(command.helpInformation(), '')
+    .replace(/\n {2}2 {2}wrong usage$/mu, '')
+    .trim();
 }
 
-function commandSection([name, command]: readonly [string, Command]): string {
-  const flags = command.options.filter(({ hidden }) => !hidden).map(flagRow);
-  const given = command.registeredArguments.map(argumentRow);
+/** What a command takes. Flags that the page explains elsewhere get a link. */
+function inputsOf(command: Command, shared: readonly Row[]): readonly string[] {
+  const rows = rowsOfCommand(command);
+  const tableWithout = (others: readonly Row[]): readonly string[] => {
+    const own = rows.filter((row) => !isAmong(others, row));
+    return own.length === 0 ? [] : [table(['option', 'meaning'], own)];
+  };
+  const serve = command.parent?.commands.find((each) => each !== command && each.name() === 'serve');
+  if (serve !== undefined && rowsOfCommand(serve).every((row) => isAmong(rows, row)))
+    return ['It takes all [flags of `serve`](#lockwarden-serve).', ...tableWithout(rowsOfCommand(serve))];
+  const names = rows
+    .filter((row) => isAmong(shared, row))
+    .map(([name]) => code(/--[\w-]+/u.exec(name)?.[0] ?? ''));
+  return [
+    ...tableWithout(shared),
+    ...(names.length === 0 ? [] : [`[Shared flags](#shared-flags): ${names.join(', ')}.`]),
+  ];
+}
+
+function commandSection(name: string, command: Command, shared: readonly Row[]): string {
   const notes = notesOf(command);
   return [
     `## ${name}`,
     command.description(),
-    ...(given.length + flags.length === 0
-      ? []
-      : [table(['argument or flag', 'meaning', 'default', 'variable'], [...given, ...flags])]),
+    ...inputsOf(command, shared),
     ...(notes === '' ? [] : [`\`\`\`\n${notes}\n\`\`\``]),
   ].join('\n\n');
 }
 
+/** The commands in the groups of `lockwarden --help`, with the one for newcomers first. */
+function indexOf(program: Command): string {
+  const visible = new Help().visibleCommands(program).filter((each) => program.commands.includes(each));
+  const link = (command: Command): string => `[${code(command.name())}](#lockwarden-${command.name()})`;
+  return [...Map.groupBy(visible, (command) => command.helpGroup())]
+    .sort(([a], [b]) => Number(b.startsWith('Start')) - Number(a.startsWith('Start')))
+    .map(([group, commands]) => `- ${group} ${commands.map(link).join(', ')}`)
+    .join('\n');
+}
+
 export function commandReference(): string {
-  const commands = [...commandsOf(buildCommandTree(''), 'lockwarden')];
-  const index = commands.map(([name, command]) => [
-    `[${code(name)}](#${name.replaceAll(' ', '-')})`,
-    command.description(),
-  ]);
+  const program = buildCommandTree('');
+  const commands = [...commandsOf(program, 'lockwarden')];
+  const shared = sharedRows(commands.map(([, command]) => command));
   return `${[
     '# Commands',
     generatedBy('src/commands'),
-    '[Get the command](install.md#get-the-command) first. `lockwarden COMMAND --help` prints the same as this page, and [How it works](concepts.md) explains the terms. A flag that has a variable can also be set by that environment variable.',
-    table(['command', 'what it does'], index),
-    ...commands.map(commandSection),
+    '[Get the command](install.md#get-the-command) first. `lockwarden COMMAND --help` has the same information as this page. A name with `$` is an environment variable that sets the flag. Every command exits with 2 for wrong usage.',
+    indexOf(program),
+    '## Shared flags',
+    'Each command lists which of these it takes. If it has `--cluster`, the flags that select a cluster go with that.',
+    table(['flag', 'meaning'], shared),
+    ...commands.map(([name, command]) => commandSection(name, command, shared)),
   ].join('\n\n')}\n`;
 }

@@ -61,11 +61,7 @@ function withSources(command: CliCommand): CliCommand {
       'read the logs of all replicas of a cluster, and the stored summary of logs that are gone',
       false,
     )
-    .option(
-      '--previous',
-      'has no effect: --cluster always reads the logs from before a container restart',
-      false,
-    )
+    .addOption(new Option('--previous', 'accepted for old scripts').default(false).hideHelp())
     .option('--since <duration>', 'only entries newer than this: 30m, 12h, 7d')
     .clusterFlags('with --cluster: ')
     .lockwardenNamespaceFlag('with --cluster: ', ({ cluster, live }) => cluster === true || live === true);
@@ -84,7 +80,7 @@ Examples:
   lockwarden review --cluster -f -n team             as it happens
   lockwarden review --live -n team --service-account reader
   lockwarden review a.log b.log -o wide              files, merged by time; with the UIDs
-  kubectl logs deploy/lockwarden -n lockwarden-system | lockwarden review --reason PrematureTakeover
+  lockwarden review --cluster --reason PrematureTakeover
   lockwarden review --cluster --since 7d -o csv > rejected.csv
 
 Choose --cluster if you may read lockwarden’s logs. Otherwise choose --live, which knows only the time since the replicas started. The
@@ -102,7 +98,7 @@ Exit codes:
 const showExamples = `
 Examples:
   lockwarden review show 8f14e45f --cluster
-  lockwarden review show 8f14e45f --cluster -o policies | kubectl apply -f -
+  lockwarden review show 8f14e45f --cluster -o policies > exemption.yaml   read it before you apply it
   lockwarden review show 8f14e45f --live -n team --service-account reader
   lockwarden review show 8f14e45f-ceea-4e1c-9f3d-0a1b2c3d4e5f replica-*.log
 

@@ -25,10 +25,10 @@ function generalFlags(): Option[] {
     envFlag('--port <port>', 'HTTPS port of the webhook').default('9443'),
     envFlag('--health-port <port>', 'HTTP port for /livez, /readyz and /metrics').default('8080'),
     envFlag('--read-port <port>', 'HTTPS port of the read API for rejections and locks; off by default'),
-    envFlag(
-      '--bind-address <ip>',
-      'address to listen on; without this flag, all IPv4 and IPv6 addresses',
-    ).default('0.0.0.0'),
+    envFlag('--bind-address <ip>', 'address to listen on; 0.0.0.0 turns IPv6 off').default(
+      '0.0.0.0',
+      'all IPv4 and IPv6 addresses',
+    ),
     envFlag('--webhook-url <url>', 'register this URL instead of the Service, to run outside the cluster'),
     withSuggestedValues(
       envFlag(
