@@ -27,10 +27,6 @@ test('docs/limits.md names each of them, or links to its section', () => {
   expect(listed.filter(({ link }) => !isReached(link))).toEqual([]);
 });
 
-test('docs/guarantees.md sends its readers to the limits', () => {
-  expect(read('docs/guarantees.md')).toContain('](limits.md)');
-});
-
 test('each excuse is used by a check', () => {
   const checks = [...files('test/simulation/checks/*.ts'), 'test/simulation/incidents.ts'].map(read).join('');
   expect(listed.filter(({ excuse }) => !checks.includes(`'${excuse}'`))).toEqual([]);

@@ -1,5 +1,5 @@
 /**
- * The guarantees of docs/guarantees.md. The checks in `checks/` know what lockwarden cannot: the true time of each write, who sent it,
+ * The guarantees of docs/limits.md#guarantees. The checks in `checks/` know what lockwarden cannot: the true time of each write, who sent it,
  * and which processes exist. excuses.ts has their exceptions.
  */
 import type { KubeRequest } from '../../src/kube-client/client.ts';

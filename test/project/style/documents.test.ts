@@ -74,3 +74,8 @@ it('docs/development/ARCHITECTURE.md names every file that writes to a cluster',
   expect(writers.length).toBeGreaterThan(20);
   expect(writers.filter((path) => !named.includes(path))).toEqual([]);
 });
+
+it.each([
+  ['applies an exemption unread', /-o policies.*\|\s*kubectl/u],
+  ['reads the log of only one replica', /kubectl .*logs .*deploy(?:ment)?\/lockwarden(?!.*--all-pods)/u],
+])('no example %s', (_, pattern) => expect(pages.filter((page) => pattern.test(read(page)))).toEqual([]));

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { pages } from './pages.ts';
-import { read, root } from './tree.ts';
+import { files, read, root } from './tree.ts';
 
 const withoutBlocks = (text: string): string => text.replaceAll(/^ *```[^]*?^ *```/gmu, '');
 
@@ -42,4 +42,11 @@ it('every relative link and anchor in the documents resolves', () => {
 it('a link to a missing file or heading is found', () => {
   const links = linksOf('[a](docs/none.md) [b](docs/concepts.md#none) [c](docs/concepts.md#the-stand-in)');
   expect(links.map((link) => resolves('README.md', link))).toEqual([false, false, true]);
+});
+
+it('every page and anchor that a command, a manifest or an alert names exists', () => {
+  const text = files('{src/**/*.ts,manifests/**/*.yaml,charts/**/*.yaml}').map(read).join('\n');
+  const links = [...new Set(text.match(/\bdocs\/(?:development\/[\w/]*)?[\w-]+\.md(?:#[\w-]+)?/gu))];
+  expect(links.length).toBeGreaterThan(40);
+  expect(links.filter((link) => !resolves('README.md', link))).toEqual([]);
 });
