@@ -37,7 +37,7 @@ export async function runPageCommands(
     for (const [, commands = '', shown] of blocks) {
       const { output, code } = await run(commands);
       if (shown !== undefined && differing?.test(commands) !== true)
-        expect(comparable(output), commands).toBe(comparable(shown));
+        expect(comparable(output), `${commands}${output}`).toBe(comparable(shown));
       expect(code, `${commands}${output}`).toBe(shown?.startsWith('Error') ? 1 : 0);
     }
     await afterwards?.(run);
@@ -58,10 +58,14 @@ interface Ran {
   readonly code: number | null;
 }
 
-/** Masks what differs between runs: times, durations, UIDs, the version, and the width of columns. */
+/**
+ * Masks what differs between runs: times, durations, UIDs, the version, and the width of columns. So does the entry that rejects a theft
+ * right after a policy was applied, because replicas follow a policy at once, and the webhook configuration within seconds.
+ */
 function comparable(output: string): string {
   return output
     .replaceAll(/ +/g, ' ')
+    .replaceAll(/"not-expired\.(?=.*lockpolicy\/)/g, '"')
     .replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, 'TIME')
     .replaceAll(/\b[\da-f]{8}(-[\da-f]{4,12})+/g, 'UID')
     .replaceAll(/\(\d+\.\d+\.\d[\w.-]*,/g, '(VERSION,')
