@@ -6,6 +6,8 @@ import { exitCodeOf, LockwardenError, systemErrorCodeOf } from '../runtime/error
 import { asLockwardenError, KubeError } from '../kube-client/errors.ts';
 import { printableLines } from '../text/print/text.ts';
 import { ownVersion } from '../runtime/version.ts';
+import { addressAdvice, setAdviceTarget } from '../text/print/advice.ts';
+import { adviseFor } from './cli/advice.ts';
 
 /** Resolves to the exit code: 0 for success, 1 for a failure, 2 for wrong usage, 3 if a check has found a problem. It never rejects. */
 export async function main(args: readonly string[]): Promise<number> {
@@ -15,12 +17,14 @@ export async function main(args: readonly string[]): Promise<number> {
     const { runCandidate } = await import('./start/demo/candidate.ts');
     return runCandidate(args.slice(1));
   }
-  const program = buildCommandTree(ownVersion());
+  const program = buildCommandTree(ownVersion()).hook('preAction', (_, command) => adviseFor(command));
   try {
     await program.parseAsync(args, { from: 'user' });
     return program.exitCode;
   } catch (error) {
     return reportFailure(error, program.running);
+  } finally {
+    setAdviceTarget({});
   }
 }
 
@@ -35,7 +39,9 @@ function reportFailure(error: unknown, command: string): number {
   const known = error instanceof KubeError ? asLockwardenError(error) : error;
   const help = known instanceof LockwardenError && known.code === 'UsageInvalid';
   if (known instanceof LockwardenError)
-    console.error(`lockwarden: ${printableLines(known.message)}${help ? `; see \`${command} --help\`` : ''}`);
+    console.error(
+      `lockwarden: ${printableLines(addressAdvice(known.message))}${help ? `; see \`${command} --help\`` : ''}`,
+    );
   else
     console.error(
       `lockwarden: this is a defect; please report it with what follows\n${printableLines(inspect(known))}`,

@@ -3,6 +3,7 @@ import { abortAfter, untilAborted } from '../runtime/ports.ts';
 import { messageOf } from '../runtime/errors.ts';
 import type { HttpsListener } from './https/https.ts';
 import type { PickDependencies } from './replica/context.ts';
+import { addressAdvice } from '../text/print/advice.ts';
 
 type Shared = PickDependencies<'isStandalone' | 'logger' | 'sleep', 'shutdownGraceMs' | 'webhookUrl'>;
 
@@ -89,7 +90,7 @@ async function announce(options: ShutdownOptions, hurry: AbortSignal): Promise<v
 async function unregister(options: ShutdownOptions, hurry: AbortSignal): Promise<void> {
   const { logger, webhookWriter, removals } = options;
   await webhookWriter.remove(hurry).catch((error: unknown) => {
-    const remedy = 'kubectl delete validatingwebhookconfiguration lockwarden';
+    const remedy = addressAdvice('kubectl delete validatingwebhookconfiguration lockwarden');
     logger.error({ reason: messageOf(error), remedy }, 'webhook configuration not removed');
   });
   for (const remove of removals) await remove(hurry);

@@ -8,7 +8,6 @@ import { runInstallCommand } from '../../src/commands/install/command.ts';
 import { componentNames, componentsIn, foldersOf } from '../../src/commands/install/components.ts';
 import { kubeconfigOf } from '../../src/inspect/cluster/connect.ts';
 import { kubectl as runPinned, objectsOf, pinCluster, render } from '../../src/commands/install/kubectl.ts';
-import { commandToEnforce, loadPolicies } from '../../src/inspect/cluster/policies.ts';
 import { deploymentPlace } from '../../src/inspect/cluster/rollout.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import { runStatusCommand } from '../../src/commands/status/status.ts';
@@ -251,25 +250,6 @@ describe.runIf(isInstalled('kubectl'))('lockwarden install', () => {
       '',
       '',
     ]);
-  });
-
-  test('is the advice to enforce only where it would upgrade nothing', async () => {
-    const advice = async () =>
-      commandToEnforce(await loadPolicies({ client, namespace: null, ownNamespace: namespace }), namespace);
-    const annotate = (change: string) =>
-      kubectl(`annotate clusterrolebinding lockwarden --overwrite lockwarden.dev/install${change}`);
-    const record = kubectl(
-      String.raw`get clusterrolebinding lockwarden -o=jsonpath={.metadata.annotations.lockwarden\.dev/install}`,
-    );
-    const byHand = 'label namespace guard lockwarden.dev/enforcement-';
-    kubectl('label namespace guard lockwarden.dev/enforcement=Audit');
-    for (const change of ['-', '=broken', `=${record.replace(/"version":"/, '$&9')}`]) {
-      annotate(change);
-      expect(await advice()).toBe(`kubectl ${byHand}`);
-    }
-    annotate(`=${record}`);
-    expect(await advice()).toBe('lockwarden install --no-audit-only');
-    kubectl(byHand);
   });
 
   test('gives lockwarden’s token no way to alter the program', () => {

@@ -275,7 +275,7 @@ describe('shutdown', () =>
         expect.objectContaining({
           level: 'error',
           msg: 'webhook configuration not removed',
-          remedy: 'kubectl delete validatingwebhookconfiguration lockwarden',
+          remedy: `kubectl --kubeconfig=${administrator.kubeconfig} delete validatingwebhookconfiguration lockwarden`,
         }),
       );
     } finally {

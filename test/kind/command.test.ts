@@ -131,11 +131,12 @@ describe('the packed command', () => {
     await shell('lockwarden uninstall --yes');
     expect(await cluster.kubectl('get', 'namespaces', '-o=name')).not.toContain(ownNamespace);
     await shell(`${theft} --dry-run=server`);
-    // This time with the two commands of the README.
-    const enforce = readmeLine(/lockwarden install --no-audit-only/);
-    expect(await shell(readmeLine(/^lockwarden install --audit-only$/m))).toContain(`To enforce: ${enforce}`);
+    // This time with the README's command, and then with the one that it advises.
+    const printed = await shell(readmeLine(/^lockwarden install --audit-only$/m));
+    const [, enforce = ''] = /To enforce: (.*)/.exec(printed) ?? [];
+    expect(enforce).toMatch(/^kubectl label /);
     await shell(`${theft} --dry-run=server`);
-    await shell(enforce);
+    await shell(`${enforce} && lockwarden status --wait --enforcing`);
     expect(await shell(theft, 1)).toContain('denied the request');
     expect(await shell(`lockwarden explain -n ${namespace} lease/${lock}`)).toContain(
       'lockpolicy/shop/orders',

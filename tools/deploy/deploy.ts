@@ -13,6 +13,7 @@ import { pushImage } from '../image/push.ts';
 import { findKind } from '../kind/kind-program.ts';
 import { isInstalled, outputOf, run } from '../run.ts';
 import { deployOptionsOf, type DeployOptions } from './flags.ts';
+import { addressAdvice, setAdviceTarget } from '../../src/text/print/advice.ts';
 
 const passwordHint = 'If the registry needs a password, see docs/install.md#a-registry-with-a-password.';
 
@@ -27,6 +28,7 @@ function deploy(options: DeployOptions): Promise<number> {
     shipImage: async () => `${options.repository}:${await shipImage(options)}`,
     nodeImage: null,
   };
+  setAdviceTarget(request.cluster);
   const io = processIo();
   return options.print ? printManifests(request, io) : install(request, { ...io, stdout: io.stderr });
 }
@@ -84,7 +86,7 @@ try {
 } catch (error) {
   if (error instanceof CommanderError) process.exitCode = error.exitCode === 0 ? 0 : 2;
   else {
-    console.error(`deploy: ${messageOf(error)}`);
+    console.error(`deploy: ${addressAdvice(messageOf(error))}`);
     process.exitCode = exitCodeOf(error);
   }
 }

@@ -3,6 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { systemClock, type Clock } from '../../runtime/clock.ts';
 import type { TextOutputStream } from '../../text/print/terminal.ts';
 import { listenForShutdown } from './signals.ts';
+import { advisingStreams } from './advice.ts';
 
 export interface CommandIo {
   readonly stdout: TextOutputStream;
@@ -16,8 +17,7 @@ export interface CommandIo {
 
 export function processIo(): CommandIo {
   return {
-    stdout: process.stdout,
-    stderr: process.stderr,
+    ...advisingStreams(),
     stdin: () => process.stdin,
     env: process.env,
     clock: systemClock(),

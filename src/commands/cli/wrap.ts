@@ -1,19 +1,21 @@
-/** A word or a command in backticks is never split, so that users can copy it. */
+import { addressAdvice, commandStart } from '../../text/print/advice.ts';
+
+/** A command without backticks ends with its clause. */
+const words = new RegExp(
+  `(?<=^| )(?:\`[^\`]*\`?|(?:${commandStart}|(?:kubectl|helm) --)(?:\\\\'|'[^']*'|(?![.,;] ).)*|[^ ])*`,
+  'gu',
+);
+
+/** A word, a command or a text in backticks is never split, so that users can copy it. */
 export function wrapText(text: string, width: number): readonly string[] {
   const lines: string[] = [];
-  let [line, word] = ['', ''];
-  let isQuoted = false;
-  const parts = text.split(' ');
-  for (const [index, part] of parts.entries()) {
-    word += word === '' ? part : ` ${part}`;
-    if (part.split('`').length % 2 === 0) isQuoted = !isQuoted;
-    if (isQuoted && index < parts.length - 1) continue;
+  let line = '';
+  for (const [word] of addressAdvice(text).matchAll(words)) {
     if (line !== '' && line.length + 1 + word.length > width) {
       lines.push(line);
       line = '';
     }
     line += line === '' ? word : ` ${word}`;
-    word = '';
   }
   return [...lines, line];
 }

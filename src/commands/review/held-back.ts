@@ -43,7 +43,7 @@ export function heldBackIn(
   const names = policies.map(({ ref }) => describePolicy(ref)).sort();
   const byHand = {
     flag: 'remove --enforcement from the replicas (the Helm value auditOnly)',
-    label: `run \`${commandToEnforce(loaded, lockwardenNamespace)}\``,
+    label: `run \`${commandToEnforce(lockwardenNamespace)}\``,
   };
   const toEdit = joinWords(names.map((name) => policyToEdit(loaded, name)));
   const changes = [

@@ -16,6 +16,7 @@ import { processReviewIo } from '../cli/review-io.ts';
 import { serveUi } from '../ui/server.ts';
 import { runServeCommand } from '../serve/serve.ts';
 import { abortOnSignal } from '../cli/signals.ts';
+import { setAdviceTarget } from '../../text/print/advice.ts';
 
 interface StartCommandOptions extends RawServeFlags {
   readonly once: boolean;
@@ -58,6 +59,7 @@ async function startEmbedded({ once, context, webhookUrl }: StartCommandOptions)
           console.log('\nThe demo is over. Without --once, it keeps running for you to try.');
           return;
         }
+        setAdviceTarget({ kubeconfig });
         const page = await serveUi(
           { kubeconfig, files: [], lockwardenNamespace, port: '0' },
           processReviewIo(),

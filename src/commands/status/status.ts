@@ -11,6 +11,7 @@ import { parseTimeoutFlagMs, waitUntil } from '../cli/wait.ts';
 import { statusTable } from './table.ts';
 import { findTeamScope, printTeamStatus } from './team.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
+import { forgetAdvisedNamespace } from '../../text/print/advice.ts';
 
 export interface StatusOptions extends KubeconfigFlags {
   /** lockwarden's own namespace, or a team's, whose locks are then shown instead. */
@@ -41,6 +42,7 @@ export async function runStatusCommand(options: StatusOptions, io: CommandIo = p
       );
     }
     const report = await readStatusReport(scope, contextNamespace(config));
+    if (allNamespaces || ['Elsewhere', 'NotInstalled'].includes(report.state)) forgetAdvisedNamespace();
     // Scripts check the installation itself, so for them `-n` never names a team's namespace.
     const isForScript = output !== 'table' || options.wait || enforcing;
     const team = isForScript || allNamespaces ? null : await findTeamScope(report, scope, io);

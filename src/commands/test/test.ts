@@ -21,6 +21,7 @@ import { printable } from '../../text/print/text.ts';
 import { showProgress } from '../../text/print/progress.ts';
 import { abortOnSignal } from '../cli/signals.ts';
 import { readTestInstallation } from './installation.ts';
+import { advisingStreams } from '../cli/advice.ts';
 
 const reports = { tree: treeReportOf, json: jsonReportOf, junit: junitReportOf };
 
@@ -66,9 +67,9 @@ export async function runTestCommand(
 }
 
 function processIo(): TestCommandIo {
-  const { stdin, stdout, stderr, env } = process;
+  const { stdin, env } = process;
   const signal = abortOnSignal();
-  return { stdin: addAbortSignal(signal, stdin), stdout, stderr, env, clock: systemClock(), signal };
+  return { stdin: addAbortSignal(signal, stdin), ...advisingStreams(), env, clock: systemClock(), signal };
 }
 
 function settingsOf(options: TestCommandOptions): Settings {

@@ -2,6 +2,7 @@
 import { protectionAnswerLabels, type IsProtectedAnswer } from '../../inspect/cluster/causes.ts';
 import type { ShownProtection } from './live-locks.ts';
 import { escapeHtml } from '../review/drawing/html.ts';
+import { addressAdvice } from '../../text/print/advice.ts';
 
 const styles: Readonly<Record<IsProtectedAnswer, string>> = {
   yes: 'good',
@@ -17,13 +18,19 @@ export function renderProtectionBanner({ verdict, counts = '', lockedOut, notice
   const [style, headline] = [styles[verdict.answer], protectionAnswerLabels[verdict.answer]];
   const lines = lockedOut
     .slice(0, lockoutsMax)
-    .map(({ lock, message }) => `<p class="bad"><b>No leader</b> ${escapeHtml(`${lock}: ${message}`)}</p>`);
+    .map(
+      ({ lock, message }) => `<p class="bad"><b>No leader</b> ${sentenceToHtml(`${lock}: ${message}`)}</p>`,
+    );
   const meets = counts === '' ? '' : `<small>Locks: ${escapeHtml(counts)}</small>`;
   lines.push(`<p class="${style}"><b>${headline}</b> ${backticksToHtmlCode(verdict.sentence)}${meets}</p>`);
-  if (notice != null) lines.push(`<p class="doubtful">${escapeHtml(notice)}</p>`);
+  if (notice != null) lines.push(`<p class="doubtful">${sentenceToHtml(notice)}</p>`);
   return `<section id="protection" role="status">${lines.join('')}</section>`;
 }
 
+export function sentenceToHtml(sentence: string): string {
+  return escapeHtml(addressAdvice(sentence));
+}
+
 export function backticksToHtmlCode(sentence: string): string {
-  return escapeHtml(sentence).replace(/`([^`]+)`/g, '<code>$1</code>');
+  return sentenceToHtml(sentence).replace(/`([^`]+)`/g, '<code>$1</code>');
 }

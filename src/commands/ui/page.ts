@@ -19,7 +19,7 @@ import type { LoggedLockName, LoggedViolation } from '../../inspect/logs/entry.t
 import { describeOutcome, outcomeLabels, describeWriter } from '../../inspect/logs/rejections.ts';
 import { explainRejection } from '../review/story.ts';
 import type { LockTimeline } from '../../inspect/logs/timeline.ts';
-import { renderProtectionBanner, backticksToHtmlCode } from './banner.ts';
+import { renderProtectionBanner, backticksToHtmlCode, sentenceToHtml } from './banner.ts';
 import { protectionLabel, type ShownLock, type UiPageContent } from './live-locks.ts';
 import {
   periodToDraw,
@@ -200,7 +200,7 @@ function problemLinks(found: readonly LabelledLock[], query: Query): string {
 function notes(content: UiPageContent): string {
   const watch = `<p class="seen">${describeWatch(content)}</p>`;
   if (content.caveats.length === 0) return watch;
-  const items = content.caveats.map((caveat) => `<li>${escapeHtml(caveat)}</li>`).join('');
+  const items = content.caveats.map((caveat) => `<li>${sentenceToHtml(caveat)}</li>`).join('');
   return `${watch}<details class="notes"><summary>Not everything is known</summary><ul>${items}</ul></details>`;
 }
 
@@ -293,7 +293,7 @@ function findings({ row }: ShownLock): string {
   const items = row?.findings.map(({ code, message, remedy, policy }) => {
     const advice = remedy === undefined ? '' : `<p>${backticksToHtmlCode(remedy)}</p>`;
     const yaml = policy === undefined ? '' : `<pre tabindex="0">${escapeHtml(policy)}</pre>`;
-    return `<li><i class="${code}">${code}</i> ${escapeHtml(message)}${advice}${yaml}</li>`;
+    return `<li><i class="${code}">${code}</i> ${sentenceToHtml(message)}${advice}${yaml}</li>`;
   });
   return items === undefined || items.length === 0 ? '' : `<ul class="findings">${items.join('')}</ul>`;
 }
@@ -321,7 +321,7 @@ function rejectionSection(
       title === 'Rule'
         ? `${backticksToHtmlCode(sentences[0] ?? '')} (${escapeHtml(selected.record.rule)})`
         : sentences.map(backticksToHtmlCode).join(' ');
-    return `<dt>${title}</dt><dd>${text}${lines.map((line) => `<pre tabindex="0">${escapeHtml(line)}</pre>`).join('')}</dd>`;
+    return `<dt>${title}</dt><dd>${text}${lines.map((line) => `<pre tabindex="0">${sentenceToHtml(line)}</pre>`).join('')}</dd>`;
   });
   return `<section class="rejections"><ol>${items.join('')}</ol>
 <article id="story"><h2>${escapeHtml(selected.record.reason)} <small>${describeOutcome(selected)}, ${formatRfc3339Seconds(selected.atMs)}</small></h2><dl>${definitions.join('')}</dl></article></section>`;

@@ -6,6 +6,7 @@ import { certainTheftsOf } from './certain-thefts.ts';
 import { FrozenViewDetector } from './frozen-view-check.ts';
 import { StandInReconciler } from './reconciler.ts';
 import type { StandInScope } from './scope.ts';
+import { addressAdvice } from '../../text/print/advice.ts';
 
 export function addStandIn(replica: Replica): StandInReconciler {
   const { context, store, heartbeat, canary, add, lead } = replica;
@@ -44,7 +45,7 @@ export async function removeStandIn(
 ): Promise<void> {
   await keeper.remove(hurry).catch((error: unknown) => {
     const kinds = 'validatingadmissionpolicybindings,validatingadmissionpolicies';
-    const remedy = `kubectl delete ${kinds} -l app.kubernetes.io/component=switch`;
+    const remedy = addressAdvice(`kubectl delete ${kinds} -l app.kubernetes.io/component=switch`);
     logger.error({ reason: messageOf(error), remedy }, 'switch not removed');
   });
 }

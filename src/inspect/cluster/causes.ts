@@ -374,7 +374,7 @@ export function howToEnforce(
   if (inSource !== null) return printable(inSource);
   if (store.labelsOf(ownNamespace)[enforcementLabel] === undefined)
     return 'start the replicas without --enforcement (the Helm value auditOnly)';
-  return commandToEnforce(context.policies, ownNamespace);
+  return commandToEnforce(ownNamespace);
 }
 
 function replicaFails({ snapshot }: ProblemInputs): Found {

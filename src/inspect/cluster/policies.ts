@@ -21,7 +21,6 @@ import { PolicyStore } from '../../policy/store.ts';
 import { readPolicyObject } from '../../policy/stored-object.ts';
 import { isPolicyOfTest } from '../../policy/test-namespaces.ts';
 import { foundOrNull, toObjectRead } from './installation.ts';
-import { isInstalledByThisVersion } from './installer.ts';
 import { describeUnreadData } from './limits.ts';
 import { forEachListed, resultOrKubeError, type ReadScope } from './read.ts';
 
@@ -32,8 +31,6 @@ export interface LoadedPolicies {
   readonly errors: readonly KubeError[];
   /** The tool that sets the default enforcement, with the label or else with the flag. */
   readonly defaultOwner?: Owner | null;
-  /** The label sets the default enforcement, and this version of `lockwarden install` has made the installation. */
-  readonly isDefaultByInstaller?: boolean;
 }
 
 export const policiesUnreadMessage = 'what policies say is not complete';
@@ -75,9 +72,6 @@ export async function loadPolicies(
     store,
     statuses: statuses.filter(({ policy }) => real.has(policy)),
     defaultOwner,
-    isDefaultByInstaller:
-      enforcementLabel in store.labelsOf(ownNamespace) &&
-      (await isInstalledByThisVersion(client, ownNamespace)),
     errors: results.filter((each) => each instanceof KubeError),
   };
 }
@@ -125,14 +119,9 @@ export function defaultRemedyInSource(
   return `remove ${setting} from ${sourceOf(defaultOwner)}`;
 }
 
-/** Removes the label. Any other installation would be upgraded or replaced by `lockwarden install`, so it gets kubectl. */
-export function commandToEnforce(
-  { isDefaultByInstaller = false }: Pick<LoadedPolicies, 'isDefaultByInstaller'>,
-  ownNamespace: string,
-): string {
-  return isDefaultByInstaller
-    ? 'lockwarden install --no-audit-only'
-    : `kubectl label namespace ${ownNamespace} ${enforcementLabel}-`;
+/** `lockwarden install --no-audit-only` would also install its own version. A later `install` does not bring the label back. */
+export function commandToEnforce(ownNamespace: string): string {
+  return `kubectl label namespace ${ownNamespace} ${enforcementLabel}-`;
 }
 
 /** Names a policy for advice to edit it, with the place where an edit lasts if a tool manages it. */

@@ -1,0 +1,29 @@
+/** Connects the flags and streams of the running command to the advice that it prints. */
+import type { Command } from 'commander';
+import { addressAdvice, setAdviceTarget } from '../../text/print/advice.ts';
+import type { TextOutputStream } from '../../text/print/terminal.ts';
+
+const formatsForPeople = ['text', 'table', 'wide', 'tree', 'policies'];
+
+let printsData = false;
+
+/** A namespace that the user has not named is left out, because the advised command finds it in the same way. */
+export function adviseFor(command: Command): void {
+  const given = command.opts<Partial<Record<string, string>>>();
+  const { kubeconfig, context, output = 'text', print } = given;
+  const key = command.options.find(({ envVar }) => envVar === 'LOCKWARDEN_NAMESPACE')?.attributeName() ?? '';
+  const ownNamespace = command.getOptionValueSource(key) === 'default' ? undefined : given[key];
+  setAdviceTarget({ kubeconfig, context, ownNamespace });
+  printsData = print !== undefined || !formatsForPeople.includes(output);
+}
+
+/** In JSON and YAML, `formatData` addresses the advice. */
+export function advisingStreams(): Record<'stdout' | 'stderr', TextOutputStream> {
+  const { stdout, stderr } = process;
+  return { stdout: printsData ? stdout : advising(stdout), stderr: advising(stderr) };
+}
+
+function advising(stream: TextOutputStream): TextOutputStream {
+  const { isTTY, columns } = stream;
+  return { isTTY, columns, write: (text) => stream.write(addressAdvice(text)) };
+}

@@ -1,0 +1,234 @@
+/** Advice goes to the cluster that was asked about. The tests walk over the source and the program, so they also hold for new advice. */
+import { execFileSync } from 'node:child_process';
+import type { Command } from 'commander';
+import ts from 'typescript';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { wrapText } from '../../../src/commands/cli/wrap.ts';
+import { main } from '../../../src/commands/main.ts';
+import { buildCommandTree } from '../../../src/commands/program.ts';
+import { serveUi } from '../../../src/commands/ui/server.ts';
+import { addressAdvice, setAdviceTarget } from '../../../src/text/print/advice.ts';
+import { formatData } from '../../../src/text/print/data.ts';
+import { files, read } from '../../project/style/tree.ts';
+import { patience } from '../../support/patience.ts';
+import { t0 } from '../inspect/support/leases.ts';
+import { fakeIo, sources } from './review/support/commands.ts';
+import { afterRollout, clockAtT0, install, row, violationLine } from './review/support/installation.ts';
+import { clusterPerTest } from '../inspect/support/cluster.ts';
+import { ownWebhookConfigurationApiPath } from '../../support/paths.ts';
+
+const subcommandsOf = (parent: Command): readonly (readonly [string, Command])[] =>
+  parent.commands.flatMap((each) => [
+    ...subcommandsOf(each).map(([name, command]) => [`${each.name()} ${name}`, command] as const),
+    [each.name(), each] as const,
+  ]);
+
+/** `start` and `test` use no cluster unless they are told to, so a flag would change what they do. */
+const reaching = subcommandsOf(buildCommandTree('1.2.3')).filter(
+  ([name, { options }]) =>
+    !['start', 'test'].includes(name) && options.some(({ long }) => long === '--context'),
+);
+
+/** Whatever may be a command, and names no cluster. It knows neither the verbs nor the positions that the product looks for. */
+function unaddressedIn(text: string): readonly string[] {
+  const program = `(?<![\\w/.=-])(?:(?:kubectl|helm)(?=\\s+[a-z-])|lockwarden\\s+(?:${reaching.map(([name]) => name).join('|')})\\b)`;
+  return [...text.matchAll(new RegExp(`${program}(?=(\\s*[^\\s\`]*))`, 'g'))]
+    .filter(([, next = '']) => !/^ --(?:help|kubeconfig=|(?:kube-)?context=)/.test(next))
+    .map((found) => found.join(''));
+}
+
+beforeEach(() => setAdviceTarget({ context: 'C', ownNamespace: 'N' }));
+afterEach(() => void vi.restoreAllMocks().unstubAllEnvs());
+
+describe('an advised command', () => {
+  it.each(reaching)('`lockwarden %s` gets the flags that it takes', (name, { options }) => {
+    setAdviceTarget({ kubeconfig: 'K', context: 'C', ownNamespace: 'N' });
+    const own = options.filter(({ envVar }) => envVar === 'LOCKWARDEN_NAMESPACE');
+    expect(addressAdvice(`lockwarden ${name}`)).toBe(
+      `lockwarden ${name} --kubeconfig=K --context=C${own.map(({ long = '' }) => ` ${long}=N`).join('')}`,
+    );
+  });
+
+  it.each([
+    '`lockwarden fence« --context=C» FILE | kubectl« --context=C» apply -f -`',
+    'for pod in $(kubectl« --context=C» get pods); do\n  kubectl« --context=C» logs $pod',
+    'Look: kubectl« --context=C» -n a get pods; kubectl« --context=C» -n a logs b',
+    'Run `helm« --kube-context=C» uninstall a`. Then `lockwarden uninstall« --context=C» -n a`.',
+    '`lockwarden status« --context=C --namespace=N»`, or `lockwarden lint« --lockwarden-namespace=N» a`',
+    'held by `a; kubectl get b`; use: lockwarden release« --context=C --lockwarden-namespace=N» lease/a -n b',
+    `echo '{"a": "it'\\''s",\n "b": "c; kubectl get d"}' | kubectl« --context=C» apply -f -`,
+    '# `lockwarden locks`\napiVersion: v1\nspec:\n  note: kubectl get a\n\nNext: kubectl« --context=C» apply -f -',
+    '\u001b[31mkubectl« --context=C» get pods',
+    'suspended by sam since then, until somebody resumes: `kubectl drain hangs`',
+    '`lockwarden test a`, `lockwarden start`, `lockwarden review show --help`, `kubectl kustomize a`',
+    'lockwarden releases it: kubectl 1.27 is needed; kubectl --context=other get pods',
+  ])('gets only what is marked, and only once: %j', (marked) => {
+    const expected = marked.replaceAll(/[«»]/g, '');
+    expect(addressAdvice(marked.replaceAll(/«.*?»/g, ''))).toBe(expected);
+    expect(addressAdvice(expected)).toBe(expected);
+  });
+
+  it.each(['arn:aws:eks:eu:1:cluster/a', "Sam's $& $(lab). a; kubectl get b", '-a'])(
+    'reaches a shell with the context %j, also after wrapping',
+    (context) => {
+      setAdviceTarget({ kubeconfig: '/my files/a', context });
+      const [, line = ''] = addressAdvice(wrapText('Look: kubectl get pods', 10).join('\n')).split('\n');
+      const script = `kubectl() { printf '%s\\n' "$@"; }; ${line}`;
+      expect(execFileSync('sh', ['-c', script], { encoding: 'utf8' })).toBe(
+        `--kubeconfig=/my files/a\n--context=${context}\nget\npods\n`,
+      );
+    },
+  );
+
+  it('stays on one line without flags too', () => {
+    setAdviceTarget({});
+    expect(wrapText('Look: lockwarden locks -A; or do not', 6)).toEqual([
+      'Look:',
+      'lockwarden locks -A;',
+      'or do',
+      'not',
+    ]);
+  });
+
+  it('is addressed in JSON, and data is not', () => {
+    const [command, message] = ['kubectl get a', 'see `kubectl get a`'];
+    const data = {
+      from: command,
+      holder: message,
+      policy: message,
+      items: [
+        { apiVersion: 'v1', message },
+        { reviewUid: 'a', message },
+      ],
+    };
+    expect(JSON.parse(formatData({ data, steps: [{ command, message }] }, 'json'))).toEqual({
+      data,
+      steps: [{ command: 'kubectl --context=C get a', message: 'see `kubectl --context=C get a`' }],
+    });
+  });
+});
+
+describe('no advice escapes', () => {
+  function textsIn(node: ts.Node, texts: string[] = []): readonly string[] {
+    if (ts.isStringLiteralLike(node)) texts.push(node.text);
+    if (ts.isTemplateExpression(node))
+      texts.push(
+        [node.head, ...node.templateSpans.map(({ literal }) => literal)].map(({ text }) => text).join('X'),
+      );
+    node.forEachChild((child) => void textsIn(child, texts));
+    return texts;
+  }
+
+  it('in the source', () => {
+    const found = files('src/**/*.ts')
+      .filter(
+        (path) =>
+          !/(?:flags|commands\/program|cli\/command)\.ts$/.test(path) && unaddressedIn(read(path)).length > 0,
+      )
+      .flatMap((path) =>
+        textsIn(ts.createSourceFile(path, read(path), ts.ScriptTarget.Latest))
+          .flatMap((text) => unaddressedIn(addressAdvice(text)))
+          .map((each) => `${path}: ${each}`),
+      );
+    // These are no advice, or ask no cluster. For a real command, see src/text/print/advice.ts.
+    expect(found).toEqual([
+      'src/commands/review/story.ts: lockwarden release',
+      'src/commands/test/unrendered.ts: kubectl kustomize',
+    ]);
+  });
+
+  it('in the recorded outputs', () => {
+    const texts = files('test/unit/commands/*/texts/*.txt').map((path) =>
+      read(path).replaceAll(/^\$ .*/gm, ''),
+    );
+    expect(texts.flatMap((text) => unaddressedIn(addressAdvice(text)))).toEqual([]);
+  });
+});
+
+describe('the program', () => {
+  const clusterWith = (holder: string) =>
+    install({
+      ...afterRollout({ violations: [row([30], { holder })] }, [violationLine(30, { holder })]),
+      lease: 'orders',
+      written: { holder },
+    });
+
+  async function outputOf(line: string): Promise<string> {
+    let printed = '';
+    const print = (text: unknown): true => {
+      printed += String(text);
+      return true;
+    };
+    vi.spyOn(Date, 'now').mockReturnValue(t0);
+    vi.spyOn(console, 'error').mockImplementation(print);
+    for (const stream of [process.stdout, process.stderr]) {
+      vi.spyOn(stream, 'write').mockImplementation(print);
+      vi.spyOn(stream, 'on').mockReturnThis();
+    }
+    expect(await main(line.split(' ')), printed).not.toBe(2);
+    return printed;
+  }
+
+  it.each([
+    'status',
+    'certs status',
+    'locks -A',
+    'explain lease/team/orders',
+    'diagnose -A',
+    'preflight --for=1ms',
+    'review --cluster',
+    'review --may-enforce',
+    'review show 8f14e45f-30 --cluster',
+    'review show 00000000 --cluster',
+    'review timeline lease/team/orders --cluster',
+  ])('addresses all advice of `%s`, and no holder’s name', async (line) => {
+    const { kubeconfig } = await clusterWith('kubectl get me');
+    for (const format of ['text', 'json']) {
+      const printed = await outputOf(`${line} -o ${format} --kubeconfig ${kubeconfig}`);
+      expect(unaddressedIn(printed.replaceAll(/kubectl\s+get\s+me/g, '')), printed).toEqual([]);
+      expect(printed).not.toContain(`${kubeconfig} get me`);
+    }
+  });
+
+  it('passes on variables and lockwarden’s namespace', async () => {
+    const { kubeconfig } = await clusterWith('a');
+    vi.stubEnv('LOCKWARDEN_KUBECONFIG', kubeconfig);
+    expect(await outputOf('review --cluster --lockwarden-namespace guard')).toContain(
+      `lockwarden status --kubeconfig=${kubeconfig} --namespace=guard`,
+    );
+  });
+
+  describe('with the namespace of a team', () => {
+    const webhooks = [{ clientConfig: { service: { namespace: 'lockwarden-system' } } }];
+    const { kubeconfig } = clusterPerTest(({ objects }) => {
+      objects.set(ownWebhookConfigurationApiPath, { webhooks }).set('/api/v1/namespaces/team', {});
+    });
+
+    it.each(['status', 'status --enforcing', 'status -A', 'certs status', 'locks'])(
+      '`%s` does not pass it on as lockwarden’s',
+      async (line) =>
+        expect(await outputOf(`${line} -n team --kubeconfig ${kubeconfig}`)).not.toContain('namespace='),
+    );
+  });
+
+  it('leaves manifests alone', async () => {
+    const { kubeconfig } = await install({ isEnforcing: true });
+    for (const format of ['yaml', 'json']) {
+      const printed = await outputOf(`render -o ${format} --kubeconfig ${kubeconfig}`);
+      expect(printed).toContain('lockwarden suspend');
+      expect(printed).not.toContain(kubeconfig);
+    }
+  });
+
+  it('addresses the advice of the live page', async () => {
+    const { kubeconfig } = await clusterWith('a');
+    setAdviceTarget({ context: '<C>' });
+    const ui = await serveUi({ ...sources, kubeconfig, port: '0' }, { ...fakeIo().io, clock: clockAtT0 });
+    onTestFinished(() => ui.stop());
+    const page = async (path = 'lease/team/orders') => (await fetch(`${ui.url}${path}?for=24h`)).text();
+    await expect
+      .poll(() => page(), patience)
+      .toContain('lockwarden explain --context=&#39;&lt;C&gt;&#39; lease/');
+    expect(unaddressedIn((await page()) + (await page('')))).toEqual([]);
+  });
+});
