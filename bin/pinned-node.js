@@ -67,7 +67,9 @@ async function download({ name, version, integrity }, { folder, run }) {
   const spec = `${name}@${version}`;
   // LIMIT: by default, npm tries for 70 s to reach a registry that is not there.
   const flags = ['--fetch-retries=1', '--fetch-retry-mintimeout=1000', '--loglevel=error', '--color=false'];
-  await run('npm', 'pack', spec, '--pack-destination=.', '--dry-run=false', ...flags).catch(
+  // npm's own cache is in the home, which may be read-only. With a new cache, it would look for a newer npm each time.
+  const here = ['--pack-destination=.', '--cache=npm-cache', '--update-notifier=false'];
+  await run('npm', 'pack', spec, '--dry-run=false', ...here, ...flags).catch(
     explain(`npm could not fetch ${spec}`, 'give npm a registry that has it, or install Node 24'),
   );
   const archive = join(folder, `${name}-${version}.tgz`);
@@ -97,6 +99,8 @@ function explain(what, advice) {
     if (cause.code === 'ENOENT')
       throw new Error(`${cause.path} is not in the path; add it, or install Node 24`);
     const reason = /\bcode (\w+)/.exec(cause.stderr)?.[1] ?? cause.stderr.split('\n')[0];
+    if (/ENOSPC|EDQUOT|No space left|quota exceeded/.test(cause.stderr))
+      throw new Error(`the cache has no room for Node; ${moveCache}`, { cause });
     throw new Error(`${what} (${reason || cause.code || cause.signal}); ${advice}`, { cause });
   };
 }

@@ -107,6 +107,19 @@ describe('the choice of Node', () => {
     expect(await start().ended).toEqual({ end: 0, stdout: 'fetched\n', stderr: '' });
   });
 
+  it('only the cache needs to be writable', async () => {
+    // Not even root can create a folder below a file.
+    const { ended } = start({ HOME: join(folder, 'package.json/home') });
+    expect(await ended).toMatchObject({ end: 0, stdout: 'fetched\n' });
+    expect(cacheContent()).toEqual([cached]);
+  });
+
+  it('a full disk is not blamed on the registry', async () => {
+    write('full/npm', '#!/bin/sh\necho npm error code ENOSPC >&2; exit 1');
+    const { stderr } = await start({ PATH: `${join(folder, 'full')}:${systemPath}` }).ended;
+    expect(stderr).toMatch(/no room.*LOCKWARDEN_CACHE/);
+  });
+
   it('a checkout uses its own Node', async () => {
     write('tools/image/checkout.js', `console.log('sources on', process.env.WHICH);`);
     write('node_modules/.bin/node', newerNode);

@@ -75,6 +75,19 @@ describe('the package', () => {
     expect(stderr).toContain('add --install-links');
   });
 
+  it('keeps `allow-scripts` from the npm that installs what the build needs', async () => {
+    const empty = await mkdtemp(join(folder, 'empty-'));
+    await writeFile(join(empty, 'npm'), '#!/bin/sh\nenv; exit 1', { mode: 0o755 });
+    const settings = ['npm_config_allow_scripts=a', 'NPM_CONFIG_ALLOW_SCRIPTS=a', 'npm_config_offline=true'];
+    const variables = [`INIT_CWD=${project}`, `PATH=${empty}:${systemPath}`, ...settings];
+    const { stdout } = await run(
+      'env',
+      ['-i', ...variables, 'node', join(clone, 'tools/package/prepare.js')],
+      empty,
+    );
+    expect(stdout.match(/^npm_config.*/gim)).toEqual(['npm_config_offline=true']);
+  });
+
   it('contains only the files that users need', () => {
     const places = [
       ...new Set(

@@ -7,6 +7,9 @@ import { relative } from 'node:path';
 const { INIT_CWD = process.cwd(), _PACOTE_NO_PREPARE_: isInstallingForTheBuild } = process.env;
 // The npm that runs this script passes on its own settings, which may be those of a global installation.
 const here = '--global=false --location=project --prefix=.';
+// npm 11 also passes on `allow-scripts`, and then refuses it in a project. The commands below run no scripts anyway.
+for (const name of Object.keys(process.env))
+  if (/^npm_config_allow[-_]scripts$/i.test(name)) Reflect.deleteProperty(process.env, name);
 const isCheckout = !relative(process.cwd(), INIT_CWD).startsWith('..');
 
 const ownNode = 'node_modules/.bin/node';
