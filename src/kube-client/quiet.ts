@@ -14,17 +14,22 @@ interface WatchProgress {
   readonly tracked: number;
 }
 
-/** Null if the list fails. The list stops at the first page with an object that is newer than `version`. */
-export async function isWatchUpToDate<T>(
+/**
+ * The list's version if the watch has missed nothing, false if it has, and null if the list fails. The list stops at the first page with an
+ * object that is newer than `version`.
+ */
+export async function confirmedVersion<T>(
   client: KubeClient,
   resource: WatchedResource<T>,
   { version, tracked }: WatchProgress,
   signal: AbortSignal,
   isSmall?: boolean,
-): Promise<boolean | null> {
+): Promise<string | false | null> {
   const missed = new AbortController();
   let listed = 0;
+  let confirmed = version;
   const compare = (objects: readonly WatchedObject<T>[], listVersion: string): void => {
+    confirmed = listVersion;
     const isRestored = isOlderVersion(listVersion, version);
     if (isRestored || objects.some((each) => isOlderVersion(version, each.resourceVersion))) missed.abort();
     listed += objects.filter(({ object }) => resource.passes?.(object) ?? true).length;
@@ -35,5 +40,5 @@ export async function isWatchUpToDate<T>(
     if (error instanceof KubeError) return missed.signal.aborted ? false : null;
     throw error;
   }
-  return !missed.signal.aborted && listed === tracked;
+  return !missed.signal.aborted && listed === tracked && confirmed;
 }

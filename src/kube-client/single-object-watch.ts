@@ -1,6 +1,6 @@
 /** Watches a single Kubernetes object and caches its latest state, like an informer for one object. */
 import type { KubeClient, KubeRequest } from './client.ts';
-import type { KubeError } from './errors.ts';
+import { levelOfInterruption, type KubeError } from './errors.ts';
 import { listAt, textAt } from '../core/locks/json.ts';
 import type { Logger, MonotonicClock, Sleep } from '../runtime/ports.ts';
 import { collectionPath, type ObjectLocation } from './paths.ts';
@@ -22,7 +22,7 @@ export interface SingleObjectWatchOptions {
   readonly what: string;
   /** Also called once when the first list has shown whether the object exists. */
   readonly onChange: () => void;
-  /** Called each time that the watch fails. The failure is logged in any case. */
+  /** Called each time that the watch fails, unless that is routine. The failure is logged in any case. */
   readonly onLost?: (reason: string, retryInMs: number, kind: KubeError['kind']) => void;
   readonly sleep: Sleep;
 }
@@ -66,11 +66,12 @@ export class SingleObjectWatch<T> {
         this.#latest = null;
       },
       connected: () => undefined,
-      disconnected: ({ message: reason, kind }, retryInMs) => {
+      disconnected: (error, retryInMs) => {
         // etcd may be restored from a backup with lower versions.
         this.#polledVersion = '';
-        logger.warn({ object: what, reason, retryInMs }, 'watch of an object interrupted');
-        onLost?.(reason, retryInMs, kind);
+        const level = levelOfInterruption(error);
+        logger[level]({ object: what, reason: error.message, retryInMs }, 'watch of an object interrupted');
+        if (level === 'warn') onLost?.(error.message, retryInMs, error.kind);
       },
     };
     this.#watch = new Watch(client, this.#resource, sink, { clock, logger, sleep });

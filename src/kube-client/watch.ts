@@ -12,12 +12,12 @@ import type { MonotonicMs } from '../core/time/time.ts';
 import { Backoff, type BackoffOptions } from '../runtime/backoff.ts';
 import { responseBytesMax, type KubeClient, type KubeStream } from './client.ts';
 import { kubeErrorFromWatch, KubeError } from './errors.ts';
-import { asText, fieldsOf, objectAt, textAt } from '../core/locks/json.ts';
+import { asText, fieldsOf, textAt } from '../core/locks/json.ts';
 import { JsonLinesParser } from './json-lines.ts';
 import { listPages, readCurrentVersion } from './list.ts';
 import { TimeSlicer, urgentPace } from '../runtime/pacer.ts';
 import type { Logger, MonotonicClock, Sleep } from '../runtime/ports.ts';
-import { isWatchUpToDate } from './quiet.ts';
+import { confirmedVersion } from './quiet.ts';
 import { collectionPath } from './paths.ts';
 import {
   acceptHeaderFor,
@@ -144,6 +144,11 @@ export class Watch<T> {
   #running: Promise<void> | null = null;
   /** Where the watch resumes; empty before the first list. */
   #version = '';
+  /**
+   * Where it resumes if `#version` has expired, as it does without bookmarks: a list at this version showed no change. `#version` is tried
+   * first, because no list shows an object that was created and deleted in between.
+   */
+  #spareVersion: string | null = null;
   #mustList = true;
   /** The last connection ended early, so etcd may have been restored in the meantime. */
   #mustCheck = false;
@@ -230,6 +235,10 @@ export class Watch<T> {
       return null;
     } catch (error) {
       const failure = this.#failureOf(error);
+      if (failure.status === 410 && this.#spareVersion !== null) {
+        this.#advanceTo(this.#spareVersion);
+        return null;
+      }
       // After bad data or an exception in the handler, it is unclear which events were delivered. After a 404, the handler may have dropped
       // its objects.
       this.#mustList ||= ['gone', 'invalid', 'malformed', 'too-large', 'not-found'].includes(failure.kind);
@@ -282,7 +291,7 @@ export class Watch<T> {
         this.#isSilent = false;
         this.#sink.restored?.(version);
       }
-      this.#version = version;
+      this.#advanceTo(version);
       this.#takePage(objects);
     };
     await listPages(this.#client, this.#resource, take, signal);
@@ -374,7 +383,9 @@ export class Watch<T> {
       // If this process was frozen, the whole idle timeout may have passed. The idle timer then closes the watch, so no list is needed.
       if (this.#silentMs >= idleMs) return false;
       const progress = { version: this.#version, tracked: this.#tracked.size };
-      if ((await isWatchUpToDate(this.#client, this.#resource, progress, over)) === true) {
+      const confirmed = await confirmedVersion(this.#client, this.#resource, progress, over);
+      if (typeof confirmed === 'string') {
+        if (this.#version === progress.version) this.#spareVersion = confirmed;
         this.#isSilent = false;
         stream.close();
         return true;
@@ -395,8 +406,8 @@ export class Watch<T> {
       const [writes, progress] = [this.#writes, { version: this.#version, tracked: this.#tracked.size }];
       if (this.#clock.monotonicMs() - comparedAt < this.#compareEveryMs(progress.tracked)) continue;
       comparedAt = this.#clock.monotonicMs();
-      const isComplete = await isWatchUpToDate(this.#client, resource, progress, over, true);
-      this.#hasMissed = isComplete === false && (await waited(eventDelayMs)) && this.#writes === writes;
+      const confirmed = await confirmedVersion(this.#client, resource, progress, over, true);
+      this.#hasMissed = confirmed === false && (await waited(eventDelayMs)) && this.#writes === writes;
       if (!this.#hasMissed) continue;
       stream.close();
       return true;
@@ -433,7 +444,7 @@ export class Watch<T> {
 
   #apply(type: string, payload: unknown): void {
     if (type === 'BOOKMARK') {
-      this.#version = textAt(objectAt(payload, 'metadata'), 'resourceVersion') || this.#version;
+      this.#advanceTo(textAt(payload, 'metadata', 'resourceVersion') || this.#version);
       return;
     }
     const object = parseWatchedObject<T>(payload);
@@ -441,7 +452,12 @@ export class Watch<T> {
     this.#deliver(type, object);
     this.#writes += 1;
     // INVARIANT: the version advances only after the handler has received the event, so that resuming never skips one.
-    this.#version = object.resourceVersion;
+    this.#advanceTo(object.resourceVersion);
+  }
+
+  #advanceTo(version: string): void {
+    this.#version = version;
+    this.#spareVersion = null;
   }
 
   #deliver(type: string, object: WatchedObject<T>): void {

@@ -68,6 +68,13 @@ describe('an observed object', () => {
     expect(changes.take()).toEqual(['5', '6', 'none', '8']);
   });
 
+  it('logs no warning if its version has expired', async () => {
+    await list(object('5'));
+    (await server.next()).reply(410, {});
+    await time.asleep(1, 10_000);
+    expect(logger.lines).toEqual(['info watch of an object interrupted']);
+  });
+
   it('stays as it was last seen while the watch is lost', async () => {
     await list(object('5'));
     (await server.next()).reply(500, {});

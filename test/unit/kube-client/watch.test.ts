@@ -534,6 +534,30 @@ describe('a watch without bookmarks', () => {
     }
   });
 
+  test('goes on from the version of that list if its own has expired, but only once', async () => {
+    start();
+    await listed(10, known);
+    (await checked()).reply(200, list(500, known));
+    (await resumed(501)).stream.event('ERROR', failure(410, 'Expired'));
+    const { version, stream } = await resumed(502);
+    expect(version).toBe('500');
+    expect(sink.lines).not.toContain('disconnected gone');
+    stream.event('ERROR', failure(410, 'Expired'));
+    await sink.until('disconnected gone');
+  });
+
+  test('does not skip the deletion of an object that it has delivered since that list', async () => {
+    start();
+    await listed(10, known);
+    (await checked()).reply(200, list(500, known));
+    const { stream } = await resumed(500);
+    stream.event('ADDED', object('brief', 11));
+    stream.event('ERROR', failure(410, 'Expired'));
+    await retried();
+    await listed(501, known);
+    expect(sink.lines).toContain('deletedUnseen ns/brief uid-brief');
+  });
+
   test('counts only the objects that pass its filter', async () => {
     start({ ...leases, passes: (each) => objectAt(each, 'metadata')['name'] === 'a' });
     await listed(10, known);
