@@ -5,7 +5,7 @@ import { caSecretLocation } from '../../certificates/secret-store.ts';
 import { ownElectionLeaseName } from '../../webhook/replica/names.ts';
 import { checkApiServers } from '../../inspect/cluster/api-servers.ts';
 import { assessCluster } from '../../inspect/cluster/assessment.ts';
-import { tryReplicaReport } from '../../inspect/cluster/health-objects.ts';
+import { ignoresPolicies, tryReplicaReport } from '../../inspect/cluster/health-objects.ts';
 import { liveReplicaReports } from '../../inspect/cluster/health.ts';
 import { LockLoader } from '../../inspect/cluster/lock-loader.ts';
 import { completeSnapshot, readHealthSnapshot, readLockDetails } from '../../inspect/cluster/read-cluster.ts';
@@ -59,7 +59,9 @@ async function withAskedStandIn(scope: ReadScope, snapshot: ClusterSnapshot): Pr
   const isInDoubt = async () => isStandInUnverified(await readSeenHeartbeats(scope, objects), objects);
   // Test twice: even a healthy API server's cache lags just after a renewal.
   const isStandInUnproven = own.standIn === 'Ready' && (await isInDoubt()) && (await isInDoubt());
-  return withHealth(snapshot, { ...objects, isStandInUnproven });
+  const isPluginOff =
+    own.standIn === 'Frozen' && (await resultOrKubeError(ignoresPolicies(scope.client, objects))) === true;
+  return withHealth(snapshot, { ...objects, isStandInUnproven, isPluginOff });
 }
 
 /** If no replica has written a report, tries that write as a dry run, to find out whether something blocks it. */

@@ -34,7 +34,7 @@ const standInStates: Readonly<Record<ClusterStatus['switch'], string>> = {
   Awake: 'awake: it rejects early takeovers of Leases until lockwarden is back',
   Off: 'off: it rejects nothing while lockwarden is down',
   Missing: 'missing: it was deleted, so it rejects nothing while lockwarden is down',
-  Frozen: 'lost: at an API server with a frozen view of Leases, neither it nor fences work until a restart',
+  Frozen: 'lost: at an API server with a frozen view of Leases, neither it nor fences work',
   Stuck: 'never sleeps at an API server with a frozen view of Leases; fences do not work there either',
   Unknown: 'not known',
 };
@@ -121,7 +121,9 @@ function failureLines({ failures }: ClusterStatus): readonly string[] {
   );
 }
 
-function standInLine({ switch: standIn, apiServers }: ClusterStatus): string {
+function standInLine({ switch: standIn, apiServers, summary }: StatusReport): string {
+  if (summary.causes.some((each) => each.kind === 'PluginOff'))
+    return 'lost: an API server stores admission policies, but does not apply them';
   const kind = standIn === 'Ready' || standIn === 'Awake' ? apiServers?.gap?.kind : undefined;
   if (kind === 'ClocksDiffer') return 'its tolerance is longer by the difference between the clocks';
   if (kind === 'Uncalled' && standIn === 'Awake')
@@ -132,8 +134,8 @@ function standInLine({ switch: standIn, apiServers }: ClusterStatus): string {
 function serverLines({ apiServers }: ClusterStatus): readonly string[] {
   if (apiServers === null) return [];
   const { count, proven, gap } = apiServers;
-  const why = gap === null || gap.kind === 'Unproven' ? [] : [gap.why];
-  return [`${proven} of ${count} proven to call lockwarden`, ...why];
+  if (gap?.kind === 'Unproven') return [gap.why];
+  return [`${proven} of ${count} proven to call lockwarden`, ...(gap === null ? [] : [gap.why])];
 }
 
 function webhookLines({

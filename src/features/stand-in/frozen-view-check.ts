@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { LeaderTask } from '../../election/leader-task.ts';
 import type { Term } from '../../election/term.ts';
-import type { SeenHeartbeat } from '../../webhook/heartbeat/frozen-view.ts';
+import { frozenViewRepair, type SeenHeartbeat } from '../../webhook/heartbeat/frozen-view.ts';
 import { isHeartbeatLive } from '../../webhook/heartbeat/heartbeat-record.ts';
 import type { HeartbeatRenewer } from '../../webhook/heartbeat/heartbeat.ts';
 import type { StandInReconciler } from './reconciler.ts';
@@ -37,9 +37,6 @@ const gapMs = { inDoubt: 2_500, settled: 60_000 };
 const tickMs = 500;
 /** Opened through the load balancer for each check, beside one for each known address. `quiet` applies while no cache is suspected. */
 const connections = { usual: 4, quiet: 2 };
-
-const remedy =
-  'restart the API servers; until then, the stand-in protects nothing at such a server, and fences there go by outdated Leases';
 
 export class FrozenViewDetector implements LeaderTask {
   readonly #options: Options;
@@ -106,6 +103,7 @@ export class FrozenViewDetector implements LeaderTask {
 
   #log(before: readonly SeenHeartbeat[], after: readonly SeenHeartbeat[]): void {
     const { logger } = this.#options;
+    const remedy = `${frozenViewRepair(after)}; until then, neither the stand-in nor fences work at such a server`;
     if (after.some((each) => !before.includes(each)))
       logger.warn({ seenHeartbeats: after, remedy }, 'an API server has a frozen view of Leases');
     if (before.length > 0 && after.length === 0) logger.info({}, 'no API server has a frozen view of Leases');

@@ -89,7 +89,7 @@ async function ask(connection: ProbeConnection, attempt: CanaryAttempt) {
 
 export function worstServerFault(report: ApiServerReport | null): ApiServerFault | null {
   if (report === null) return null;
-  const { count, proven, uncalled, clockSkewMs, isViewStale } = report;
+  const { count, proven, uncalled, unanswered = [], clockSkewMs, isViewStale } = report;
   const [first] = uncalled;
   if (first !== undefined) {
     const names = uncalled.map(({ name }) => name).join(', ');
@@ -108,7 +108,14 @@ export function worstServerFault(report: ApiServerReport | null): ApiServerFault
       why: 'a replica’s watch of Leases is behind, so a theft in two steps may pass',
     };
   if (proven >= count) return null;
-  return { kind: 'Unproven', why: `only ${proven} of ${count} API servers are proven to call lockwarden` };
+  const cause =
+    unanswered.length === 0
+      ? ''
+      : `: a replica gets no answer at ${unanswered.join(', ')}, which the Service \`kubernetes\` lists`;
+  return {
+    kind: 'Unproven',
+    why: `only ${proven} of ${count} API servers are proven to call lockwarden${cause}`,
+  };
 }
 
 export function letsTheftsPass(gap: ApiServerFault | null): boolean {

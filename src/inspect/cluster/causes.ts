@@ -16,6 +16,7 @@ import {
 } from '../../webhook/replica/tasks.ts';
 import { causesInLock } from '../../features/protection/gaps.ts';
 import { protectionStates } from '../../features/protection/protection.ts';
+import { frozenViewRepair, readFrozenViews } from '../../webhook/heartbeat/frozen-view.ts';
 import { describeSuspension } from '../../webhook/judge/suspension.ts';
 import { addOnLocksCommand } from '../../policy/add-ons.ts';
 import { enforcementLabel } from '../../policy/built-in.ts';
@@ -95,6 +96,7 @@ const ranking = {
   Unproven: (evidence) => serverInDoubt(evidence, 'Unproven'),
   Bypassed: bypassed,
   BypassesUnread: bypassesUnread,
+  PluginOff: pluginOff,
   FrozenView: frozenView,
   Chore: chore,
 } satisfies Record<string, (evidence: ProblemInputs) => Found>;
@@ -120,6 +122,9 @@ const podsRemedy = `Remove the cause that is shown under "Pods", and ${reinstall
 
 const firewallRemedy =
   'Check that firewalls and NetworkPolicies let the API servers reach the webhook’s port (docs/install.md#managed-clusters). Protection then returns by itself.';
+
+const recoveryRemedy =
+  'After an outage, replicas wait until calls have worked for up to a minute. Wait with `lockwarden status --wait`. If that does not help';
 
 function logCommand({ ownNamespace }: ClusterSnapshot): string {
   return `kubectl -n ${ownNamespace} logs -l app.kubernetes.io/name=lockwarden --tail=50`;
@@ -242,9 +247,10 @@ function wordsFor(
         locks.StandInOnly + locks.FailingClosed > 0
           ? 'The API server itself rejects some thefts'
           : 'Thefts pass';
+      const look = own.obstacle?.mayBeOver ? `${recoveryRemedy}, look` : 'Look';
       return no(
         `lockwarden does not answer${isEnforcementKnown(snapshot) ? `. ${rest}` : ''}`,
-        own.obstacle?.isCutOff ? firewallRemedy : `Look at its pods and their logs: ${pods}`,
+        own.obstacle?.isCutOff ? firewallRemedy : `${look} at its pods and their logs: ${pods}`,
       );
     }
   }
@@ -399,10 +405,14 @@ function serverInDoubt({ snapshot }: ProblemInputs, kind: 'StaleView' | 'Unprove
     kind === 'Unproven'
       ? `only ${servers.proven} of ${servers.count} API servers are proven`
       : 'a replica’s view is stale';
+  const step =
+    kind === 'Unproven' && servers.unanswered?.length
+      ? `check that an API server runs at ${printable(servers.unanswered.join(', '))}, and that lockwarden’s pods may reach it. If it is a former address, the Service \`kubernetes\` must stop listing it.`
+      : `look at the API servers, and at: ${logCommand(snapshot)}`;
   return {
     ...limiting('not known', clause),
     why: gap.why,
-    remedy: `Ask again in a minute. If it stays so, look at the API servers, and at: kubectl -n ${snapshot.ownNamespace} logs deployment/lockwarden`,
+    remedy: `Ask again in a minute. If it stays so, ${step}`,
     fails: 'enforcing',
   };
 }
@@ -416,7 +426,7 @@ function noHeartbeat({ snapshot }: ProblemInputs): Found {
   // or its time comes from another clock.
   if (obstacle !== null || letsTheftsPass(worstServerFault(servers)) || (standIn !== 'Awake' && !isReleased))
     return null;
-  const but = (clause: string, remedy: string): Found => ({
+  const but = (clause: string, remedy: string) => ({
     headline: `But ${clause}.`,
     remedy,
     ...(isReleased && { awaited: `the first heartbeat of a replica${firstFailure(failures)}` }),
@@ -428,7 +438,10 @@ function noHeartbeat({ snapshot }: ProblemInputs): Found {
         'it is starting or stopping',
         `Look at its pods, and ask again: kubectl -n ${snapshot.ownNamespace} get pods`,
       )
-    : but('its heartbeat is late', `The cause is not known. Look at the log: ${logCommand(snapshot)}`);
+    : {
+        ...but('its heartbeat is late', `${recoveryRemedy}, look at the log: ${logCommand(snapshot)}`),
+        awaited: 'the heartbeat, which replicas renew once calls have worked for up to a minute',
+      };
 }
 
 function exposed({ survey }: ProblemInputs): Found {
@@ -473,13 +486,22 @@ function bypassesUnread({
   return { ...unreadWords(bypasses.failure === undefined), why };
 }
 
+/** To replicas, this looks like a frozen view that lacks the heartbeat. */
+function pluginOff({ snapshot }: ProblemInputs): Found {
+  if (snapshot.objects.isPluginOff !== true) return null;
+  return {
+    headline: 'The admission plugin ValidatingAdmissionPolicy is off, so the stand-in and fences do nothing.',
+    remedy: 'To use them, remove that plugin from --disable-admission-plugins on every API server.',
+  };
+}
+
 /**
  * An outdated cache of Leases breaks the stand-in and fences. The webhook still rejects every theft, so the answer and the exit code stay.
  */
 function frozenView({ snapshot: { own, objects } }: ProblemInputs): Found {
   if (own.standIn !== 'Frozen' && own.standIn !== 'Stuck') return null;
-  const restart =
-    'Restart the API servers when you can, and set fences to Warn until then (docs/troubleshooting.md#a-frozen-view).';
+  const repair = frozenViewRepair(readFrozenViews(foundOrNull(objects.heartbeat)));
+  const restart = `${capitalised(repair)} when you can, and set fences to Warn until then (docs/troubleshooting.md#a-frozen-view).`;
   if (own.standIn === 'Frozen')
     return {
       headline: 'An API server’s view of Leases is frozen, so the stand-in and fences are lost.',

@@ -1,6 +1,6 @@
 /** Reads the objects that show lockwarden's health. All writes here are dry runs or access reviews. */
 import { configMaps, namespaces, subjectAccessReviews } from '../../kube-client/resources.ts';
-import { create, get } from '../../kube-client/requests.ts';
+import { create, get, patch } from '../../kube-client/requests.ts';
 import type { KubeClient, KubeRequest } from '../../kube-client/client.ts';
 import { KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
 import type {
@@ -10,11 +10,23 @@ import type {
   RoleBinding,
   WebhookConfiguration,
 } from '../../kube-client/objects.ts';
+import { readOwnUserInfo } from '../../kube-client/own-user.ts';
 import { patchConfigMap } from '../../kube-client/patch-config-map.ts';
-import { admissionObjectPlaceOf, type AdmissionObject } from '../../webhook/registration/admission-paths.ts';
+import {
+  admissionObjectPlaceOf,
+  isAdmissionPolicy,
+  metadataNameOf,
+  type AdmissionObject,
+} from '../../webhook/registration/admission-paths.ts';
+import { celString } from '../../webhook/registration/cel.ts';
+import { readFrozenViews, withHeartbeatQuestion } from '../../webhook/heartbeat/frozen-view.ts';
 import { webhookConfigurationPlace } from '../../webhook/registration/webhook-configuration.ts';
 import { dryRunReplicaName, type ReplicaTaskFailure } from '../../webhook/replica/tasks.ts';
-import { bypassesConfigMapName, lockoutsConfigMapName } from '../../webhook/replica/names.ts';
+import {
+  bypassesConfigMapName,
+  lockoutsConfigMapName,
+  standInPolicyNames,
+} from '../../webhook/replica/names.ts';
 import { suspensionPlace } from '../../webhook/judge/suspension.ts';
 import { noOpStandInObjects } from '../../features/stand-in/policies.ts';
 import { CanaryLeaseClient } from '../../webhook/canary/canary-lease.ts';
@@ -61,6 +73,8 @@ export interface HealthObjects {
   readonly ownFindings: ApiServerCheck;
   /** Nothing confirms that the stand-in sees the latest heartbeat. Only `status` tests that. */
   readonly isStandInUnproven?: boolean;
+  /** An API server is proven to apply no admission policies. Only `status` tests that. */
+  readonly isPluginOff?: boolean;
   /** Why new pods of lockwarden cannot start. Only `status` reads that. */
   readonly podFailure?: string;
   /** Failures of replicas that the command has detected itself, such as lost permissions. */
@@ -172,4 +186,28 @@ export async function tryReplicaReport(
       (error.kind === 'forbidden' && error.missing === null) || isBlockedByOthers(error.message);
     return isCause ? [{ replica: dryRunReplicaName, task: 'ReplicaReports', reason: error.message }] : [];
   }
+}
+
+/**
+ * Tells a disabled admission plugin from a view that lacks the heartbeat. The policy that protects the heartbeat reads no Lease, so it
+ * rejects this dry run under any view, except from lockwarden's own user or during a suspension.
+ *
+ * @throws KubeError if the dry run is rejected
+ */
+export async function ignoresPolicies(client: KubeClient, objects: HealthObjects): Promise<boolean> {
+  if (
+    objects.suspension.kind !== 'missing' ||
+    !readFrozenViews(foundOrNull(objects.heartbeat)).includes(null)
+  )
+    return false;
+  const policy = objects.standIn
+    .flatMap((each) => foundOrNull(each) ?? [])
+    .filter(isAdmissionPolicy)
+    .find((each) => metadataNameOf(each) === standInPolicyNames.heartbeat);
+  const rule = policy?.spec?.validations?.[0]?.expression;
+  if (rule === undefined || rule.includes(celString((await readOwnUserInfo(client)).name))) return false;
+  await patch(client, heartbeatLocation(objects.namespace), withHeartbeatQuestion({}), {
+    query: { dryRun: 'All' },
+  });
+  return true;
 }

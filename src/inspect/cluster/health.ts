@@ -64,6 +64,8 @@ export interface NotCalledReason {
   readonly isUnprovable?: true;
   /** The leader has withdrawn the webhook and calls are still blocked. */
   readonly isCutOff?: true;
+  /** Replicas have noted failed calls, but the command has met none. */
+  readonly mayBeOver?: true;
 }
 
 /**
@@ -321,7 +323,10 @@ function withdrawalIn(objects: HealthObjects): NotCalledReason | null {
     return { ...down(describeFailedCall(failure)), isCutOff: true };
   // The canary is withdrawn too, so a theft that passes is no sign of a damaged configuration.
   if (failure !== null && failure.cause !== 'allowed') return down(describeFailedCall(failure));
-  return down('they have timed out, as behind a NetworkPolicy, a firewall or a security group');
+  return {
+    ...down('they have timed out, as behind a NetworkPolicy, a firewall or a security group'),
+    mayBeOver: true,
+  };
 }
 
 function missingProofIn(
@@ -333,6 +338,12 @@ function missingProofIn(
   const failedCall = failedCallIn(objects);
   const isUnread = heartbeat.kind === 'unread' && failedCall === null;
   const kind = isUnread ? 'Unread' : heartbeat.kind === 'found' && proof === null ? 'Starting' : 'Down';
+  const isOnAndOff = proof?.replica === '' && readAwakeUntilMs(foundOrNull(heartbeat), Infinity) > 0;
+  if (isOnAndOff && objects.ownFindings !== 'intermittent') {
+    const why = 'calls have failed on and off, and must work for up to a minute before they count';
+    if (failedCall === null) return { kind, awaited: 'calls to keep working', why, mayBeOver: true };
+    return { kind, awaited: awaitedProof, why: `${why}: ${describeFailedCall(failedCall)}` };
+  }
   const isBlocked = findBlockingFailure(failures, 'proof') !== undefined;
   if (!isBlocked || isUnread || failedCall !== null || proof?.replica === '')
     return { kind, awaited: awaitedProof, why: whyUnproven(objects, proof) };
@@ -347,9 +358,6 @@ function whyUnproven(objects: HealthObjects, proof: LastProof | null): string {
   const cause = failure === null ? advice : describeFailedCall(failure);
   if (ownFindings === 'intermittent')
     return `calls fail on and off at one and the same API server, as when a replica hangs: ${cause}`;
-  if (proof?.replica === '' && readAwakeUntilMs(foundOrNull(heartbeat), Infinity) > 0) {
-    return `calls have failed on and off, and must work for up to a minute before they count: ${cause}`;
-  }
   if (proof?.replica === '') return `the last replica was stopped ${formatTimeSpan(proof.ageMs)} ago`;
   if (failure !== null) return describeFailedCall(failure);
   if (heartbeat.kind === 'unread') return `the last proof cannot be read: ${heartbeat.why}`;

@@ -23,6 +23,8 @@ import {
 const settleMs = 4_000;
 /** LIMIT: if probes fail for changing reasons, not every probe logs a new one. */
 const otherCauseMs = 30_000;
+/** LIMIT: the address of a new API server is tried again within 29 seconds. One that stays unproven for longer is logged. */
+const newServerMs = 35_000;
 
 type Options = PickDependencies<'logger' | 'metrics' | 'readiness'>;
 
@@ -31,6 +33,7 @@ export class ProbeResultReporter {
   #view = initialProbeState;
   #report = summarizeProbes(initialProbeState);
   #firstProbeAt = Infinity;
+  #unprovenLogAt = Infinity;
   /** The last logged failure. Null again once a probe succeeds. */
   #logged: { readonly cause: string; readonly at: number } | null = null;
 
@@ -102,7 +105,7 @@ export class ProbeResultReporter {
     const { logger } = this.#options;
     const before = this.#report;
     this.#report = summarizeProbes(view);
-    const { uncalled, clockSkewMs, count, proven } = this.#report;
+    const { uncalled, clockSkewMs, count } = this.#report;
     const known = before.uncalled.map(({ name }) => name);
     for (const { name: server, cause } of uncalled.filter(({ name }) => !known.includes(name)))
       logger.error(
@@ -111,13 +114,22 @@ export class ProbeResultReporter {
       );
     if (known.length > 0 && uncalled.length === 0)
       logger.info({ servers: count }, 'no API server fails to call lockwarden');
-    const unproven = labelsOf(view.servers.filter(({ provenAt }) => view.at - provenAt >= proofValidMs));
-    if (proven > 0 && proven < before.proven && proven + uncalled.length < count)
-      logger.warn({ unproven }, 'an API server is not proven');
+    this.#logUnproven(view, before.proven);
     if ((before.clockSkewMs === null) === (clockSkewMs === null)) return;
     const fastestFirst = labelsOf(view.servers.toSorted((a, b) => b.offsetMs.min - a.offsetMs.min));
     if (clockSkewMs === null) logger.info({}, 'clocks of API servers agree');
     else logger.error({ skewMs: clockSkewMs.min, fastestFirst }, 'clocks of API servers differ');
+  }
+
+  #logUnproven({ servers, at }: ProbeState, provenBefore: number): void {
+    const { proven, unanswered = [] } = this.#report;
+    if (proven === 0 || this.#counts.unknown === 0) this.#unprovenLogAt = at + newServerMs;
+    else if (proven < provenBefore || at >= this.#unprovenLogAt) {
+      this.#unprovenLogAt = Infinity;
+      const expired = labelsOf(servers.filter(({ provenAt }) => at - provenAt >= proofValidMs));
+      const unproven = [...new Set([...expired, ...unanswered])];
+      this.#options.logger.warn({ unproven }, 'an API server is not proven');
+    }
   }
 }
 

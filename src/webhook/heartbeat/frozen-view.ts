@@ -32,6 +32,12 @@ export function withFrozenViews(heartbeat: Lease, views: readonly SeenHeartbeat[
   return withAnnotations(heartbeat, { [noteKey]: views.length === 0 ? null : JSON.stringify(views) });
 }
 
+/** An API server that applies no admission policies also seems to lack the heartbeat, and no restart changes that. */
+export function frozenViewRepair(views: readonly SeenHeartbeat[]): string {
+  const plugin = 'turn on the admission plugin ValidatingAdmissionPolicy if it is off; otherwise, ';
+  return `${views.includes(null) ? plugin : ''}restart the API servers`;
+}
+
 const questionKey = 'lockwarden.dev/which-heartbeat';
 const answerStart = 'this dry run only asks which heartbeat the API server sees: renewed at (';
 

@@ -21,6 +21,8 @@ const reportSchema = z.object({
   proven: z.number(),
   /** The servers that do not call the webhook, while another does. */
   uncalled: z.array(z.object({ name: z.string(), cause: z.string() })),
+  /** The addresses in the Service `kubernetes` at which the replica gets no answer. Absent if every server is proven all the same. */
+  unanswered: z.array(z.string()).optional(),
   /** Bounds on the largest difference; null unless it exceeds the default tolerance. */
   clockSkewMs: z.object({ min: z.number(), max: z.number() }).nullable(),
   /** The replica's watch of Leases lags, even on a new connection. */

@@ -453,6 +453,12 @@ describe('lockwarden status with several API servers', () => {
   it.each<[Partial<ApiServerReport>, RegExp, number, number]>([
     [{}, /^Protected: .*^API servers +3 of 3 proven/ms, 0, 0],
     [{ proven: 2 }, /^Protection is not known: only 2 of 3 API servers are proven/, 0, 1],
+    [
+      { proven: 2, unanswered: ['10.0.0.9:6443'] },
+      /^API servers .*10\.0\.0\.9:6443,\s+which.*former address/ms,
+      0,
+      1,
+    ],
     [{ isViewStale: true }, /^Protection is not known: a replica’s view is stale/, 0, 1],
     [{ clockSkewMs: { min: 19_000, max: 21_000 } }, /^Not protected: the clocks .*at least 19s/s, 1, 1],
     [
@@ -509,5 +515,35 @@ describe('under a frozen view of Leases', () => {
     expect(exitCode).toBe(0);
     expect(text).toMatch(/frozen view[^]*fences/);
     expect(await data()).toMatchObject({ switch: state });
+  });
+
+  it.each([
+    [
+      'the dry run passes',
+      null,
+      'admin',
+      200,
+      /Policy is off.*does not apply them.*--disable-admission-plugins/s,
+    ],
+    [
+      'it is rejected',
+      null,
+      'admin',
+      403,
+      /^Turn on the admission plugin .* if it is off; otherwise, restart/m,
+    ],
+    ['the user may write the heartbeat', null, 'lockwarden', 200, /if it is off/],
+    ['the stand-in has answered', old, 'admin', 200, /^Restart the API servers/m],
+  ])('it blames the admission plugin only with proof: %s', async (_, seen, username, code, expected) => {
+    installStandIn([seen]);
+    objects.set(heartbeat, withFrozenViews(proof(2), [seen]));
+    cluster.onWrite = (asked) => {
+      if (asked.method === 'POST') asked.reply(201, { status: { userInfo: { username } } });
+      else asked.reply(asked.url.searchParams.get('dryRun') === 'All' ? code : 500, {});
+    };
+    const { text, exitCode } = await run();
+    expect(text).toMatch(expected);
+    expect(/restart|frozen/i.test(text)).toBe(!text.includes('Policy is off'));
+    expect(exitCode).toBe(0);
   });
 });

@@ -259,6 +259,24 @@ describe('`status -n team`', () => {
   });
 });
 
+it.each([
+  ['the heartbeat has expired', 'replica-a', {}],
+  ['calls have failed on and off', '', { 'lockwarden.dev/awake-until': formatMicroTime(t0 + 9_000) }],
+])(
+  'just after an outage in which %s, it says what the replicas wait for',
+  (_, holderIdentity, annotations) => {
+    const locks = new LockHistoryStore();
+    locks.addClockSample({ sentAt: monotonicMs(0), receivedAt: monotonicMs(0), dateMs: t0 });
+    const spec = { holderIdentity, renewTime: formatMicroTime(t0 - 15_000) };
+    const heartbeat = found({ metadata: { annotations }, spec });
+    const snapshot = snapshotWith({ locks, objects: { canary: 'proven', heartbeat } });
+    const report = clusterStatusOf(snapshot, { secret: missing, lease: missing });
+    expect(statusTable(report, false, 1_000)).not.toContain('cause is not known');
+    expect(report.summary.next).toMatch(/until calls have worked.*status --wait/);
+    expect(report.summary.causes[0]?.awaited).toContain('calls');
+  },
+);
+
 it('a replica that answers without a heartbeat is starting or stopping', () => {
   const lock = { kind: 'Lease', namespace, name: heartbeatLeaseName } as const;
   const locks = new LockHistoryStore();

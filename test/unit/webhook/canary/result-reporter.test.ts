@@ -114,6 +114,19 @@ test('an API server whose proof has expired is named once', () => {
   expect(logger.fields).toEqual([{ unproven: ['b'] }]);
 });
 
+test('a listed address that never answers is named once, after the time that a new server gets', () => {
+  const listing = (at: number, listed: string[]) =>
+    show({ at, listed, servers: [server('a', { address: 'a', provenAt: at, answeredAt: at })] });
+  listing(0, ['a']);
+  expect([1, 34_000, 35_000, 99_000].map((at) => listing(at, ['a', 'former']))).toEqual([
+    [],
+    [],
+    ['warn an API server is not proven'],
+    [],
+  ]);
+  expect(logger.fields).toEqual([{ unproven: ['former'] }]);
+});
+
 test('clocks that differ are logged with the fastest first, and again once they agree', () => {
   const skewMs = { min: 5_000, max: 6_000 };
   const view = {
