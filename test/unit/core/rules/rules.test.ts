@@ -66,7 +66,7 @@ const doubt = 'the evidence does not say whether the lease had expired';
 const timing = 'renew time or duration of a live lock is removed while its holder stays';
 const recordLost = 'the record of a live lock is removed or made unreadable';
 const odd = 'the record cannot be read, or would be read differently by different clients';
-const release = "a live lock is released or cut short by another pod than its holder's";
+const release = 'a live lock is released or cut short by someone other than its holder';
 const renewal = 'a live lock is renewed or lengthened by a pod that goes by another identity';
 const tampered = "the API server's stamps of a live lock are removed, forged, back-dated or planted";
 const deletion = 'a live lock is deleted by another than its holder';
@@ -102,7 +102,7 @@ const takeovers: readonly Case[] = [
   },
   {
     code: 'C3 PrematureRecreation Deny',
-    summary: `${recreated} (in its holder's name, by another pod than its holder's)`,
+    summary: `${recreated} (in its holder's name, by someone other than its holder)`,
     write: created('a'),
     known: withTombstone({ holderPod }, { holderProcess: 'running' }),
   },
