@@ -99,6 +99,8 @@ export interface DecisionFacts {
   readonly bindings: KnownHolderPods;
   /** What the write's holder has stored in this lock before, in Unix milliseconds. They reveal a replayed time. */
   readonly storedRenewTimes: readonly number[];
+  /** The range of the other lease durations that the write's holder may have had in its present term. */
+  readonly earlierLeasesMs?: Interval;
   /** Given only for a Lease that was never held. */
   readonly namesakes?: readonly Namesake[];
 }

@@ -104,7 +104,11 @@ function keyOf({ A, B, cached, ...rest }: World, left: Depth): string {
 
 /** A replica's own facts are among the shared ones, so it does not matter which replica has published them. */
 function textOf({ memory, ...rest }: Replica): string {
-  return JSON.stringify([rest, { ...memory, own: null, learntAt: null }]);
+  // Earlier durations matter only under a policy's bounds and conditions, which no search has.
+  return JSON.stringify([rest, { ...memory, own: null, learntAt: null }]).replaceAll(
+    /,"earlierLeasesMs":\{.*?\}/g,
+    '',
+  );
 }
 
 class Findings {

@@ -12,6 +12,7 @@ import type { LockState, LockWrite } from '../lock.ts';
 import { lastIdentityOfPod } from './shared-facts.ts';
 import { lockRecordOf } from '../time/stamps.ts';
 import {
+  earlierLeasesOf,
   holderPodsOf,
   holderPodOf,
   isPodFactOutdated,
@@ -40,12 +41,19 @@ export function recallFacts(
   const merged = guardingTombstone(view, at, serverNow);
   const tombstone = merged && tombstoneOf(view, merged, at, voidBefore);
   const isUnsure = tombstone !== null && isWatchBehind(memory, before, serverNow);
+  const earlierLeasesMs =
+    before &&
+    write.after &&
+    view.stored &&
+    view.stored.holder === taker &&
+    earlierLeasesOf(view.stored, write.after);
   return {
     serverNow,
     observation: before && observationFor(memory, before, at, voidBefore),
     tombstone: isUnsure ? { ...tombstone, mayBeOver: true } : tombstone,
     bindings: bindingsFor(view, write, merged),
     storedRenewTimes: memory.renewTimes.find(({ holder }) => holder === taker)?.times ?? [],
+    ...(earlierLeasesMs && { earlierLeasesMs }),
   };
 }
 

@@ -1,6 +1,6 @@
 /** Tracks a lock's last stored state, with when this replica saw the lock renewed, and when it saw the holder's term begin. */
 import type { RenewalObservation, PodRef } from '../facts.ts';
-import { isSameAcquireTime, type LockState } from '../lock.ts';
+import { isSameAcquireTime, type LockState, type Stamp } from '../lock.ts';
 import { laterVersion, versionPlus, type ResourceVersion } from './resource-version.ts';
 import {
   termMarksOf,
@@ -30,6 +30,8 @@ export interface ObservedTerm extends TermMarks {
   readonly seenFrom: ResourceVersion;
   /** When this replica first saw the holder, on the monotonic clock. */
   readonly shownAt: number;
+  /** The range of the lease durations that were replaced in this term. Absent if none was. */
+  readonly earlierLeasesMs?: Interval;
 }
 
 export interface ObservedStoredLock extends RenewalPair {
@@ -54,7 +56,7 @@ export function nextStoredLock(
   source: LockStateSource,
   since: Interval,
 ): ObservedStoredLock {
-  const previous = before?.state.uid === state.uid ? before : null;
+  const previous = before?.state.uid === state.uid ? withReplacedLease(before, state) : null;
   const { holder, renewTime } = renewalPairOf(state);
   const isSame = previous?.holder === holder && previous.renewTime === renewTime;
   const known = previous?.version ?? 0;
@@ -76,6 +78,15 @@ export function nextStoredLock(
   const term = termFrom(previous, state, version, source, since.max);
   const resumedAt = hasRunOut(previous, stampedAt) ? version : (previous?.resumedAt ?? 0);
   return { state, holder, renewTime, version, since, stampedAt, term, resumedAt };
+}
+
+function withReplacedLease(stored: ObservedStoredLock, next: LockState): ObservedStoredLock {
+  const [ms, record] = [lockRecordOf(stored.state)?.leaseDurationMs, lockRecordOf(next)];
+  if (ms == null || record?.holder !== stored.holder || record.leaseDurationMs === ms) return stored;
+  const { min = Infinity, max = 0 } = stored.term.earlierLeasesMs ?? {};
+  if (min <= ms && ms <= max) return stored;
+  const earlierLeasesMs = { min: Math.min(min, ms), max: Math.max(max, ms) };
+  return { ...stored, term: { ...stored.term, earlierLeasesMs } };
 }
 
 /** Only stamps are compared, so that all replicas agree. They have whole seconds, so a lease with one second left counts as expired too. */
@@ -101,7 +112,20 @@ function termFrom(
   const goesOn = earlier?.transitions === transitions && isSameAcquireTime(earlier.acquireTime, acquireTime);
   const { heldFrom, shownAt } = goesOn ? earlier : { heldFrom: version, shownAt: at };
   const after = earlier?.after ?? (source === 'watch' ? versionPlus(version, -1) : (previous?.version ?? 0));
-  return { after, heldFrom, seenFrom: version, shownAt, acquireTime, transitions };
+  return { ...earlier, after, heldFrom, seenFrom: version, shownAt, acquireTime, transitions };
+}
+
+/** A replica that first saw the lock after somebody else's edit cannot know what that has replaced, so any duration is possible. */
+export function earlierLeasesOf(
+  { state, version, term }: ObservedStoredLock,
+  next: LockState,
+): Interval | undefined {
+  const renewer = term.after === 0 && term.heldFrom === version ? stampOfWrite(state, next) : null;
+  const isEdit = ({ manager, at }: Stamp): boolean =>
+    manager !== renewer?.manager && (at ?? 0) >= (lastRenewalStamp(state) ?? Infinity);
+  return renewer !== null && state.stamps.entries.some(isEdit)
+    ? { min: 0, max: Infinity }
+    : term.earlierLeasesMs;
 }
 
 export function renewalPairOf(state: LockState | null): RenewalPair {

@@ -1,7 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../../src/core/decide.ts';
 import type { DecisionFacts } from '../../../../src/core/facts.ts';
-import type { LockWrite } from '../../../../src/core/lock.ts';
+import type { LockState, LockWrite } from '../../../../src/core/lock.ts';
+import { emptyLockMemory, type LockMemory } from '../../../../src/core/memory/lock-memory.ts';
+import { recallFacts } from '../../../../src/core/memory/recall.ts';
+import { monotonicMs } from '../../../../src/core/time/time.ts';
+import { afterDeleted, afterStored } from '../events.ts';
 import {
   builtInDefaults,
   type CompiledPolicyCondition,
@@ -127,6 +131,68 @@ describe('P1: bounds on the lease duration', () => {
       expect(judged(update(before, after, pod('a')), bounded, { ...live, storedRenewTimes })).toEqual(
         expected,
       );
+    });
+  });
+
+  describe('a leader that is older than the bounds', () => {
+    type Step = readonly [manager: string, durationS: number | null, renews: boolean];
+    const renews = (durationS: number): Step => ['a', durationS, true];
+    const edit = (durationS: number | null, movesTime = false): Step => ['kubectl', durationS, movesTime];
+    const actionOf = (memory: LockMemory, write: LockWrite, under = bounded): string => {
+      const known = recallFacts(memory, write, monotonicMs(0), { min: t0 + 4_000, max: t0 + 4_000 }, null);
+      return decide(write, known, under)
+        .violations.map(({ clause, enforcement }) => `${clause} ${enforcement}`)
+        .join();
+    };
+
+    /** Judges the last step. The replica has seen the slice `seen` of the others, and the first of those in a list. */
+    function play(steps: readonly Step[], seen: readonly number[] = [], under = bounded): string {
+      const states: LockState[] = [];
+      let renewed = t0;
+      for (const [manager, durationS, movesTime] of steps) {
+        if (movesTime) renewed += 1_000;
+        const next = record({ holder: 'a', durationS, renewed, acquired: t0 + 1_000 });
+        states.push({ ...stored(next, renewed, manager, states.at(-1)), version: 10 + states.length });
+      }
+      const memory = states
+        .slice(0, -1)
+        .slice(...seen)
+        .reduce((each, state, index) => afterStored(each, state, monotonicMs(0), index > 0), emptyLockMemory);
+      return actionOf(memory, update(states.at(-2)!, states.at(-1)!, pod('a')), under);
+    }
+
+    it.each<[string, Step[]]>([
+      ['a long lease', [renews(137), edit(30), renews(137)]],
+      ['a short lease', [renews(8), edit(5), renews(8)]],
+      ['after two edits', [renews(137), edit(30), edit(20), renews(137)]],
+      ['after an edit of the renew time too', [renews(137), edit(30, true), renews(137)]],
+      ['a removed duration in its first renewal', [renews(137), edit(null), renews(137)]],
+    ])('P1: may restore %s, also at a replica that lags or has just started', (_, steps) => {
+      for (const seen of [[], [0, 1], [-1]]) expect(play(steps, seen)).toBe('P1 Warn');
+    });
+
+    it('P1: may come closer to the minimum', () => expect(play([renews(5), renews(8)])).toBe('P1 Warn'));
+
+    it.each<Step[]>([
+      [renews(15), renews(15), renews(137)],
+      [renews(15), renews(137)],
+      [renews(15), edit(10), renews(137)],
+      [renews(137), edit(30), renews(138)],
+    ])('P1: gets no longer lease than it had: %j %j', (...steps) => expect(play(steps)).toBe('P1 Deny'));
+
+    it('P4: may restore its lease against a bound in a condition', () => {
+      const under = settings({ conditions: [condition(({ after }) => after.leaseDurationSeconds >= 10)] });
+      const actions = [8, 7].map((durationS) => play([renews(8), edit(10), renews(durationS)], [], under));
+      expect(actions).toEqual(['P4 Warn', 'P4 Deny']);
+    });
+
+    it('P1: may create its deleted lock again, with the same duration', () => {
+      const stateOf = (durationS: number, renewed: number) =>
+        stored(record({ holder: 'a', durationS, renewed }), renewed, 'a');
+      const held = afterStored(emptyLockMemory, stateOf(137, t0), monotonicMs(0), true);
+      const memory = afterDeleted(held, stateOf(137, t0), monotonicMs(0));
+      const actions = [137, 138].map((each) => actionOf(memory, create(stateOf(each, t0 + 4_000), pod('a'))));
+      expect(actions).toEqual(['P1 Warn', 'P1 Deny']);
     });
   });
 
