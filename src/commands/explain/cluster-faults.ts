@@ -13,7 +13,7 @@ import { fencePolicyNamePrefix } from '../../features/fences/objects.ts';
 import { readServedResources } from '../../features/fences/served.ts';
 import { unwrittenReasons } from '../../features/fences/status.ts';
 import { lintOverrides } from '../../features/lint/combinations.ts';
-import { mayLockOut, checkReelection } from '../../features/lint/lock-out.ts';
+import { needsHolderCheck, checkHolder } from '../../features/lint/lock-out.ts';
 import { describeLintRemark } from '../../features/lint/policy-remarks.ts';
 import { lintExemptNames } from '../../features/lint/subjects.ts';
 import { textAt } from '../../core/locks/json.ts';
@@ -38,10 +38,11 @@ export function policyFaultsOf(
   holding: RecordWithRequester | null,
 ): readonly string[] {
   const effective = store.effectiveFor(lock);
-  const isRestricted = effective !== null && mayLockOut(effective.settings);
-  const reelection = isRestricted && holding !== null ? checkReelection(lock, holding, effective) : null;
+  const isRestricted = effective !== null && needsHolderCheck(effective.settings);
+  const reelection = isRestricted && holding !== null ? checkHolder(lock, holding, effective) : null;
   return [
     ...(reelection?.kind === 'refused' ? [reelection.why] : []),
+    ...(reelection?.failures ?? []).map(({ why }) => why),
     ...policiesNotInForce(store, lock),
     ...(effective === null ? [] : policyWarnings(store, effective)),
     ...(effective !== null && isExcludedNamespace(lock.namespace)

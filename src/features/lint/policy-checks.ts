@@ -6,7 +6,7 @@ import type { TimeSlicer } from '../../runtime/pacer.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { PolicyAdmissionLinter } from './policy-review.ts';
 import { lintAgainstCluster } from './combinations.ts';
-import { checkReelection, mayLockOut, describeMissingAccounts, type Reelection } from './lock-out.ts';
+import { checkHolder, needsHolderCheck, describeMissingAccounts, type HolderCheck } from './lock-out.ts';
 import { lintRequiredSettings } from './needs.ts';
 import { describeLintRemark, hasErrorSeverity, isMisleading, lintSinglePolicy } from './policy-remarks.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
@@ -20,7 +20,7 @@ interface Evaluation {
   readonly effective: EffectivePolicy;
   /** The cache key of `reelection`, together with `effective`. */
   readonly inputs: string;
-  readonly reelection: Reelection;
+  readonly reelection: HolderCheck;
 }
 
 /** LIMIT: grouping this many locks by namespace takes a millisecond. With more, the result is cached for ten seconds. */
@@ -111,13 +111,13 @@ export class PolicyChecker {
   }
 
   /** Begins a pass over all locks. The returned function gives null if a lock has no holder, or if its policies restrict nobody. */
-  beginPass(): (lock: LockRef, effective: EffectivePolicy) => Reelection | null {
+  beginPass(): (lock: LockRef, effective: EffectivePolicy) => HolderCheck | null {
     const { clock } = this.#options;
     const earlier = this.#evaluations;
     const spentMs = new Map<string, number>();
     this.#evaluations = new Map();
     return (lock, effective) => {
-      const holding = mayLockOut(effective.settings) ? this.#options.holders.holdingOf(lock) : null;
+      const holding = needsHolderCheck(effective.settings) ? this.#options.holders.holdingOf(lock) : null;
       if (holding === null) return null;
       const { record, requester } = holding;
       const inputs = [
@@ -131,7 +131,7 @@ export class PolicyChecker {
         const spent = spentMs.get(lock.namespace) ?? 0;
         if (spent > namespaceMsMax) return { kind: 'unknown' };
         const startedAt = clock.monotonicMs();
-        evaluation = { effective, inputs, reelection: checkReelection(lock, holding, effective) };
+        evaluation = { effective, inputs, reelection: checkHolder(lock, holding, effective) };
         spentMs.set(lock.namespace, spent + clock.monotonicMs() - startedAt);
       }
       this.#evaluations.set(describeLock(lock), evaluation);

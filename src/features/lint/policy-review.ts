@@ -5,7 +5,7 @@
 import type { LockRef, RecordWithRequester } from '../../core/lock.ts';
 import { lintAgainstCluster } from './combinations.ts';
 import { conflictsBetween } from './conflicts.ts';
-import { checkReelection, mayLockOut, describeMissingAccounts } from './lock-out.ts';
+import { checkHolder, needsHolderCheck, describeMissingAccounts } from './lock-out.ts';
 import { lintRequiredSettings } from './needs.ts';
 import { describeLintRemark, hasErrorSeverity, isMisleading, lintSinglePolicy } from './policy-remarks.ts';
 import { asUnchecked } from '../../core/locks/json.ts';
@@ -93,20 +93,23 @@ export class PolicyAdmissionLinter {
     return [...lockOuts, ...warnings, ...(isFinished ? [] : [unfinished])];
   }
 
-  /** Warns of holders that could not take their locks again. Yields after each lock, so that the caller can stop at its deadline. */
+  /** Warns of holders that could not take their locks again, or make an expression fail. Yields after each lock, for the caller’s deadline. */
   *#lockOuts(policy: Policy): Generator<readonly string[]> {
     const { store, locksIn, holdingOf } = this.#facts;
     const effectiveFor = store.resolverWith(policy);
     let shown = 0;
     let unknown = 0;
+    let failure: string | undefined;
     for (const lock of locksIn(policy.ref.namespace)) {
       const effective = effectiveFor(lock);
-      const holding = effective !== null && mayLockOut(effective.settings) ? holdingOf(lock) : null;
-      const reelection = effective && holding && checkReelection(lock, holding, effective);
+      const holding = effective !== null && needsHolderCheck(effective.settings) ? holdingOf(lock) : null;
+      const reelection = effective && holding && checkHolder(lock, holding, effective);
       if (reelection?.kind === 'unknown') unknown += 1;
+      failure ??= reelection?.failures?.find((each) => each.policy === describePolicy(policy.ref))?.why;
       yield reelection?.kind === 'refused' ? [reelection.why] : [];
       if (reelection?.kind === 'refused' && (shown += 1) === locksShownMax) return;
     }
+    if (failure !== undefined) yield [failure];
     if (unknown > 0 && shown === 0)
       yield [
         `lockwarden does not know yet who holds ${unknown} of these locks; the condition LocksOut will say whether they could take them again`,

@@ -17,7 +17,7 @@ import type { TimeSlicer } from '../../runtime/pacer.ts';
 import type { NextStatus, PolicyConditions } from '../../webhook/policies/policy-status.ts';
 import type { PickDependencies } from '../../webhook/replica/context.ts';
 import type { FailoverController } from '../failover/failover.ts';
-import { restrictsCandidates, type Reelection } from '../lint/lock-out.ts';
+import { restrictsCandidates, type HolderCheck } from '../lint/lock-out.ts';
 import type { PolicyChecker } from '../lint/policy-checks.ts';
 import type { ProtectionReporter } from '../protection/protection-report.ts';
 import type { StandInReconciler } from '../stand-in/reconciler.ts';
@@ -45,6 +45,7 @@ class LockTally {
   readonly ifHoldersDied = new Map<string, DeadHolderCount>();
   readonly releaseDeniedIn = new Set<string>();
   readonly rejectedHolders: string[] = [];
+  readonly failures: string[] = [];
   unknownHolders = 0;
   warnings: readonly string[] = [];
 }
@@ -75,7 +76,7 @@ export class PolicyDescriber implements PolicyConditions {
   #countLock(
     lock: LockRef,
     installation: InstallationState,
-    reelectionOf: (lock: LockRef, effective: EffectivePolicy) => Reelection | null,
+    reelectionOf: (lock: LockRef, effective: EffectivePolicy) => HolderCheck | null,
   ): void {
     const { store, failover, protection } = this.#options;
     const effective = store.effectiveFor(lock);
@@ -103,6 +104,8 @@ export class PolicyDescriber implements PolicyConditions {
       if (reelection?.kind === 'unknown') coverage.unknownHolders += 1;
       if (reelection?.kind === 'refused' && isConcerned(ref, reelection.policy, effective))
         coverage.rejectedHolders.push(reelection.why);
+      for (const { policy, why } of reelection?.failures ?? [])
+        if (policy === describePolicy(ref)) coverage.failures.push(why);
       for (const conflict of effective.conflicts)
         if (conflict.between.includes(ref)) coverage.conflicts.set(conflict.field, conflict);
     }
@@ -144,7 +147,7 @@ export class PolicyDescriber implements PolicyConditions {
     return {
       reelections: restrictsCandidates(inForce) ? reelections : undefined,
       mistakes: checks.mistakesIn(inForce),
-      warnings: coverage.warnings,
+      warnings: [...coverage.warnings, ...coverage.failures.toSorted()],
     };
   }
 }

@@ -131,6 +131,26 @@ describe('with a holder that the replica has checked', () => {
     expect(apply(floor, 'ClusterLockPolicy', '').includes('may have no leader')).toBe(isWarned);
   });
 
+  const zone = '!after.held || after.holder.split("/")[1] == "east"';
+
+  it.each<[object, boolean]>([
+    [condition(zone), true],
+    [{ ...condition(zone), enforcement: 'Audit' }, true],
+    [{ candidates: { holderExpression: zone } }, true],
+    [condition('requester.groups[5] == "g"'), true],
+    [{ ...condition(zone), exempt: { groups: ['g'] } }, false],
+    [condition('!before.held || int(before.holder.split("_")[1]) < 5'), false],
+  ])('an expression of %j fails for the holder: %s', async (spec, fails) => {
+    for (const text of [apply(spec), await conditionOf(spec, 'HasWarnings')])
+      expect(/lease\/team\/orders: .* failed.*\[CouldNotJudge\]/.test(text), text).toBe(fails);
+    expect(await conditionOf(spec)).toMatch(/^False HoldersAllowed/);
+  });
+
+  it('a policy is not blamed for the failing expression of another', async () => {
+    policies.store.put(cluster('c', condition(zone)));
+    expect(apply(condition('true')) + (await conditionOf(condition('true'), 'HasWarnings')).trim()).toBe('');
+  });
+
   it('a policy is warned of if it begins to enforce the typing error of another', () => {
     policies.store.put(
       cluster('c', { enforcement: 'Audit', candidates: { serviceAccounts: ['team/odrers'] } }),
