@@ -20,9 +20,9 @@ import {
   hasGap,
   ignoringRepeats,
   isFullyCovered,
-  totalLengthMs,
 } from '../../features/summary/coverage.ts';
 import { joinParagraphs } from '../output/report-text.ts';
+import type { UnwatchedScope } from './unwatched.ts';
 import { hiddenFencesNote } from './list-text.ts';
 
 interface MayEnforceLayout {
@@ -79,14 +79,26 @@ export function renderMayEnforce(answer: MayEnforceReport, { colour, width }: Ma
   ]);
 }
 
-function findingLines({ lockouts, unknownHolders, leftOutPolicies }: MayEnforceReport): readonly string[] {
+function findingLines({
+  lockouts,
+  unknownHolders,
+  leftOutPolicies,
+  unwatched,
+}: MayEnforceReport): readonly string[] {
   return [
     ...lockouts.map(({ policy, message }) => `Under ${policy}, ${message}`),
     ...(unknownHolders ?? []).map(
       (lock) => `Not checked: the holder of ${lock}, whose user or groups are not known.`,
     ),
+    ...[...Map.groupBy(unwatched, describeUnwatched)].map(
+      ([text, all]) => `${text} in ${joinWords(all.map(({ namespace }) => namespace))}.`,
+    ),
     ...leftOutPolicies.map(({ policy, why }) => `Left out: ${policy}: ${why}`),
   ];
+}
+
+function describeUnwatched({ policy, adds, since }: UnwatchedScope): string {
+  return `No evidence before ${formatRfc3339Seconds(Date.parse(since))}: the ${adds} that ${policy} adds to the checks`;
 }
 
 /**
@@ -108,6 +120,7 @@ export function mayEnforceHeadline({
   lockouts,
   unknownHolders,
   leftOutPolicies,
+  unwatched,
 }: MayEnforceReport): string {
   const where = namespace === null ? 'this cluster' : `the namespace ${namespace}`;
   if (answer === 'yes') {
@@ -131,11 +144,13 @@ export function mayEnforceHeadline({
   if (unknownHolders === null) return 'Not known: the locks could not all be listed.';
   if (unknownHolders.length > 0)
     return `Not known yet: ${countWithNoun(unknownHolders.length, 'holder')} could not be checked.`;
+  if (unwatched.length > 0)
+    return `Not known yet: only a part of ${where} has evidence for the whole period.`;
   return `Not known yet: no covered lock in ${where} has changed hands.`;
 }
 
 function nextStep(answer: MayEnforceReport): string {
-  const { coverage, heldBackBy, refused, namespace } = answer;
+  const { coverage, heldBackBy, refused, namespace, unwatched } = answer;
   if (answer.answer === 'no')
     return refused.length > 0 ? writerByWriter(refused) : 'Change the client or the policy, and ask again.';
   if (answer.answer === 'yes' && heldBackBy !== null) return howToEnforce(answer, heldBackBy);
@@ -144,7 +159,7 @@ function nextStep(answer: MayEnforceReport): string {
     return 'To check the holders, you must be able to list Leases, ConfigMaps and Endpoints.';
   if (answer.unknownHolders.length > 0)
     return 'Compare these holders with their policies yourself. If one does not fit an enforced policy, a restart may leave its lock without a leader.';
-  if (isCoverageEnough(coverage))
+  if (isCoverageEnough(coverage) && unwatched.length === 0)
     return heldBackBy === null
       ? 'Ask somebody who may list policies and namespaces.'
       : 'Ask again after the next rollout of a program that elects a leader.';
@@ -152,9 +167,14 @@ function nextStep(answer: MayEnforceReport): string {
   const last = ignoringRepeats(coverage).seen.at(-1);
   if (last === undefined && namespace !== null && isExcludedNamespace(namespace))
     return 'lockwarden checks this namespace only if a policy names it: see policies/kube-system-observe.';
-  if (last?.toMs !== coverage.toMs)
-    return 'The present is not seen either. Run `lockwarden status` to find out why.';
-  const later = `Ask again later, or accept less evidence with \`--since ${roughly(totalLengthMs([last]))}\`.`;
+  const seenFromMs = isCoverageEnough(coverage)
+    ? coverage.fromMs
+    : last?.toMs === coverage.toMs
+      ? last.fromMs
+      : null;
+  if (seenFromMs === null) return 'The present is not seen either. Run `lockwarden status` to find out why.';
+  const fromMs = Math.max(seenFromMs, ...unwatched.map(({ since }) => Date.parse(since)));
+  const later = `Ask again later, or accept less evidence with \`--since ${roughly(coverage.toMs - fromMs)}\`.`;
   return coverage.gaps.some(({ cause }) => cause === 'Bypassed')
     ? `First look at the writes that bypassed lockwarden, with \`lockwarden diagnose -A\`. ${later}`
     : later;

@@ -28,7 +28,7 @@ import { fakeIo, sources, tempFile } from './commands.ts';
 export const podsPath = '/api/v1/namespaces/lockwarden-system/pods';
 export const week = 7 * 1_440;
 export const ago = (minutes: number): number => t0 - minutes * 60_000;
-const time = (minutes: number): string => new Date(ago(minutes)).toISOString();
+export const time = (minutes: number): string => new Date(ago(minutes)).toISOString();
 
 export function startLine(minutes: number): object {
   return { level: 'info', time: time(minutes), msg: processStartLogMessage };
@@ -83,6 +83,8 @@ export interface Installation {
   readonly summary?: Partial<ActivitySummary> | 'damaged';
   /** Policies by their `namespace/name`, or by their name alone. */
   readonly policies?: Readonly<Record<string, object>>;
+  /** More metadata for policies and namespaces, by their names. A policy is an hour old by default. */
+  readonly metadata?: Readonly<Record<string, object>>;
   readonly isEnforcing?: boolean;
   /** The version of `lockwarden install` that has made it. */
   readonly installedBy?: string;
@@ -217,10 +219,15 @@ function serveBinding(cluster: Cluster, { installedBy: version }: Installation):
   });
 }
 
-function servePolicies(cluster: Cluster, { policies = {}, isEnforcing = false }: Installation): void {
+function servePolicies(
+  cluster: Cluster,
+  { policies = {}, isEnforcing = false, metadata: more = {} }: Installation,
+): void {
   const labels = isEnforcing ? {} : { 'lockwarden.dev/enforcement': 'Audit' };
   cluster.objects.set('/api/v1/namespaces/lockwarden-system', { metadata: { labels, resourceVersion: '1' } });
-  const namespaces = ['team', 'kube-system'].map((name) => ({ metadata: { name, resourceVersion: '1' } }));
+  const namespaces = ['team', 'kube-system'].map((name) => ({
+    metadata: { name, resourceVersion: '1', ...more[name] },
+  }));
   cluster.lists.set('/api/v1/namespaces', [
     ...namespaces,
     { metadata: { name: 'lockwarden-system', labels, resourceVersion: '1' } },
@@ -228,7 +235,14 @@ function servePolicies(cluster: Cluster, { policies = {}, isEnforcing = false }:
   const items = Object.entries(policies).map(([path, spec]) => {
     const [name, namespace] = path.split('/').toReversed();
     return {
-      metadata: { name, namespace, generation: 1, resourceVersion: '1', creationTimestamp: time(60) },
+      metadata: {
+        name,
+        namespace,
+        generation: 1,
+        resourceVersion: '1',
+        creationTimestamp: time(60),
+        ...more[path],
+      },
       spec,
     };
   });

@@ -1,0 +1,147 @@
+/**
+ * Finds the policies that make lockwarden check more than it did when the period began. The records say nothing about the earlier writes
+ * that such a policy would reject. Its earlier versions are not known, so a policy counts as absent until its last change.
+ */
+import type { LockRef } from '../../core/lock.ts';
+import { jsonValueAt } from '../../core/locks/json.ts';
+import { forEachListed } from '../../inspect/cluster/read.ts';
+import type { KubeClient } from '../../kube-client/client.ts';
+import type { ObjectMeta } from '../../kube-client/objects.ts';
+import { namespaces } from '../../kube-client/resources.ts';
+import { policyResources } from '../../policy/api.ts';
+import { nonElectionLeases } from '../../policy/built-in.ts';
+import type { EffectivePolicy } from '../../policy/effective.ts';
+import { withOverlaps } from '../../policy/overlaps.ts';
+import { placeholderNameFor } from '../../policy/pattern.ts';
+import { describePolicy } from '../../policy/policy-ref.ts';
+import type { Policy } from '../../policy/policy.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import type { PolicyPredictor } from './enforcing.ts';
+import { policiesIn } from './held-back.ts';
+
+export interface UnwatchedScope {
+  readonly policy: string;
+  readonly namespace: string;
+  /** What the policy adds, such as `locks` or `renewals`. */
+  readonly adds: string;
+  /** From when on that was certainly watched. */
+  readonly since: string;
+}
+
+interface Question {
+  readonly store: PolicyStore;
+  readonly enforcing: PolicyPredictor;
+  readonly namespace: string | null;
+  readonly fromMs: number;
+  /** A policy may be this much younger than the period, or than its namespace. */
+  readonly slackMs: number;
+}
+
+/** @throws KubeError */
+export async function readUnwatched(
+  client: KubeClient,
+  question: Question,
+): Promise<readonly UnwatchedScope[]> {
+  const { namespace, enforcing } = question;
+  const changes = new Map<string, number>();
+  for (const [kind, scope] of [
+    ['ClusterLockPolicy', null],
+    ['LockPolicy', namespace],
+  ] as const)
+    await forEachListed(client, { ...policyResources[kind], namespace: scope }, ({ object, ...ref }) =>
+      changes.set(describePolicy({ ...ref, kind }), lastChangeMs(object.metadata ?? {})),
+    );
+  const found: UnwatchedScope[] = [];
+  await forEachListed(
+    client,
+    { ...namespaces, metadataOnly: true },
+    ({ name, object: { metadata = {} } }) => {
+      if (name === (namespace ?? name) && enforcing.mayElectIn(name))
+        found.push(...unwatchedIn(name, metadata, changes, question));
+    },
+  );
+  return found;
+}
+
+function unwatchedIn(
+  namespace: string,
+  metadata: ObjectMeta,
+  changes: ReadonlyMap<string, number>,
+  { store, enforcing, fromMs, slackMs }: Question,
+): readonly UnwatchedScope[] {
+  const sinceMs = (policy: Policy): number =>
+    Math.max(changes.get(describePolicy(policy.ref)) ?? 0, selectedSinceMs(policy, metadata));
+  const dueMs = Math.max(fromMs, msOf(metadata.creationTimestamp)) + slackMs;
+  const all = policiesIn(store, namespace).toSorted((a, b) => sinceMs(a) - sinceMs(b));
+  const shared = new Map<string, EffectivePolicy>();
+  return all.flatMap((policy) => {
+    if (sinceMs(policy) <= dueMs) return [];
+    const older = all.filter((each) => sinceMs(each) < sinceMs(policy));
+    for (const lock of exampleLocks(namespace, policy, older)) {
+      const under = (some: readonly Policy[]) => store.resolveAmong(lock, some, shared);
+      const adds = addedChecks(under(older), under([...older, policy]));
+      if (adds === null || addedChecks(under(older), under(all)) === null) continue;
+      const rules = Object.values(enforcing.enforcedFor(lock)?.settings.enforcement ?? {});
+      // Renewals are inspected for a whole namespace, even if this lock stays mild.
+      if (adds === 'renewals' || rules.includes('Deny'))
+        return {
+          policy: describePolicy(policy.ref),
+          namespace,
+          adds,
+          since: new Date(sinceMs(policy)).toISOString(),
+        };
+    }
+    return [];
+  });
+}
+
+/** What no record could show as a rejection under the earlier settings. Requirements are left out, because holders are checked again. */
+function addedChecks(then: EffectivePolicy | null, now: EffectivePolicy | null): string | null {
+  if (now === null) return null;
+  if (then === null) return 'locks';
+  if (now.renewals === 'inspect' && then.renewals !== 'inspect') return 'renewals';
+  const [before, after] = [then.settings, now.settings];
+  if (after.deletion === 'Deny' && before.deletion !== 'Deny') return 'deletions';
+  if (after.toleranceMs < before.toleranceMs) return 'early takeovers';
+  const isDropped = (list: 'usernames' | 'groups'): boolean =>
+    before.exempt[list].some((each) => !after.exempt[list].includes(each));
+  return isDropped('usernames') || isDropped('groups') ? 'users' : null;
+}
+
+/** LIMIT: far more than policies written by hand need. Patterns beyond it are tried without their overlaps. */
+const overlapLimits = { overlaps: 256, steps: 50_000 };
+
+function exampleLocks(
+  namespace: string,
+  { spec, scope }: Policy,
+  older: readonly Policy[],
+): readonly LockRef[] {
+  const others = older.flatMap(({ spec: { match } }) => [match?.names ?? [], match?.excludeNames ?? []]);
+  const { patterns, leftOut } = withOverlaps([spec.match?.names ?? ['*'], ...others], overlapLimits);
+  const names = [...patterns, ...leftOut, ...nonElectionLeases.map(({ name }) => name)].map((each) =>
+    placeholderNameFor(each),
+  );
+  return scope.kinds.flatMap((kind) => names.map((name) => ({ kind, namespace, name })));
+}
+
+/** An edit that only removes fields leaves no time. It came before lockwarden's last write of the status. */
+function lastChangeMs({ creationTimestamp, generation, managedFields = [] }: ObjectMeta): number {
+  const createdMs = msOf(creationTimestamp);
+  const later = generation === 1 ? [] : managedFields.filter(({ time }) => msOf(time) > createdMs);
+  const edits = later.filter(({ subresource }) => subresource !== 'status');
+  return Math.max(createdMs, ...(edits.length > 0 ? edits : later).map(({ time }) => msOf(time)));
+}
+
+/** When the labels by which the policy selects the namespace were last written. */
+function selectedSinceMs({ spec }: Policy, { managedFields = [] }: ObjectMeta): number {
+  const { matchLabels = {}, matchExpressions = [] } = spec.match?.namespaceSelector ?? {};
+  const keys = [...Object.keys(matchLabels), ...matchExpressions.map(({ key }) => key)];
+  const writes = managedFields.filter(({ fieldsV1 }) =>
+    keys.some((key) => jsonValueAt(fieldsV1, 'f:metadata', 'f:labels', `f:${key}`) !== undefined),
+  );
+  return Math.max(0, ...writes.map(({ time }) => msOf(time)));
+}
+
+function msOf(time: string | null | undefined): number {
+  return Date.parse(time ?? '') || 0;
+}

@@ -1,0 +1,76 @@
+/** `review --may-enforce` after a quiet week, in which policies have widened what lockwarden checks. */
+import { expect, it } from 'vitest';
+import type { MayEnforceReport } from '../../../../src/commands/review/may-enforce.ts';
+import { addOnPolicy } from '../../../../src/policy/add-ons.ts';
+import { nonElectionLeases } from '../../../../src/policy/built-in.ts';
+import { changeLine } from '../../inspect/support/log-lines.ts';
+import { afterRollout, install, time, week } from './support/installation.ts';
+
+type ByName = Record<string, object>;
+
+const old = { creationTimestamp: time(2 * week) };
+const status = { subresource: 'status', time: time(5) };
+const edited = (...managedFields: object[]) => ({ ...old, generation: 2, managedFields });
+const labelled = (key: string) => ({
+  labels: { tier: 'a' },
+  managedFields: [{ time: time(60), fieldsV1: { 'f:metadata': { 'f:labels': { [`f:${key}`]: {} } } } }],
+});
+const system = (match = {}) => ({ match: { namespaces: ['kube-system'], ...match } });
+const observe = { ...system(), enforcement: 'Audit' };
+const inspect = { inspectRenewals: true };
+const selecting = { ...inspect, match: { namespaceSelector: { matchLabels: { tier: 'a' } } } };
+const p = addOnPolicy.spec;
+
+it.each<[string, ByName, ByName, string]>([
+  ['new add-ons', { p }, {}, 'p locks kube-system'],
+  ['old add-ons', { p }, { p: { ...old, managedFields: [status] } }, ''],
+  ['add-ons from the first minutes', { p }, { p: { creationTimestamp: time(week - 5) } }, ''],
+  ['a recent edit', { p }, { p: edited({ time: time(60) }) }, 'p locks kube-system'],
+  ['an old edit', { p }, { p: edited({ time: time(week + 1) }, status) }, ''],
+  ['a removed field', { p }, { p: edited({ time: time(2 * week) }, status) }, 'p locks kube-system'],
+  ['add-ons that were observed', { p, o: observe }, { o: old }, ''],
+  ['locks that are only observed', { p: observe }, {}, ''],
+  ['more names', { p, o: system({ names: ['dns'] }) }, { o: old }, 'p locks kube-system'],
+  ['more kinds', { p, o: system({ kinds: ['Lease'] }) }, { o: old }, 'p locks kube-system'],
+  [
+    'excluded names',
+    { p: system({ names: ['*b'] }), o: system({ excludeNames: ['a*'] }) },
+    { o: old },
+    'p locks kube-system',
+  ],
+  ['an ignored Lease', { p: { match: { names: [`${nonElectionLeases[0]!.name}*`] } } }, {}, 'p locks team'],
+  ['renewals', { 'team/p': inspect }, {}, 'team/p renewals team'],
+  ['a policy as new as its namespace', { 'team/p': inspect }, { team: { creationTimestamp: time(61) } }, ''],
+  ['a new label', { p: selecting }, { p: old, team: labelled('tier') }, 'p renewals team'],
+  ['an unrelated label', { p: selecting }, { p: old, team: labelled('other') }, ''],
+  ['deletions', { p: { deletion: 'Deny' } }, {}, 'p deletions team'],
+  ['a shorter tolerance', { p: { tolerance: '0s' } }, {}, 'p early takeovers team'],
+  [
+    'fewer exemptions',
+    { 'team/p': { exempt: { users: ['a'] } }, o: { exempt: { users: ['b'] } } },
+    { o: old },
+    'team/p users team',
+  ],
+  ['settings that need no new records', { p: { tolerance: '3s', leaseDuration: { max: '1m' } } }, {}, ''],
+])('%s', async (_, policies, metadata, expected) => {
+  const { review } = await install({ ...afterRollout(), policies, metadata });
+  const { answer, unwatched } = JSON.parse(
+    (await review({ mayEnforce: true, output: 'json' })).out,
+  ) as MayEnforceReport;
+  const found = unwatched.map(
+    ({ policy, adds, namespace }) => `${policy.replace(/^\w+\//, '')} ${adds} ${namespace}`,
+  );
+  expect([answer, found.join()]).toEqual([expected === '' ? 'yes' : 'not known', expected]);
+});
+
+it('names what is missing, and says yes for the advised period and for other namespaces', async () => {
+  const change = JSON.parse(changeLine('11:50:00', 'a', 'b')) as object;
+  const { review } = await install({ ...afterRollout({}, [change]), policies: { 'add-ons': p } });
+  const { out, code } = await review({ mayEnforce: true });
+  expect(out).toMatch(
+    /^Not known yet[^]*the locks that clusterlockpolicy\/add-ons .* in kube-system\.[^]*--since 1h/,
+  );
+  expect(code).toBe(1);
+  for (const options of [{ since: '1h' }, { namespace: 'team' }])
+    expect((await review({ mayEnforce: true, ...options })).code).toBe(0);
+});
