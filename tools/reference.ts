@@ -52,6 +52,7 @@ function reworded(description: string): string {
     .replace('each denial', 'each rejection')
     .replace('plain renewals are also reviewed', 'ordinary renewals are also checked')
     .replace('lockwarden skips by default', 'lockwarden excludes by default')
+    .replace('The current conditions of this object.', 'Standard Kubernetes conditions.')
     .replace(/ Numbers with units: .*/u, '')
     .replace('Inherited if unset; the built-in default is', 'Default:')
     .replace(/ Variables: .*/u, ' See [expressions](policy-reference.md#expressions).');
@@ -61,6 +62,7 @@ function rowsOf(kind: CustomKindDefinition): readonly FieldRow[] {
   const { properties = {} } = jsonSchemaOfKind(kind);
   return ['spec', 'status']
     .flatMap((part) => [...fieldRows(properties[part] ?? {}, part)])
+    .filter(([path]) => !/^`status\.conditions\[\]\.(?!type`)/u.test(path))
     .map(([path, type, description]) => [path, type, reworded(description)]);
 }
 
@@ -194,6 +196,7 @@ export function commandReference(): string {
     '## Shared flags',
     'Each command lists which of these it takes. If it has `--cluster`, the flags that select a cluster go with that.',
     table(['flag', 'meaning'], shared),
+    'A command that an output advises carries the `--kubeconfig`, `--context` and lockwarden’s namespace that you gave. It does not repeat `KUBECONFIG`, so export that. Rejections, Events and Helm’s notes cannot know your context.',
     ...commands.map(([name, command]) => commandSection(name, command, shared)),
   ].join('\n\n')}\n`;
 }
