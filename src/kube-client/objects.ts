@@ -33,6 +33,8 @@ export type ConfigMap = Wire<k8s.V1ConfigMap>;
 export type Endpoints = Wire<k8s.V1Endpoints>;
 export type Lease = Wire<k8s.V1Lease>;
 export type Namespace = Wire<k8s.V1Namespace>;
+export type NetworkPolicy = Wire<k8s.V1NetworkPolicy>;
+export type Node = Wire<k8s.V1Node>;
 export type Secret = Wire<k8s.V1Secret>;
 export type ServiceAccount = Wire<k8s.V1ServiceAccount>;
 
@@ -44,6 +46,7 @@ export type CoreEvent = Wire<k8s.CoreV1Event>;
 export type EventsApiEvent = Wire<k8s.EventsV1Event>;
 export type DaemonSet = Wire<k8s.V1DaemonSet>;
 export type Deployment = Wire<k8s.V1Deployment>;
+export type DisruptionBudget = Wire<k8s.V1PodDisruptionBudget>;
 export type ReplicaSet = Wire<k8s.V1ReplicaSet>;
 export type StatefulSet = Wire<k8s.V1StatefulSet>;
 

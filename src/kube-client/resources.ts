@@ -10,6 +10,8 @@ export const configMaps = resource<objects.ConfigMap>('v1', 'configmaps');
 export const endpoints = resource<objects.Endpoints>('v1', 'endpoints');
 export const leases = resource<objects.Lease>('coordination.k8s.io/v1', 'leases');
 export const namespaces = resource<objects.Namespace>('v1', 'namespaces');
+export const networkPolicies = resource<objects.NetworkPolicy>('networking.k8s.io/v1', 'networkpolicies');
+export const nodes = resource<objects.Node>('v1', 'nodes');
 export const secrets = resource<objects.Secret>('v1', 'secrets');
 export const serviceAccounts = resource<objects.ServiceAccount>('v1', 'serviceaccounts');
 
@@ -18,6 +20,7 @@ export const coreEvents = resource<objects.CoreEvent>('v1', 'events');
 export const events = resource<objects.EventsApiEvent>('events.k8s.io/v1', 'events');
 export const daemonSets = resource<objects.DaemonSet>('apps/v1', 'daemonsets');
 export const deployments = resource<objects.Deployment>('apps/v1', 'deployments');
+export const disruptionBudgets = resource<objects.DisruptionBudget>('policy/v1', 'poddisruptionbudgets');
 export const replicaSets = resource<objects.ReplicaSet>('apps/v1', 'replicasets');
 export const statefulSets = resource<objects.StatefulSet>('apps/v1', 'statefulsets');
 

@@ -343,6 +343,21 @@ describe.runIf(isInstalled('kubectl'))('lockwarden install', () => {
     expect(policies()).toBe('control-plane-guard');
   });
 
+  test('fits the budget to kept replicas, whoever has applied it', async () => {
+    const budget = () =>
+      kubectl('get pdb lockwarden -o=jsonpath={.spec.minAvailable},{.spec.maxUnavailable}');
+    kubectl('delete pdb lockwarden');
+    kubectl(
+      'apply --server-side -f -',
+      read('manifests/base/pod-disruption-budget.yaml').replace('lockwarden-system', namespace),
+    );
+    await install();
+    expect(budget()).toBe('2,');
+    kubectl('scale deployment lockwarden --replicas=1');
+    expect(await install()).toContain('only 1 replica can run');
+    expect(budget()).toBe(',1');
+  });
+
   test('changes to an image and keeps it, and removes the program once no ReplicaSet needs it', async () => {
     const { spec } = await deployment();
     const old = {

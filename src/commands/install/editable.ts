@@ -3,7 +3,7 @@ import { jsonValueAt, textAt } from '../../core/locks/json.ts';
 import { KubeError } from '../../kube-client/errors.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
 import { get, sendObjectRequest } from '../../kube-client/requests.ts';
-import { describeEdit, mergeEdits } from './edits.ts';
+import { describeEdit, mergeEdits, type Edit } from './edits.ts';
 import type { Placed } from './places.ts';
 import { annotated, annotationOf, lastAppliedKey } from './record.ts';
 import type { Run } from './waits.ts';
@@ -40,7 +40,12 @@ export async function writeEditable(run: Run, placed: Placed, former: Former): P
   }
 }
 
-async function write({ client }: Run, { object, place }: Placed, former: Former): Promise<readonly string[]> {
+/** The object as it would be written now. @throws KubeError */
+export async function withEdits(
+  { client }: Run,
+  { object, place }: Placed,
+  former: Former,
+): Promise<{ readonly body: KubeObject; readonly edits: readonly Edit[]; readonly isNew: boolean }> {
   // With kubectl's annotation, a later `kubectl apply` removes what it no longer names, also the defaults.
   const applied = withDefaults(object);
   const wanted = annotated(applied, lastAppliedKey, applied);
@@ -49,10 +54,17 @@ async function write({ client }: Run, { object, place }: Placed, former: Former)
     live === null
       ? { merged: wanted, edits: [] }
       : mergeEdits({ former: await defaultsOf(live, former), live, wanted });
-  const method = live === null ? 'POST' : 'PUT';
-  const { warnings } = await sendObjectRequest(client, place, { method, body: merged as KubeObject });
+  return { body: merged as KubeObject, edits, isNew: live === null };
+}
+
+async function write(run: Run, placed: Placed, former: Former): Promise<readonly string[]> {
+  const { body, edits, isNew } = await withEdits(run, placed, former);
+  const { warnings } = await sendObjectRequest(run.client, placed.place, {
+    method: isNew ? 'POST' : 'PUT',
+    body,
+  });
   return [
-    ...edits.map((edit) => `Keeping your edit of the ${object.kind ?? ''}: ${describeEdit(edit)}`),
+    ...edits.map((edit) => `Keeping your edit of the ${body.kind ?? ''}: ${describeEdit(edit)}`),
     ...warnings.map((each) => `Warning: ${each}`),
   ];
 }

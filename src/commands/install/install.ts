@@ -1,6 +1,8 @@
 /** The installer, for `lockwarden install` and `npm run deploy`. Every step can be repeated, so a second run finishes an interrupted one. */
 import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
 import { loadPolicies } from '../../inspect/cluster/policies.ts';
+import { readClosedPort } from '../../inspect/cluster/read-fit.ts';
+import { nullOnKubeError } from '../../inspect/cluster/read.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
@@ -15,7 +17,8 @@ import { printable } from '../../text/print/text.ts';
 import { defaultOwnNamespace } from '../cli/command.ts';
 import type { CommandIo } from '../cli/io.ts';
 import { nameOfComponent } from './components.ts';
-import { editableKinds, withDefaults, writeEditable, type Former } from './editable.ts';
+import { editableKinds, withDefaults, withEdits, writeEditable, type Former } from './editable.ts';
+import { chooseApiServerPorts, fitBudget, fitComponents, fitNetworkPolicy } from './fit.ts';
 import { nothingInstalled, readInstalled, requireNoFences, type Installed } from './installed.ts';
 import { kubectl, objectsOf, pinCluster, render, requireKubectl } from './kubectl.ts';
 import { chooseNamespace, requireOwnable } from './namespace.ts';
@@ -51,6 +54,7 @@ export async function printManifests(request: InstallRequest, io: CommandIo): Pr
     client: null,
     installed: nothingInstalled,
     namespace,
+    components: request.components.added,
     patches,
   });
   const secrets = (program?.parts ?? []).map((part) => formatData(secretOf(part, namespace), 'yaml'));
@@ -84,6 +88,8 @@ export function install(request: InstallRequest, io: CommandIo): Promise<number>
     if (request.components.removed.includes('audit-only')) await endAuditOnly(client, namespace);
     if (changes.plan.components.includes('service-monitor'))
       for (const warning of await prometheusWarnings(client, namespace)) say(warning);
+    const closedPort = await nullOnKubeError(readClosedPort(client, namespace));
+    if (closedPort !== null) say(`Warning: ${closedPort}`);
     await retryFailedPods(client, namespace);
     await untilRolledOut(run);
     // The old pods needed these until now.
@@ -107,7 +113,8 @@ async function prepare(request: InstallRequest, run: Run): Promise<Changes> {
   const { added, removed } = request.components;
   const installed = await readInstalled(client, namespace);
   if (removed.includes('fences')) await requireNoFences(client);
-  const { components } = componentsFor(request, installed);
+  const wanted = componentsFor(request, installed).components;
+  const { components, declined } = await fitComponents(run, wanted, removed, installed);
   const pullSecrets = await choosePullSecrets(
     client,
     namespace,
@@ -115,15 +122,41 @@ async function prepare(request: InstallRequest, run: Run): Promise<Changes> {
     installed.record?.pullSecrets,
   );
   const patches = await patchesFor(run, components, pullSecrets);
-  const plan = await planOf(request, { client, installed, namespace, patches });
+  const plan = await planOf(request, { client, installed, namespace, components, patches });
   for (const line of [...describeVersions(installed), ...describe(plan, request)]) say(line);
-  const record = { version: ownVersion(), components, source: plan.source, pullSecrets };
+  const apiServerPorts = await chooseApiServerPorts(run, installed);
+  const record = {
+    version: ownVersion(),
+    components,
+    declined,
+    apiServerPorts,
+    source: plan.source,
+    pullSecrets,
+  };
+  const placed = await placeAll(client, withRecord(objectsToApply(plan, added), record));
+  const former = formerOf(installed, run);
   return {
     plan,
-    applied: await placeAll(client, withRecord(objectsToApply(plan, added), record)),
+    applied: await fitAll(run, placed, former, apiServerPorts),
     obsolete: await placeKnown(client, await obsoleteObjects(plan, removed)),
-    former: formerOf(installed, run),
+    former,
   };
+}
+
+async function fitAll(
+  run: Run,
+  all: readonly Placed[],
+  former: Former,
+  ports: readonly number[],
+): Promise<readonly Placed[]> {
+  const shipped = all.find(({ object }) => object.kind === 'Deployment');
+  // The user's edits decide how many replicas run, and on which nodes.
+  const deployment = shipped === undefined ? {} : (await withEdits(run, shipped, former)).body;
+  const fit = async (object: KubeObject): Promise<KubeObject> => {
+    if (object.kind === 'PodDisruptionBudget') return fitBudget(run, object, deployment);
+    return object.kind === 'NetworkPolicy' ? fitNetworkPolicy(run, object, deployment, ports) : object;
+  };
+  return Promise.all(all.map(async ({ object, place }) => ({ object: await fit(object), place })));
 }
 
 function formerOf({ record, deployment, components }: Installed, { client, namespace }: Run): Former {

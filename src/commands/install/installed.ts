@@ -1,6 +1,7 @@
 /** Reads the installation that a cluster already has, and checks that the cluster can take the new one. */
 import { lockFenceResource } from '../../features/fences/api.ts';
 import { ownBindingLocation } from '../../inspect/cluster/own-namespace.ts';
+import { flowControlApi } from '../../inspect/cluster/read-fit.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import { listWithoutPaging } from '../../kube-client/list.ts';
@@ -69,7 +70,7 @@ async function guessComponents(
     (await get(client, { apiVersion, plural, name: 'lockwarden', ...place })) !== null;
   const has = {
     failoverRole: (await get(client, { ...clusterRoles, name: 'lockwarden-failover' })) !== null,
-    priorityLevel: await exists('flowcontrol.apiserver.k8s.io/v1', 'prioritylevelconfigurations'),
+    priorityLevel: await exists(flowControlApi, 'prioritylevelconfigurations'),
     serviceMonitor: await exists('monitoring.coreos.com/v1', 'servicemonitors', { namespace }),
     prometheusRule: await exists('monitoring.coreos.com/v1', 'prometheusrules', { namespace }),
   };

@@ -1,4 +1,5 @@
 /** Finds where a cluster serves the objects of the manifests. */
+import { flowControlApi } from '../../inspect/cluster/read-fit.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
@@ -40,8 +41,12 @@ export async function placeAll(
   const placed = await placeKnown(client, objects);
   const missing = objects.find((each) => !placed.some(({ object }) => object === each));
   if (missing === undefined) return placed;
+  const remedy =
+    missing.apiVersion === flowControlApi
+      ? 'it needs `--component no-flow-control`'
+      : 'lockwarden needs Kubernetes 1.30 or later, and some components need more';
   throw usageError(
-    `the cluster has no ${missing.kind ?? ''} in ${missing.apiVersion ?? ''}, so nothing was changed; lockwarden needs Kubernetes 1.30 or later, and some components need more (docs/install-options.md#components)`,
+    `the cluster has no ${missing.kind ?? ''} in ${missing.apiVersion ?? ''}, so nothing was changed; ${remedy} (docs/install-options.md#components)`,
   );
 }
 

@@ -58,13 +58,14 @@ interface Target {
   readonly client: KubeClient | null;
   readonly installed: Installed;
   readonly namespace: string;
+  readonly components: readonly string[];
   readonly patches: readonly Patch[];
 }
 
 /** @throws LockwardenError; KubeError */
 export async function planOf(
   request: InstallRequest,
-  { client, installed, namespace, patches }: Target,
+  { client, installed, namespace, components, patches }: Target,
 ): Promise<Plan> {
   const shipped = shippedImage();
   const { deployment, record } = installed;
@@ -72,7 +73,7 @@ export async function planOf(
   const packed = source.kind === 'program' ? shippedProgram() : null;
   const program =
     packed === null || client === null ? packed : await withUsableNames(client, deployment, packed);
-  const { before, components } = componentsFor(request, installed);
+  const { before } = componentsFor(request, installed);
   const isLabelKept = components.includes('audit-only') && !request.components.added.includes('audit-only');
   const manifests = await render({
     components,

@@ -13,6 +13,9 @@ import type { Source } from './source.ts';
 export interface InstallRecord {
   readonly version: string;
   readonly components: readonly string[];
+  /** The components that the installer must not choose by itself. */
+  readonly declined: readonly string[];
+  readonly apiServerPorts: readonly number[];
   readonly source: Source;
   readonly pullSecrets: readonly string[];
 }
@@ -46,6 +49,8 @@ export function recordIn(binding: unknown, namespace: string): InstallRecord | n
     version: textAt(stored, 'version'),
     // A later version may have more components.
     components: foldersOf(componentNames.filter((each) => listAt(stored, 'components').includes(each))),
+    declined: asStringList(listAt(stored, 'declined')),
+    apiServerPorts: listAt(stored, 'apiServerPorts').filter((each) => typeof each === 'number'),
     source: { kind, image: textAt(stored, 'source', 'image') || null },
     pullSecrets: asStringList(listAt(stored, 'pullSecrets')),
   };

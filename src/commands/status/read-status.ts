@@ -9,7 +9,8 @@ import { ignoresPolicies, tryReplicaReport } from '../../inspect/cluster/health-
 import { liveReplicaReports } from '../../inspect/cluster/health.ts';
 import { LockLoader } from '../../inspect/cluster/lock-loader.ts';
 import { completeSnapshot, readHealthSnapshot, readLockDetails } from '../../inspect/cluster/read-cluster.ts';
-import { resultOrKubeError, type ReadScope } from '../../inspect/cluster/read.ts';
+import { readBudgetNote, readClosedPort, readFlowControlNote } from '../../inspect/cluster/read-fit.ts';
+import { nullOnKubeError, type ReadScope } from '../../inspect/cluster/read.ts';
 import { ClusterReader } from '../../inspect/cluster/reading.ts';
 import { readPodFailure } from '../../inspect/cluster/rollout.ts';
 import { withHealth, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
@@ -45,13 +46,24 @@ export async function readStatusReport(
     reading.object(unread, { ...leases, namespace: ownNamespace, name: ownElectionLeaseName }),
     checkApiServers(client, ownNamespace, clock),
     // No verdict depends on this, so a failed read is not reported.
-    isThorough ? resultOrKubeError(readPodFailure(client, ownNamespace)) : null,
+    isThorough ? nullOnKubeError(readPodFailure(client, ownNamespace)) : null,
   ]);
   const snapshot = await completeSnapshot(reading, loader, parts, ownFindings);
   const hasAllLocks = error === null && snapshot.hasAllLocks;
-  const objects = { ...snapshot.objects, ...(typeof podFailure === 'string' && { podFailure }) };
+  const objects = { ...snapshot.objects, ...(podFailure !== null && { podFailure }) };
   const asked = await withAskedStandIn(scope, { ...snapshot, objects, hasAllLocks });
-  return clusterStatusOf(await withTriedReport(client, asked), { secret, lease });
+  const report = clusterStatusOf(await withCauseOfSilence(client, asked), { secret, lease });
+  return isThorough ? withClusterNotes(client, report) : report;
+}
+
+async function withClusterNotes(client: KubeClient, report: StatusReport): Promise<StatusReport> {
+  const notes = await Promise.all([
+    nullOnKubeError(readBudgetNote(client, report.namespace)),
+    // An installation that runs does not miss that API.
+    ['NotInstalled', 'Starting'].includes(report.state) ? nullOnKubeError(readFlowControlNote(client)) : null,
+  ]);
+  const clusterNotes = notes.filter((each) => each !== null);
+  return clusterNotes.length === 0 ? report : { ...report, clusterNotes };
 }
 
 async function withAskedStandIn(scope: ReadScope, snapshot: ClusterSnapshot): Promise<ClusterSnapshot> {
@@ -60,22 +72,20 @@ async function withAskedStandIn(scope: ReadScope, snapshot: ClusterSnapshot): Pr
   // Test twice: even a healthy API server's cache lags just after a renewal.
   const isStandInUnproven = own.standIn === 'Ready' && (await isInDoubt()) && (await isInDoubt());
   const isPluginOff =
-    own.standIn === 'Frozen' && (await resultOrKubeError(ignoresPolicies(scope.client, objects))) === true;
+    own.standIn === 'Frozen' && (await nullOnKubeError(ignoresPolicies(scope.client, objects))) === true;
   return withHealth(snapshot, { ...objects, isStandInUnproven, isPluginOff });
 }
 
-/** If no replica has written a report, tries that write as a dry run, to find out whether something blocks it. */
-async function withTriedReport(client: KubeClient, snapshot: ClusterSnapshot): Promise<ClusterSnapshot> {
+/** If no replica has written a report, looks for what blocks that write, or the way to the API server. */
+async function withCauseOfSilence(client: KubeClient, snapshot: ClusterSnapshot): Promise<ClusterSnapshot> {
   const { own, objects } = snapshot;
   const isMute =
     ['Starting', 'Down'].includes(own.state) &&
     own.failures.length + liveReplicaReports(objects).length === 0;
-  return isMute
-    ? withHealth(snapshot, {
-        ...objects,
-        foundFailures: await tryReplicaReport(client, objects.namespace),
-      })
-    : snapshot;
+  if (!isMute) return snapshot;
+  const foundFailures = await tryReplicaReport(client, objects.namespace);
+  const podFailure = objects.podFailure ?? (await nullOnKubeError(readClosedPort(client, objects.namespace)));
+  return withHealth(snapshot, { ...objects, foundFailures, ...(podFailure !== null && { podFailure }) });
 }
 
 /**

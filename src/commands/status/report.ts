@@ -57,6 +57,8 @@ export interface ClusterStatus {
   readonly failures: readonly ReplicaTaskFailure[];
   /** Why new pods of lockwarden cannot start; absent if nothing is known to stop them. */
   readonly podFailure?: string;
+  /** Where the manifests do not fit the cluster, without harm to the protection; absent if nothing is known. */
+  readonly clusterNotes?: readonly string[];
   readonly suspension: Suspension | null;
   readonly lockedOut: readonly LockedOutLock[];
   /** The latest writes of the past hour that ended an unexpired lease although no replica had allowed them. Newest first. */

@@ -43,7 +43,9 @@ const styles = { good: 'green', doubtful: 'yellow', bad: 'red' } as const;
 
 export function statusTable(status: StatusReport, colour: boolean, width: number): string {
   const paint = createTextStyler(colour);
-  const { headline, tone, next } = status.summary;
+  const { headline, tone, causes } = status.summary;
+  const hasOnlyNotes = causes.length === 0 && status.clusterNotes !== undefined;
+  const next = hasOnlyNotes ? 'Nothing needs to be done until a node is drained.' : status.summary.next;
   const lines = topicsOf(status).flatMap(([title, texts, topicStyle]) =>
     texts
       .flatMap((text) => wrapText(printable(text, textMax), width - titleWidth))
@@ -61,12 +63,13 @@ function topicsOf(status: StatusReport): readonly Topic[] {
   const cause: Topic = ['Cause', state === 'Running' || state === 'Unread' ? [] : [protection.sentence]];
   const failing: Topic = ['Failing', firstOf(failureLines(status)), 'red'];
   const pods: Topic = ['Pods', status.podFailure === undefined ? [] : [status.podFailure], 'red'];
+  const notes: Topic = ['Cluster', status.clusterNotes ?? []];
   const unread: Topic = ['Not read', firstOf(summary.unread)];
   const locks: Topic = ['Locks', lockLines(status)];
   const problems: Topic = ['Problems', firstOf(problemLines(status)), 'yellow'];
   if (state === 'Unread') return [pods, locks, problems, unread];
   if (state === 'Elsewhere') return [cause];
-  if (state === 'NotInstalled' || state === 'Starting') return [cause, pods, failing, locks, unread];
+  if (state === 'NotInstalled' || state === 'Starting') return [cause, pods, failing, locks, notes, unread];
   const replicas = status.replicas.map(
     ({ name, version, leads }) => `${name} (${version}${leads ? ', leads' : ''})`,
   );
@@ -103,6 +106,7 @@ function topicsOf(status: StatusReport): readonly Topic[] {
       !hasCertificates ? [] : certificates.ok ? [validity] : certificates.findings,
       certificates.ok ? undefined : 'yellow',
     ],
+    notes,
     ['Scope', state === 'Running' ? splitBrainAdvice(status.locks.problems) : []],
     unread,
   ];

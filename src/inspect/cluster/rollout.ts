@@ -102,7 +102,13 @@ async function progressOf(
 /** An admission rule or a quota does not let the pods be created. */
 export function rejectionOfPods(replicaSet: unknown): Obstacle | null {
   const failure = trueCondition(replicaSet, 'ReplicaFailure');
-  return failure === undefined ? null : obstacleOf(null, true, textAt(failure, 'message'));
+  if (failure === undefined) return null;
+  const message = textAt(failure, 'message');
+  // The remedy comes first, because OpenShift's message is so long that it gets cut.
+  const remedy = /security context constraint.*runAsUser/s.test(message)
+    ? 'OpenShift must choose the user ID, so install with `--component openshift`, the Helm value `openshift=true` or kustomize’s `components/openshift`: '
+    : '';
+  return obstacleOf(null, true, remedy + message);
 }
 
 export function obstacleOfPod(pod: unknown, events: readonly unknown[]): Obstacle | null {

@@ -135,6 +135,16 @@ describe('the rollout of an installation', () => {
     }),
   );
 
+  it.each([
+    ['runAsUser: Invalid value: 65532', true],
+    ['hostNetwork: Invalid value: true', false],
+  ])('names the component openshift only where it helps: %s', async (detail, helps) => {
+    const message = `unable to validate against any security context constraint: [${detail}]`;
+    const conditions = [{ type: 'ReplicaFailure', status: 'True', message }];
+    const { reason } = await rollout(() => ({ replicaSet: { conditions } }));
+    expect(reason?.includes('--component openshift')).toBe(helps);
+  });
+
   it('does not mention the first probes of a pod that gets ready', async () => {
     const events = [event(1, 'Warning', 'Unhealthy', 'Startup probe failed')];
     expect((await rollout((second) => (second < 10 ? { events } : done))).said).toEqual([]);

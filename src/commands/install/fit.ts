@@ -1,0 +1,105 @@
+/** Fits the components, the NetworkPolicy and the disruption budget to the cluster, and says what it chooses. */
+import { allReplicas, closedPorts, findBlockedDrain } from '../../inspect/cluster/fit.ts';
+import {
+  flowControlApi,
+  readApiServerPorts,
+  readNodeCount,
+  readServedApis,
+} from '../../inspect/cluster/read-fit.ts';
+import { nullOnKubeError } from '../../inspect/cluster/read.ts';
+import { KubeError } from '../../kube-client/errors.ts';
+import type { Deployment, DisruptionBudget, NetworkPolicy } from '../../kube-client/objects.ts';
+import { get } from '../../kube-client/requests.ts';
+import { disruptionBudgets } from '../../kube-client/resources.ts';
+import { ordered } from './components.ts';
+import type { Installed } from './installed.ts';
+import type { InstallRecord } from './record.ts';
+import type { Run } from './waits.ts';
+
+type Target = Pick<Run, 'client' | 'namespace' | 'say'>;
+
+const openShiftApi = 'security.openshift.io/v1';
+
+/** Adds those that the cluster needs, unless the user has removed them in this run or an earlier one. @throws KubeError */
+export async function fitComponents(
+  { client, say }: Target,
+  wanted: readonly string[],
+  removed: readonly string[],
+  { record, deployment }: Installed,
+): Promise<Pick<InstallRecord, 'components' | 'declined'>> {
+  const apis = await readServedApis(client);
+  // Such pods have an exception, or the cluster only has OpenShift's CRDs. Without their user ID, they might not start.
+  const runsWithUserId =
+    (deployment?.status?.readyReplicas ?? 0) > 0 &&
+    deployment?.spec?.template?.spec?.securityContext?.runAsUser !== undefined;
+  const reasons = {
+    'no-flow-control': !apis.includes(flowControlApi) && `lacks ${flowControlApi}`,
+    openshift: apis.includes(openShiftApi) && !runsWithUserId && `has ${openShiftApi}`,
+  };
+  const components = [...wanted];
+  const declined: string[] = [];
+  for (const [name, reason] of Object.entries(reasons)) {
+    if (ordered([...wanted, name]).length === wanted.length) continue;
+    if ([...removed, ...(record?.declined ?? [])].includes(name)) declined.push(name);
+    else if (reason !== false) {
+      say(
+        `Adding the component ${name}, because the cluster ${reason} (to overrule: --remove-component ${name})`,
+      );
+      components.push(name);
+    }
+  }
+  return { components: ordered(components), declined };
+}
+
+/** A run that cannot read them keeps those of the last one. */
+export async function chooseApiServerPorts(
+  { client }: Target,
+  { record }: Installed,
+): Promise<readonly number[]> {
+  return (await nullOnKubeError(readApiServerPorts(client))) ?? record?.apiServerPorts ?? [];
+}
+
+export function fitNetworkPolicy(
+  { say }: Target,
+  policy: NetworkPolicy,
+  deployment: Deployment,
+  apiServerPorts: readonly number[],
+): NetworkPolicy {
+  const added = closedPorts([policy], deployment, apiServerPorts).map((port) => ({ port, protocol: 'TCP' }));
+  for (const { port } of added) say(`NetworkPolicy: with the API server’s port ${port}`);
+  const [toApiServer, ...others] = policy.spec?.egress ?? [];
+  const ports = [...(toApiServer?.ports ?? []), ...added];
+  return { ...policy, spec: { ...policy.spec, egress: [{ ...toApiServer, ports }, ...others] } };
+}
+
+/** @throws KubeError */
+export async function fitBudget(
+  target: Target,
+  budget: DisruptionBudget,
+  deployment: Deployment,
+): Promise<object> {
+  const blocked = findBlockedDrain(budget, deployment, await chooseNodeCount(target, deployment));
+  if (blocked !== null)
+    target.say(
+      `Disruption budget: maxUnavailable is ${blocked.maxUnavailable} to allow a drain, because ${blocked.why}`,
+    );
+  // The two exclude each other. Without a null, `kubectl apply` leaves the one that somebody else has set.
+  const spec = { minAvailable: null, maxUnavailable: null, ...budget.spec };
+  const relaxed = blocked && { minAvailable: null, maxUnavailable: blocked.maxUnavailable };
+  return { ...budget, spec: { ...spec, ...relaxed } };
+}
+
+async function chooseNodeCount(
+  { client, namespace, say }: Target,
+  deployment: Deployment,
+): Promise<number | null> {
+  try {
+    return await readNodeCount(client, deployment);
+  } catch (error) {
+    if (!(error instanceof KubeError)) throw error;
+    const live = await nullOnKubeError(get(client, { ...disruptionBudgets, namespace, name: 'lockwarden' }));
+    const wasSingle = live?.spec?.maxUnavailable === allReplicas;
+    say(`Assuming ${wasSingle ? 'one node, as before' : 'several nodes'}: ${error.message}`);
+    return wasSingle ? 1 : null;
+  }
+}

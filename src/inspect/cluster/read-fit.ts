@@ -1,0 +1,66 @@
+/** Reads what lockwarden's manifests must fit, for `install` and `status`. Every function throws KubeError. */
+import { listAt, textAt } from '../../core/locks/json.ts';
+import type { KubeClient } from '../../kube-client/client.ts';
+import { listWithoutPaging } from '../../kube-client/list.ts';
+import type { Deployment, Node } from '../../kube-client/objects.ts';
+import { collectionPath } from '../../kube-client/paths.ts';
+import { get, getApiGroups } from '../../kube-client/requests.ts';
+import { disruptionBudgets, endpoints, networkPolicies, nodes } from '../../kube-client/resources.ts';
+import { allReplicas, closedPorts, countUsableNodes, findBlockedDrain } from './fit.ts';
+import { nullOnKubeError } from './read.ts';
+import { deploymentPlace } from './rollout.ts';
+
+export const flowControlApi = 'flowcontrol.apiserver.k8s.io/v1';
+
+/** LIMIT: a Node takes some 10 kB, and a larger cluster is assumed to have room for every replica. */
+const nodesMax = 20;
+
+export async function readServedApis(client: KubeClient): Promise<readonly string[]> {
+  const { groups = [] } = await getApiGroups(client);
+  return groups.flatMap(({ versions = [] }) => versions.map(({ groupVersion = '' }) => groupVersion));
+}
+
+/** Network plugins see the ports behind the Service `kubernetes`, which need not be the kubeconfig's. Null if it lists none. */
+export async function readApiServerPorts(client: KubeClient): Promise<readonly number[] | null> {
+  const listed = await get(client, { ...endpoints, namespace: 'default', name: 'kubernetes' });
+  const all = (listed?.subsets ?? []).flatMap(({ ports = [] }) => ports.flatMap(({ port }) => port ?? []));
+  return all.length === 0 ? null : [...new Set(all)];
+}
+
+/** How many nodes can run the replicas. Null if the cluster has none yet. */
+export async function readNodeCount(client: KubeClient, deployment: Deployment): Promise<number | null> {
+  const query = { limit: String(nodesMax) };
+  const { body } = await client.request({ method: 'GET', path: collectionPath(nodes), query });
+  if (textAt(body, 'metadata', 'continue') !== '') return Infinity;
+  return countUsableNodes(listAt(body, 'items') as readonly Node[], deployment) || null;
+}
+
+/** Not every network plugin enforces NetworkPolicies, so ask only if replicas do not work. */
+export async function readClosedPort(client: KubeClient, namespace: string): Promise<string | null> {
+  const deployment = await get(client, deploymentPlace(namespace));
+  if (deployment === null || deployment.spec?.replicas === 0) return null;
+  const policies = await listWithoutPaging(client, { ...networkPolicies, namespace });
+  const [port] = closedPorts(policies, deployment, (await readApiServerPorts(client)) ?? []);
+  return port === undefined
+    ? null
+    : `lockwarden’s NetworkPolicy does not open the API server’s port ${port}; add it to \`spec.egress\`, or to the Helm value \`networkPolicy.apiServerPorts\``;
+}
+
+export async function readBudgetNote(client: KubeClient, namespace: string): Promise<string | null> {
+  const deployment = await get(client, deploymentPlace(namespace));
+  if (deployment === null) return null;
+  const budget = (await get(client, { ...disruptionBudgets, namespace, name: 'lockwarden' })) ?? {};
+  const count = await nullOnKubeError(readNodeCount(client, deployment));
+  const note = (text: string): string =>
+    `lockwarden’s PodDisruptionBudget ${text} (docs/operations.md#nodes-meshes-and-restores)`;
+  if (budget.spec?.maxUnavailable === allReplicas && count !== null && count > 1)
+    return note('lets a drain stop all replicas at once, although several nodes can run them');
+  const blocked = findBlockedDrain(budget, deployment, count);
+  return blocked && note(`would block a drain, because ${blocked.why}`);
+}
+
+export async function readFlowControlNote(client: KubeClient): Promise<string | null> {
+  return (await readServedApis(client)).includes(flowControlApi)
+    ? null
+    : 'there is no API for flow control, so Helm needs `flowControl=false`, and kustomize the component `no-flow-control`';
+}
