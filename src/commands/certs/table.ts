@@ -78,7 +78,7 @@ function firstAndLastLine({ state, ok, namespace, findings }: CertsStatus): read
         ? ['The certificates are in order.', 'Nothing needs to be done.']
         : [
             `The certificates have ${countWithNoun(findings.length, 'problem')}.`,
-            `If that lasts, read the logs: kubectl -n ${shown(namespace)} logs deployment/lockwarden`,
+            `If that lasts, read the logs: kubectl -n ${shown(namespace)} logs -l app.kubernetes.io/name=lockwarden --tail=-1`,
           ];
   }
 }
