@@ -46,7 +46,7 @@ export function objectsOf(manifests: string): readonly KubeObject[] {
 }
 
 /** Both kubectl and lockwarden take these flags. */
-export function clusterArguments({ kubeconfig, context }: KubeconfigFlags): readonly string[] {
+function clusterArguments({ kubeconfig, context }: KubeconfigFlags): readonly string[] {
   return [
     ...(kubeconfig === undefined ? [] : [`--kubeconfig=${kubeconfig}`]),
     ...(context === undefined ? [] : [`--context=${context}`]),

@@ -9,7 +9,7 @@ import { printable } from '../../text/print/text.ts';
 import type { CommandIo } from '../cli/io.ts';
 import { waitUntil } from '../cli/wait.ts';
 import { readStatusReport, readStatusWait } from '../status/read-status.ts';
-import { clusterArguments, type PinnedCluster } from './kubectl.ts';
+import type { PinnedCluster } from './kubectl.ts';
 import { awaitRollout } from './rollout.ts';
 
 export interface Run extends CommandIo {
@@ -47,11 +47,10 @@ export async function untilNamespaceUsable(run: Run): Promise<void> {
 export async function untilRolledOut(run: Run): Promise<void> {
   const obstacle = await awaitRollout(run.namespace, run);
   if (obstacle === null) return;
-  const kubectl = ['kubectl', ...clusterArguments(run.cluster), '-n', run.namespace].join(' ');
-  throw new LockwardenError('ToolFailed', failureText(obstacle, kubectl));
+  throw new LockwardenError('ToolFailed', failureText(obstacle, `kubectl -n ${run.namespace}`));
 }
 
-export function failureText({ reason, pod }: Obstacle, kubectl: string): string {
+function failureText({ reason, pod }: Obstacle, kubectl: string): string {
   const lines = [
     `the new pods do not get ready: ${reason}`,
     'The manifests stay applied, and Kubernetes keeps trying. Ready pods of an earlier run go on serving, and any change of audit-only already holds for them.',
