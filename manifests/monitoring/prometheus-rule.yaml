@@ -85,8 +85,8 @@ spec:
           annotations:
             summary: An API server's view of Leases is frozen, so the stand-in and fences do not work there.
             description:
-              Thefts are still rejected while lockwarden runs. Set fences to Warn, and restart the API servers
-              when you can.
+              Thefts are still rejected while lockwarden runs. Set fences to Warn, and run `lockwarden status`
+              for the repair.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenfrozenview
         - alert: LockwardenLockedOut
           expr: max by (cluster, namespace) (lockwarden_locked_out_locks) > 0

@@ -79,7 +79,7 @@ groups:
         annotations:
           summary: An API server's view of Leases is frozen, so the stand-in and fences do not work there.
           description: >-
-            Thefts are still rejected while lockwarden runs. Set fences to Warn, and restart the API servers when you can.
+            Thefts are still rejected while lockwarden runs. Set fences to Warn, and run `lockwarden status` for the repair.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardenfrozenview
       - alert: LockwardenLockedOut
         # LIMIT: longer than the 20 s for which a single rejection counts, so that it does not wake anybody.

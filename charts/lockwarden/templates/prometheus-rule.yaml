@@ -72,7 +72,7 @@ spec:
             severity: warning
         - alert: LockwardenFrozenView
           annotations:
-            description: Thefts are still rejected while lockwarden runs. Set fences to Warn, and restart the API servers when you can.
+            description: Thefts are still rejected while lockwarden runs. Set fences to Warn, and run `lockwarden status` for the repair.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenfrozenview
             summary: An API server's view of Leases is frozen, so the stand-in and fences do not work there.
           expr: max by (cluster, namespace) (lockwarden_api_server_frozen_view) > 0

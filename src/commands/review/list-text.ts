@@ -48,7 +48,7 @@ function headline(list: RejectionList): string {
 
 /** API servers enforce fences without calling lockwarden, so its logs never show them. */
 export const hiddenFencesNote =
-  'Not included: the rejections and warnings of fences. `lockwarden fence prove` says where to find warnings.';
+  'Not included: the rejections and warnings of fences (docs/fences.md#from-warn-to-deny).';
 
 function verdict({ matches, reading }: RejectionList): string {
   if (matches.length > 0) {

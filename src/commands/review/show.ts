@@ -29,7 +29,7 @@ const [lineMin, lineMax] = [30, 110];
 const withoutPolicy = {
   passes: 'this write needs no policy, because enforcing would not reject it',
   wanted: 'this rejection is wanted, because an exception would let two pods lead again',
-  none: 'no new policy can let this write pass; `lockwarden explain` names the policy to change',
+  none: 'no new policy can let this write pass; `lockwarden explain LOCK` names the policy to change',
 };
 
 /** @throws LockwardenError unless exactly one logged UID starts with `options.uid` */

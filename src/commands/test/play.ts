@@ -57,7 +57,8 @@ export function hasTestPassed({ steps, why }: ExecutedTestSteps): boolean {
   return why === null && steps.every(({ passed }) => passed);
 }
 
-const noFence = 'there is no fence of this lock here; on a cluster, `lockwarden fence prove` tries fences';
+const noFence =
+  'there is no fence of this lock here; on a cluster, `lockwarden fence prove FILE` tries fences';
 const timePlaceholder = new RegExp(String.raw`\$\(now((?:[+-]${durationRegexSource})?)\)`, 'g');
 
 export class TestStepRunner {

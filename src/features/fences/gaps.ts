@@ -83,7 +83,7 @@ function holderGaps(fence: StoredFence, holder: FenceLockHolder): readonly Fence
     if (tooLong.length > 0) return tooLong;
     if (new RegExp(holderIdentityPattern(fenceWorkloadOf(fence))).test(identity)) {
       const why = 'it rejects nobody: an earlier lockwarden wrote it, and did not know shortened pod names';
-      return [{ ...gap, why, suggestion: 'print it with `lockwarden fence` and apply it again' }];
+      return [{ ...gap, why, suggestion: 'print it with `lockwarden fence FILE` and apply it again' }];
     }
     const why = `it rejects nobody: the holder ${quoteUntrustedText(identity)} does not begin with the name of a pod of \`${fenceWorkloadOf(fence)}\``;
     const suggestion =

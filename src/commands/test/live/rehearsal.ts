@@ -33,7 +33,7 @@ export async function whyStageDiffers(test: Test, suite: Suite, stage: Stage): P
   const step = staged.steps.at(-1);
   const needs =
     step?.action === 'write'
-      ? 'a fence, which `lockwarden fence prove` tries in a cluster'
+      ? 'a fence, which `lockwarden fence prove FILE` tries in a cluster'
       : 'the real name of a namespace, and in a cluster each test has its own';
   return `line ${step?.line ?? test.line} needs ${needs}; run this test without --cluster`;
 }
