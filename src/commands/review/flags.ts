@@ -98,7 +98,7 @@ Exit codes:
 const showExamples = `
 Examples:
   lockwarden review show 8f14e45f --cluster
-  lockwarden review show 8f14e45f --cluster -o policies > exemption.yaml   read it before you apply it
+  lockwarden review show 8f14e45f --cluster -o policies > exemption.yaml   read it first
   lockwarden review show 8f14e45f --live -n team --service-account reader
   lockwarden review show 8f14e45f-ceea-4e1c-9f3d-0a1b2c3d4e5f replica-*.log
 
