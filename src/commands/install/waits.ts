@@ -75,7 +75,8 @@ export async function untilCalled(run: Run): Promise<number> {
     missing === null
       ? 'lockwarden is installed.'
       : `The pods are ready, but the wait for ${missing} has timed out.`;
-  for (const line of [outcome, summary.headline, summary.next])
-    run.stdout.write(`${printable(line, lineMax)}\n`);
+  // This quick report has not looked for every problem of the locks.
+  const next = summary.causes.length === 0 ? 'To check the locks too: lockwarden status' : summary.next;
+  for (const line of [outcome, summary.headline, next]) run.stdout.write(`${printable(line, lineMax)}\n`);
   return missing === null ? 0 : 1;
 }
