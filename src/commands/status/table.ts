@@ -82,8 +82,8 @@ function topicsOf(status: StatusReport): readonly Topic[] {
     certificates.isKnown && (status.called || replicas.length > 0) && state !== 'TurnedOff';
   return [
     ['No leader', firstOf(lockedOut.map(({ lock, message }) => `${lock}: ${message}`)), 'red'],
-    cause,
     pods,
+    cause,
     failing,
     [
       'Bypassed',

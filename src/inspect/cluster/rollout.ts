@@ -47,7 +47,10 @@ export async function readPodFailure(client: KubeClient, namespace: string): Pro
   const deployment = await get(client, deploymentPlace(namespace));
   if (deployment === null) return null;
   const { obstacle } = await progressOf(client, namespace, deployment);
-  if (obstacle?.isError === true) return obstacle.reason;
+  // A pod that waits for a node is routine while another one serves.
+  const isOutage = (deployment.status?.readyReplicas ?? 0) === 0;
+  if (obstacle !== null && (obstacle.isError || (isOutage && obstacle.isProbe !== true)))
+    return obstacle.reason;
   const needed = programSecretsOf(deployment);
   if (needed.length === 0) return null;
   const stored = await list(client, { ...secrets, namespace, metadataOnly: true });

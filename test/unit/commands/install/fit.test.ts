@@ -190,6 +190,23 @@ describe('`status`', () => {
     expect((await status()).text).toMatch(/cannot start.*NetworkPolicy.*6444.*no-flow-control/s));
 
   it.each([
+    [0, 'FailedScheduling', true],
+    [1, 'FailedScheduling', false],
+    [0, 'Unhealthy', false],
+  ])('with %i ready replicas, names the Event %s of a pod: %s', async (readyReplicas, reason, isNamed) => {
+    const [apps, core] = [`/apis/apps/v1/namespaces/${namespace}`, `/api/v1/namespaces/${namespace}`];
+    const labels = { ...base.spec!.template!.metadata!.labels, 'pod-template-hash': 'a' };
+    const metadata = { name: 'a', namespace, uid: 'u', resourceVersion: '1', labels };
+    cluster.objects.set(`${apps}/deployments/lockwarden`, { ...base, status: { readyReplicas } });
+    cluster.lists.set(`${apps}/replicasets`, [{ metadata }]);
+    cluster.lists.set(`${core}/pods`, [{ metadata }]);
+    cluster.lists.set(`${core}/events`, [
+      { metadata, involvedObject: { kind: 'Pod', uid: 'u' }, type: 'Warning', reason },
+    ]);
+    expect((await status()).text.includes(`pod a: ${reason}`)).toBe(isNamed);
+  });
+
+  it.each([
     [1, [node], 'would block'],
     [1, [node, node], undefined],
     ['100%', [node], undefined],
