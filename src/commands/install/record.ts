@@ -5,7 +5,6 @@
  * INVARIANT: the record is applied with the manifests. So a `kubectl apply` by an earlier release removes it, and leaves no outdated one.
  */
 import { asStringList, listAt, parseJson, textAt } from '../../core/locks/json.ts';
-import { installRecordKey, storedRecordIn } from '../../inspect/cluster/installer.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
 import { componentNames, foldersOf, nameOfComponent } from './components.ts';
 import type { Source } from './source.ts';
@@ -20,6 +19,7 @@ export interface InstallRecord {
   readonly pullSecrets: readonly string[];
 }
 
+const installRecordKey = 'lockwarden.dev/install';
 export const lastAppliedKey = 'kubectl.kubernetes.io/last-applied-configuration';
 
 export function annotated<T extends KubeObject>(object: T, key: string, value: unknown): T {
@@ -42,7 +42,8 @@ export function withRecord(objects: readonly KubeObject[], record: InstallRecord
 
 /** Null if the binding has no readable record, or belongs to an installation in another namespace. */
 export function recordIn(binding: unknown, namespace: string): InstallRecord | null {
-  const stored = storedRecordIn(binding, namespace);
+  if (!listAt(binding, 'subjects').some((each) => textAt(each, 'namespace') === namespace)) return null;
+  const stored = annotationOf(binding, installRecordKey);
   const kind = textAt(stored, 'source', 'kind');
   if (kind !== 'image' && kind !== 'program') return null;
   return {
