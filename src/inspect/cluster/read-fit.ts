@@ -48,7 +48,8 @@ export async function readClosedPort(client: KubeClient, namespace: string): Pro
 
 export async function readBudgetNote(client: KubeClient, namespace: string): Promise<string | null> {
   const deployment = await get(client, deploymentPlace(namespace));
-  if (deployment === null) return null;
+  // In the demo, the Deployment has no pods that a drain could evict.
+  if (deployment === null || (deployment.status?.replicas ?? 0) === 0) return null;
   const budget = (await get(client, { ...disruptionBudgets, namespace, name: 'lockwarden' })) ?? {};
   const count = await nullOnKubeError(readNodeCount(client, deployment));
   const note = (text: string): string =>

@@ -207,19 +207,24 @@ describe('`status`', () => {
   });
 
   it.each([
-    [1, [node], 'would block'],
-    [1, [node, node], undefined],
-    ['100%', [node], undefined],
-    ['100%', [node, node], 'lets a'],
+    [1, [node], 2, 'would block'],
+    [1, [node], 0, undefined],
+    [1, [node, node], 2, undefined],
+    ['100%', [node], 2, undefined],
+    ['100%', [node, node], 2, 'lets a'],
   ])(
     'passes a running installation, and only notes a budget of %s that does not fit',
-    async (maxUnavailable, nodes, note) => {
+    async (maxUnavailable, nodes, replicas, note) => {
       const renewTime = new Date(t0).toISOString().replace('Z', '000Z');
       cluster.lists.set(
         '/api/v1/nodes',
         nodes.map(({ metadata }, index) => ({ metadata: { ...metadata, name: `node-${index}` } })),
       );
       cluster.objects
+        .set(`/apis/apps/v1/namespaces/${namespace}/deployments/lockwarden`, {
+          ...base,
+          status: { replicas },
+        })
         .set(budgetPath, { spec: { maxUnavailable } })
         .set(`/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases/lockwarden-guard`, {
           spec: { holderIdentity: 'a', leaseDurationSeconds: 10, renewTime },
