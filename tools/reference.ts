@@ -119,7 +119,7 @@ type Row = readonly [name: string, meaning: string];
 function rowsOfCommand({ registeredArguments, options }: Command): readonly Row[] {
   return [
     ...registeredArguments.map((each): Row => [code(each.name()), meaningOf(each)]),
-    ...options.filter(({ hidden }) => !hidden).map((each): Row => [code(each.flags), meaningOf(each)]),
+    ...options.map((each): Row => [code(each.flags), meaningOf(each)]),
   ];
 }
 

@@ -28,7 +28,7 @@ export function completeCommandLine(program: Command, words: readonly string[]):
 
 /**
  * Parses an unfinished command line as commander will, but skips the words that it would reject.
- * LIMIT: it knows no command aliases. A test checks that lockwarden has none.
+ * LIMIT: it knows no command aliases and no hidden flags. A test checks that lockwarden has none.
  */
 class CommandLine {
   #command: Command;
@@ -89,8 +89,7 @@ class CommandLine {
   }
 
   #option(flag: string): Option | undefined {
-    const known = [...this.#command.options, ...help.visibleOptions(this.#command)];
-    return known.find(({ long, short }) => long === flag || short === flag);
+    return help.visibleOptions(this.#command).find(({ long, short }) => long === flag || short === flag);
   }
 
   #flags(): Completions {

@@ -128,14 +128,10 @@ describe('completion', () => {
     expect(completeCommandLine(program, ['diagnose', '--log', 'a.log', '--sin'])).toMatch(/^--since\t/);
   });
 
-  it('accept a hidden flag, but do not offer it', () => {
-    expect(completeCommandLine(program, ['review', '--previous', '--sin'])).toMatch(/^--since\t/);
-    expect(completeCommandLine(program, ['review', '--prev'])).toBe(':4\n');
-  });
-
-  it('need not know aliases', () => {
+  it('need not know aliases or hidden flags', () => {
     const check = (command: Command): void => {
       expect(command.aliases()).toEqual([]);
+      expect(command.options.filter(({ hidden }) => hidden)).toEqual([]);
       command.commands.forEach(check);
     };
     check(program);
