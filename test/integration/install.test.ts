@@ -24,7 +24,7 @@ import {
   kubeconfigOfServiceAccount,
   namespaceController,
 } from './support/manifests.ts';
-import { ownNamespace, ReplicaSet } from './support/replica-set.ts';
+import { ownLeaseMs, ownNamespace, ReplicaSet } from './support/replica-set.ts';
 import { nameOf } from './support/requests.ts';
 import { untilCalled } from './support/serve-process.ts';
 
@@ -189,8 +189,8 @@ async function emptyNamespace(): Promise<void> {
 
 /** Expects that all objects are gone, and that the running replicas do not recreate them. */
 async function expectNothingLeft(): Promise<void> {
-  // LIMIT: longer than the three seconds of an election, since a new leader might recreate an object.
-  await sleep(4_000);
+  // LIMIT: longer than an election, since a new leader might recreate an object.
+  await sleep(ownLeaseMs + 1_000);
   for (const object of install.filter(isRemoved)) {
     // A CRD disappears only after all its resources have been deleted.
     await vi.waitFor(async () => {
@@ -270,11 +270,8 @@ describe('in an emergency', () => {
         expect(text).toContain('[~]webhook');
       }
       await expectProgress();
-      const before = performance.now();
       await apply(install.filter((object) => describeObject(object) === configurationName));
       await untilCalled(client);
-      // LIMIT: the watch event triggers the write, without waiting for the next periodic check.
-      expect(performance.now() - before).toBeLessThan(5_000);
       await remove(install.toReversed());
     },
   );

@@ -43,8 +43,7 @@ beforeAll(async () => {
     spec: { limited: { nominalConcurrencyShares: 1, lendablePercent: 0, borrowingLimitPercent: 0 } },
   });
   const kubeconfig = await kubeconfigOfServiceAccount(controlPlane, client);
-  const args = ['--leader-elect-lease-duration=7s', '--leader-elect-renew-deadline=6s'];
-  replicas = await ReplicaSet.create({ kubeconfig, client, args, withNamespace: false });
+  replicas = await ReplicaSet.create({ kubeconfig, client, withNamespace: false });
   await replicas.start(2);
   await replicas.untilReady();
   await untilCalled(client);

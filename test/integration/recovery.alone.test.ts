@@ -27,7 +27,13 @@ import {
 import { ClusterAuthority, configurationPath, secretPath } from './support/authority.ts';
 import { installCrds } from './support/crds.ts';
 import { Load } from './support/load.ts';
-import { createOwnNamespace, ownNamespace, ReplicaSet, type Replica } from './support/replica-set.ts';
+import {
+  createOwnNamespace,
+  ownNamespace,
+  quickElection,
+  ReplicaSet,
+  type Replica,
+} from './support/replica-set.ts';
 import { untilCalled, type LogLine } from './support/serve-process.ts';
 import { Witness } from './support/witness.ts';
 
@@ -67,7 +73,12 @@ afterAll(async () => {
 
 /** Replicas behind one address, and their witness. */
 async function gather(args: readonly string[], withNamespace = true): Promise<void> {
-  replicas = await ReplicaSet.create({ kubeconfig: controlPlane.kubeconfig, client, args, withNamespace });
+  replicas = await ReplicaSet.create({
+    kubeconfig: controlPlane.kubeconfig,
+    client,
+    args: [...quickElection, ...args],
+    withNamespace,
+  });
   witness = new Witness(client, () => replicas.replicas);
 }
 

@@ -18,7 +18,7 @@ import { Namespace, textOf } from '../unit/kube-client/support/cluster.ts';
 import { ClusterAuthority, configurationPath } from './support/authority.ts';
 import { installCrds } from './support/crds.ts';
 import { Load } from './support/load.ts';
-import { ownNamespace, ReplicaSet } from './support/replica-set.ts';
+import { ownNamespace, quickElection, ReplicaSet } from './support/replica-set.ts';
 import { isTrial } from '../support/effort.ts';
 
 const namespace = 'closed';
@@ -82,7 +82,7 @@ describe('under failurePolicy Fail', { tags: 'also-trial' }, () => {
     replicas = await ReplicaSet.create({
       kubeconfig: controlPlane.kubeconfig,
       client,
-      args: ['--publish-dwell=1s', '--retire-after=1s', '--shutdown-grace-period=100s'],
+      args: [...quickElection, '--publish-dwell=1s', '--retire-after=1s', '--shutdown-grace-period=100s'],
     });
     await replicas.start(3);
     await replicas.untilReady();

@@ -23,7 +23,7 @@ import { LiveLocks } from './support/live-locks.ts';
 import { Load } from './support/load.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
-import { ownNamespace, ReplicaSet } from './support/replica-set.ts';
+import { ownNamespace, quickElection, ReplicaSet } from './support/replica-set.ts';
 import { createPolicy } from './support/requests.ts';
 import { ownProgram, sumOf, untilCalled } from './support/serve-process.ts';
 import { isTrial } from '../support/effort.ts';
@@ -75,7 +75,7 @@ describe.each(available ?? [])('an upgrade from $name', { tags: 'also-trial' }, 
     replicas = await ReplicaSet.create({
       kubeconfig: await kubeconfigOfServiceAccount(controlPlane, client),
       client,
-      args: ['--publish-dwell=1s', '--retire-after=1s', '--shutdown-grace-period=100s'],
+      args: [...quickElection, '--publish-dwell=1s', '--retire-after=1s', '--shutdown-grace-period=100s'],
       withNamespace: false,
     });
     await replicas.start(replicaCount, previous.program);

@@ -28,15 +28,20 @@ export interface ReplicaSetOptions {
 }
 
 /**
- * LIMIT: an election takes three seconds at most, so that a test of twenty is over in a minute; a machine that is busy
- * stalls for less than the two seconds for which a leader may fail to renew.
+ * LIMIT: a leader's writes time out with its lease, and beside other tests the API server takes seconds to compile the webhook's
+ * conditions. The default of 15 s would delay every test that replaces its replicas.
  */
-export const electionFlags: readonly string[] = [
+export const ownLeaseMs = 7_000;
+
+const electionFlags = (leaseMs: number): readonly string[] => [
   '--leader-elect',
-  '--leader-elect-lease-duration=3s',
-  '--leader-elect-renew-deadline=2s',
+  `--leader-elect-lease-duration=${leaseMs}ms`,
+  `--leader-elect-renew-deadline=${leaseMs - 1_000}ms`,
   '--leader-elect-retry-period=400ms',
 ];
+
+/** For files that run alone, and replace many leaders. */
+export const quickElection = electionFlags(3_000);
 
 /**
  * LIMIT: how long an API server on a busy machine takes to notice a closed connection. Calls that it sends on the connection
@@ -134,7 +139,7 @@ export class ReplicaSet {
         `--webhook-url=https://127.0.0.1:${this.balancer.port}`,
         `--namespace=${ownNamespace}`,
         `--replica-name=${name}`,
-        ...electionFlags,
+        ...electionFlags(ownLeaseMs),
         ...(this.#options.args ?? []),
       ],
     });

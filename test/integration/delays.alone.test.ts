@@ -1,4 +1,4 @@
-/** How soon the stand-in follows a policy. The API server compiles its CEL at every change, which is slow beside other tests. */
+/** How soon the stand-in and the webhook follow a change. The API server then compiles their CEL, which is slow beside other tests. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
@@ -10,6 +10,7 @@ import { standInPolicyNames } from '../../src/webhook/replica/names.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { read } from '../project/style/tree.ts';
 import { admissionObjectPathOf } from '../support/paths.ts';
+import { configurationPath } from './support/authority.ts';
 import { startCluster } from './support/cluster.ts';
 import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
 import { ReplicaSet } from './support/replica-set.ts';
@@ -18,6 +19,7 @@ import { untilCalled } from './support/serve-process.ts';
 import { patience, policyNamed, untilAll } from './support/stand-in-objects.ts';
 import { logDuration } from './support/timing.ts';
 
+const install = objectsIn(read('manifests/install.yaml'));
 const policies = '/apis/lockwarden.dev/v1alpha1/clusterlockpolicies';
 const takeovers = admissionObjectPathOf(policyNamed(standInPolicyNames.locks));
 
@@ -28,7 +30,7 @@ let replicas: ReplicaSet;
 beforeAll(async () => {
   ({ controlPlane, client } = await startCluster());
   const applier = new Applier(client);
-  for (const object of objectsIn(read('manifests/install.yaml'))) await applier.apply(object);
+  for (const object of install) await applier.apply(object);
   const kubeconfig = await kubeconfigOfServiceAccount(controlPlane, client);
   replicas = await ReplicaSet.create({ kubeconfig, client, withNamespace: false });
   await replicas.start(2);
@@ -72,4 +74,15 @@ test('the stand-in follows policy changes within two seconds, and is inert if no
   for (const name of ['lenient', 'tolerant'])
     await client.request({ method: 'DELETE', path: `${policies}/${name}` });
   await untilAll(client, 'active');
+});
+
+test('a deleted webhook configuration works within five seconds after it is applied again', async () => {
+  await client.request({ method: 'DELETE', path: configurationPath });
+  await Promise.all(replicas.replicas.map(({ process }) => process.untilLine('lockwarden turned off')));
+  const beganAt = performance.now();
+  await new Applier(client).apply(install.find(({ kind }) => kind === 'ValidatingWebhookConfiguration')!);
+  await untilCalled(client);
+  const tookMs = performance.now() - beganAt;
+  logDuration('the webhook was called again', tookMs);
+  expect(tookMs).toBeLessThan(5_000);
 });
