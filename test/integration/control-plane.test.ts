@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 import { startControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
 import type { CandidateProcess } from '../../src/commands/start/demo/elector.ts';
 import { connect, createTestNamespace, type TestNamespace } from '../support/identities.ts';
-import { startElector, untilRenewed } from './support/pod-elector.ts';
+import { startElector, releasing, untilRenewed } from './support/pod-elector.ts';
 
 const kubeconfig = inject('kubeconfig');
 const binaries = inject('binaries');
@@ -61,12 +61,8 @@ describe('client-go electors without lockwarden', () => {
 
   afterAll(() => Promise.all(electors.map((candidate) => candidate.kill())));
 
-  const start = async (
-    identity: string,
-    name: string,
-    releaseOnCancel = false,
-  ): Promise<CandidateProcess> => {
-    const candidate = await startElector(namespace, name, identity, { releaseOnCancel });
+  const start = async (identity: string, name: string, options = {}): Promise<CandidateProcess> => {
+    const candidate = await startElector(namespace, name, identity, options);
     electors.push(candidate);
     return candidate;
   };
@@ -98,7 +94,7 @@ describe('client-go electors without lockwarden', () => {
   });
 
   test('a holder that stops gracefully releases the lock, and exits with 0', async () => {
-    const holder = await start('d', 'release', true);
+    const holder = await start('d', 'release', releasing);
     await holder.until('started-leading');
     await untilRenewed(namespace, 'release');
     await expect(holder.stop()).resolves.toBe(0);

@@ -12,7 +12,7 @@ import { failureOf } from '../unit/kube-client/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { candidate, identityForms } from '../support/identity-forms.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
-import { ElectorGroup, untilRenewed } from './support/pod-elector.ts';
+import { ElectorGroup, releasing, untilRenewed } from './support/pod-elector.ts';
 import { clientFor, mergePatch } from './support/requests.ts';
 import { startServe, sumOf, untilInCharge, type ServeProcess } from './support/serve-process.ts';
 
@@ -198,7 +198,10 @@ describe('under lockwarden', () => {
   });
 
   test('after a release another leads without waiting for the lease', async () => {
-    const { leader, others } = await elect('release', 3, { releaseOnCancel: true });
+    const leader = await electors.start('release', 'release-0', releasing);
+    await leader.until('started-leading');
+    const others = await Promise.all([1, 2].map((index) => electors.start('release', `release-${index}`)));
+    await Promise.all(others.map((each) => each.untilFollowing(leader.identity)));
     await untilRenewed(namespace, 'release');
     await expect(leader.stop()).resolves.toBe(0);
     await next(others);

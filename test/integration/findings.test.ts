@@ -20,7 +20,7 @@ import { createTestNamespace, type TestNamespace } from '../support/identities.t
 import { issueServingCertificate } from '../support/serving-certificate.ts';
 import { startCluster } from './support/cluster.ts';
 import { startInProcessServer, type InProcessServer } from './support/in-process-server.ts';
-import { ElectorGroup, untilRenewed } from './support/pod-elector.ts';
+import { ElectorGroup, releasing, untilRenewed } from './support/pod-elector.ts';
 import { configurationsPath, mergePatch } from './support/requests.ts';
 import { createCandidate } from './support/candidate.ts';
 
@@ -141,20 +141,19 @@ async function secondCandidate(lock: string, identity: string): Promise<void> {
 /** The process releases its lock. Its pod goes on running, is deleted, or is replaced by one that does not stand. */
 async function release(lock: string, pod: 'runs' | 'deleted' | 'replaced'): Promise<void> {
   const name = `${lock}-0`;
-  const elector = await lead(lock, name, {
-    leaseDurationMs: 10_000,
-    renewDeadlineMs: 9_000,
-    releaseOnCancel: true,
-  });
+  const elector = await lead(lock, name, releasing);
   await runPod(name, lock, 'a', true);
-  await untilRenewed(namespace, lock);
   if (pod === 'replaced') {
     (await createCandidate(namespace, 'candidate', `${lock}-1`)).close();
     await runPod(`${lock}-1`, lock, 'a', true);
   }
+  await untilRenewed(namespace, lock);
   if (pod !== 'runs')
     await admin.request({ method: 'DELETE', path: `/api/v1/namespaces/${namespace.name}/pods/${name}` });
   await elector.stop();
+  const lease = { namespace: namespace.name, name: lock };
+  const { spec } = await namespace.admin.coordination.readNamespacedLease(lease);
+  expect(spec?.holderIdentity, `the holder of ${lock} after its release`).toBe('');
 }
 
 async function rollOut(lock: string, isNewPodReady: boolean): Promise<void> {

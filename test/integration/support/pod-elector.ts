@@ -43,6 +43,14 @@ export class ElectorGroup {
   }
 }
 
+/** LIMIT: also on a busy machine, a test can stop this leader between two renewals. */
+export const releasing = {
+  releaseOnCancel: true,
+  leaseDurationMs: 10_000,
+  renewDeadlineMs: 9_000,
+  retryPeriodMs: 2_000,
+};
+
 /**
  * Resolves just after the next renewal of a Lease. Stop a leader then if its release matters: client-go cancels a renewal that is under
  * way, and if that is stored all the same, the release ends in a conflict.
