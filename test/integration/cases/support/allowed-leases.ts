@@ -157,7 +157,9 @@ export function allowedLeases(clusterOf: () => TestCluster): void {
         });
         expect(lock.rejections()).toEqual([]);
 
-        const [first, , again, ...more] = gate.reviews.slice(before);
+        // The label's patch is checked twice too, if it begins with an older version from the watch cache.
+        const [first, ...later] = gate.reviews.slice(before);
+        const [again, ...more] = later.filter(({ user }) => user === first?.user);
         expect(more).toEqual([]);
         expect(again?.user).toBe(first?.user);
         expect(again?.uid).not.toBe(first?.uid);
