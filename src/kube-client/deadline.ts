@@ -18,7 +18,8 @@ export class RequestDeadline extends AbortController {
   /** Replaces any earlier timeout. `failure` starts the error message, as in "the API server did not answer". */
   setTimeout(failure: string, timeoutMs: number, spentMs = 0): void {
     this.clearTimeout();
-    const expire = (): void => this.abort(new KubeError('timeout', `${failure} within ${timeoutMs} ms`));
+    const expire = (): void =>
+      this.abort(new KubeError('timeout', `${failure} within ${Math.round(timeoutMs)} ms`));
     this.#timer = setTimeout(expire, Math.max(1, timeoutMs - spentMs));
   }
 

@@ -150,7 +150,7 @@ describe('a request', () => {
     await server.next();
     vi.advanceTimersByTime(20);
     expect((await unanswered)?.kind).toBe('timeout');
-    const half = failureOf(server.client.request({ ...get, timeoutMs: 200 }));
+    const half = failureOf(server.client.request({ ...get, timeoutMs: 199.75 }));
     (await server.next()).stream().send('{"a":');
     // The half arrives before the response to a later request.
     await roundTrip();
