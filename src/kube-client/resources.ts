@@ -8,6 +8,7 @@ function resource<T>(apiVersion: string, plural: string): Resource<T> {
 
 export const configMaps = resource<objects.ConfigMap>('v1', 'configmaps');
 export const endpoints = resource<objects.Endpoints>('v1', 'endpoints');
+export const apiServerEndpoints = { ...endpoints, namespace: 'default', name: 'kubernetes' };
 export const leases = resource<objects.Lease>('coordination.k8s.io/v1', 'leases');
 export const namespaces = resource<objects.Namespace>('v1', 'namespaces');
 export const networkPolicies = resource<objects.NetworkPolicy>('networking.k8s.io/v1', 'networkpolicies');

@@ -5,7 +5,12 @@ import { listWithoutPaging } from '../../kube-client/list.ts';
 import type { Deployment, Node } from '../../kube-client/objects.ts';
 import { collectionPath } from '../../kube-client/paths.ts';
 import { get, getApiGroups } from '../../kube-client/requests.ts';
-import { disruptionBudgets, endpoints, networkPolicies, nodes } from '../../kube-client/resources.ts';
+import {
+  apiServerEndpoints,
+  disruptionBudgets,
+  networkPolicies,
+  nodes,
+} from '../../kube-client/resources.ts';
 import { allReplicas, closedPorts, countUsableNodes, findBlockedDrain } from './fit.ts';
 import { nullOnKubeError } from './read.ts';
 import { deploymentPlace } from './rollout.ts';
@@ -22,7 +27,7 @@ export async function readServedApis(client: KubeClient): Promise<readonly strin
 
 /** Network plugins see the ports behind the Service `kubernetes`, which need not be the kubeconfig's. Null if it lists none. */
 export async function readApiServerPorts(client: KubeClient): Promise<readonly number[] | null> {
-  const listed = await get(client, { ...endpoints, namespace: 'default', name: 'kubernetes' });
+  const listed = await get(client, apiServerEndpoints);
   const all = (listed?.subsets ?? []).flatMap(({ ports = [] }) => ports.flatMap(({ port }) => port ?? []));
   return all.length === 0 ? null : [...new Set(all)];
 }

@@ -2,7 +2,7 @@
 import { isIP } from 'node:net';
 import type { Endpoints } from '../../kube-client/objects.ts';
 import { SingleObjectWatch } from '../../kube-client/single-object-watch.ts';
-import { endpoints } from '../../kube-client/resources.ts';
+import { apiServerEndpoints } from '../../kube-client/resources.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../replica/context.ts';
 
 /** LIMIT: the largest control planes have five or seven API servers. */
@@ -11,8 +11,7 @@ export const trackedApiServersMax = 16;
 export function watchApiServerEndpoints(
   options: PickDependencies<CommonDependencyKeys>,
 ): SingleObjectWatch<Endpoints> {
-  const place = { ...endpoints, namespace: 'default', name: 'kubernetes' };
-  return new SingleObjectWatch(place, {
+  return new SingleObjectWatch(apiServerEndpoints, {
     ...options,
     what: 'endpoints/kubernetes',
     onChange: () => undefined,
