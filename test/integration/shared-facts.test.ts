@@ -237,7 +237,8 @@ test('10,000 changes of holder a minute are all shared, with bounded writes and 
   const result = await storm(client, apart.name, { locks: 2_550, perSecond: 170 });
   console.log(describeStorm(result));
   expect(result).toMatchObject({ received: 2_550, dropped: 0 });
-  expect(result.writes / (result.tookMs / 1000)).toBeLessThanOrEqual(41);
+  // The rate is limited after a burst of 256 writes (docs/development/decisions/0007-shared-facts.md).
+  expect((result.writes - 256) / (result.tookMs / 1000)).toBeLessThanOrEqual(41);
   expect(result.lagMs.max).toBeLessThan(30_000);
 });
 
