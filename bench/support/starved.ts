@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { Applier, kubeconfigOfServiceAccount } from '../../test/integration/support/manifests.ts';
-import { ReplicaSet } from '../../test/integration/support/replica-set.ts';
+import { quickElection, ReplicaSet } from '../../test/integration/support/replica-set.ts';
 import { getObject } from '../../test/integration/support/requests.ts';
 import { untilInCharge } from '../../test/integration/support/serve-process.ts';
 import { read } from '../../test/project/style/tree.ts';
@@ -40,7 +40,9 @@ export async function starvedStorm(program?: string): Promise<{ thefts: number; 
   const { client } = plane;
   for (const object of objectsIn(read('manifests/install.yaml'))) await new Applier(client).apply(object);
   const kubeconfig = await kubeconfigOfServiceAccount(plane, client);
-  const replicas = stack.adopt(await ReplicaSet.create({ kubeconfig, client }), (each) => each.close());
+  const replicas = stack.adopt(await ReplicaSet.create({ kubeconfig, client, args: quickElection }), (each) =>
+    each.close(),
+  );
   await replicas.start(2, program);
   await replicas.untilReady();
   await untilInCharge(client);
