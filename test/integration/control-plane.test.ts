@@ -6,9 +6,8 @@ import { AuthenticationV1Api, VersionApi } from '@kubernetes/client-node';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
 import { startControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
-import type { CandidateProcess } from '../../src/commands/start/demo/elector.ts';
 import { connect, createTestNamespace, type TestNamespace } from '../support/identities.ts';
-import { startElector, releasing, untilRenewed } from './support/pod-elector.ts';
+import { ElectorGroup, releasing, untilRenewed } from './support/pod-elector.ts';
 
 const kubeconfig = inject('kubeconfig');
 const binaries = inject('binaries');
@@ -57,15 +56,13 @@ describe('control plane', () => {
 });
 
 describe('client-go electors without lockwarden', () => {
-  const electors: CandidateProcess[] = [];
+  let electors: ElectorGroup;
 
-  afterAll(() => Promise.all(electors.map((candidate) => candidate.kill())));
+  beforeAll(() => {
+    electors = new ElectorGroup(namespace);
+  });
 
-  const start = async (identity: string, name: string, options = {}): Promise<CandidateProcess> => {
-    const candidate = await startElector(namespace, name, identity, options);
-    electors.push(candidate);
-    return candidate;
-  };
+  afterAll(() => electors.killAll());
 
   const holderOf = async (name: string): Promise<string | undefined> => {
     const lease = await namespace.admin.coordination.readNamespacedLease({ namespace: namespace.name, name });
@@ -73,9 +70,9 @@ describe('client-go electors without lockwarden', () => {
   };
 
   test('three candidates elect one, and a survivor follows a crashed holder no sooner than a lease later', async () => {
-    const first = await start('a', 'crash');
+    const first = await electors.start('crash', 'a');
     await first.until('started-leading');
-    const others = [await start('b', 'crash'), await start('c', 'crash')];
+    const others = [await electors.start('crash', 'b'), await electors.start('crash', 'c')];
     await Promise.all(others.map((other) => other.until('new-leader', ({ leader }) => leader === 'a')));
     const renewed = await namespace.admin.coordination.readNamespacedLease({
       namespace: namespace.name,
@@ -94,7 +91,7 @@ describe('client-go electors without lockwarden', () => {
   });
 
   test('a holder that stops gracefully releases the lock, and exits with 0', async () => {
-    const holder = await start('d', 'release', releasing);
+    const holder = await electors.start('release', 'd', releasing);
     await holder.until('started-leading');
     await untilRenewed(namespace, 'release');
     await expect(holder.stop()).resolves.toBe(0);
