@@ -22,7 +22,7 @@ import {
   python,
   type Client,
 } from './leases.ts';
-import type { TestLock } from './test-lock.ts';
+import type { Rule, TestLock } from './test-lock.ts';
 import { messageOf, objectOf, type Answer, type Writer } from './writer.ts';
 
 /** Two writes at once, of which one must win and the other be rejected. */
@@ -54,11 +54,13 @@ export function rejectedByStamps(cluster: () => TestCluster, earlyMaxMs: number)
       });
     }
 
-    it('case 38: a holder whose clock is set back by a minute looks expired on paper', async () => {
-      const lock = await heldByA(cluster(), 'case-38');
-      await lock.allows(() => clientGo(cluster().a).renew(lock, -60_000), {
-        warns: ['W2 RenewTimeBackward'],
-      });
+    // W1 begins at a minute. For exactly a minute, it depends on the second in which the API server stamps the write.
+    it.each<[number, Rule[]]>([
+      [50, ['W2 RenewTimeBackward']],
+      [70, ['W1 RenewTimeSkewed', 'W2 RenewTimeBackward']],
+    ])('case 38: a holder whose clock is set back by %i s looks expired on paper', async (backS, warns) => {
+      const lock = await heldByA(cluster(), `case-38-${backS}`);
+      await lock.allows(() => clientGo(cluster().a).renew(lock, -backS * 1000), { warns });
       await lock.rejects(
         () => fabric8(cluster().b).take(lock, { holder: 'b', durationS: liveS }),
         'U15 PrematureTakeover',
