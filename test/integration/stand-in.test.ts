@@ -140,17 +140,20 @@ describe('while awake, the stand-in', () => {
   });
 
   test('allows a takeover only from shortly before the lease expires', async () => {
-    const name = await lock(3);
-    const beganAt = Date.now();
-    let failure = await take(name);
-    expectRejection(failure, 'takes the lock');
-    while (failure !== null) {
+    const leaseMs = 6_000;
+    const sentAt = Date.now();
+    const name = await lock(leaseMs / 1_000);
+    const storedAt = Date.now();
+    for (;;) {
+      const triedAt = Date.now();
+      const failure = await take(name);
+      if (failure === null) break;
+      expectRejection(failure, 'takes the lock');
+      expect(triedAt - storedAt).toBeLessThan(leaseMs);
       await sleep(50);
-      failure = await take(name);
     }
     // The tolerance is one second, and stamps have whole seconds.
-    expect(Date.now() - beganAt).toBeGreaterThan(1_000);
-    expect(Date.now() - beganAt).toBeLessThan(3_000);
+    expect(Date.now() - sentAt).toBeGreaterThan(leaseMs - 2_000);
   });
 
   test('allows renewals, releases and acquisitions', async () => {
