@@ -6,6 +6,7 @@ import { isAdmissionPolicy } from '../../webhook/registration/admission-paths.ts
 import type { AdmissionPolicy, KubeObject } from '../../kube-client/objects.ts';
 import { timestampToUnixMs } from '../../kube-client/unix-ms.ts';
 import { isQuoteStale } from '../../webhook/registration/stale-view.ts';
+import { theftWebhookName } from '../../webhook/registration/webhook-configuration.ts';
 import {
   answersHeartbeatQuestion,
   readFrozenViews,
@@ -22,15 +23,15 @@ import type { ReadScope } from '../../inspect/cluster/read.ts';
 type Objects = Pick<HealthObjects, 'configuration' | 'standIn' | 'heartbeat' | 'nowMs'>;
 
 /**
- * LIMIT: a missing stand-in is awaited for this long after the webhook configuration was written. The leader writes it right afterwards,
- * and managedFields timestamps have whole seconds.
+ * LIMIT: how long after the webhook configuration was written the stand-in is awaited. The leader writes it right afterwards, but a busy
+ * API server takes seconds for that. The short wait is for installations that may want no stand-in, as under audit-only.
  */
-const writtenWithinMs = 2_000;
+const writtenWithinMs = { wanted: 30_000, perhaps: 2_000 };
 /**
- * LIMIT: for this long after the stand-in was written, API servers may still be loading it. They load admission policies once a second, and
- * managedFields timestamps have whole seconds.
+ * LIMIT: for this long after the stand-in was written, API servers may still be loading it. They load admission policies once a second, a
+ * busy one needs further seconds to compile them, and managedFields timestamps have whole seconds.
  */
-const loadedWithinMs = 3_000;
+const loadedWithinMs = 5_000;
 /**
  * LIMIT: once the stand-in has existed for this long, the leader has had time to report a frozen view. It does so after the stand-in has
  * not reacted to its test requests for 15 seconds.
@@ -76,19 +77,25 @@ export async function readStandInWait(scope: ReadScope, objects: HealthObjects):
 export function standInWaitOf(seen: SeenHeartbeat | undefined, objects: Objects): string | null {
   if (objects.heartbeat.kind === 'unread') return null;
   const [policy, views] = [answeringPolicyIn(objects), readFrozenViews(foundOrNull(objects.heartbeat))];
+  if (policy === null && mayBeSetUpSoon(objects)) return 'the leader to set up the stand-in';
   const isLoading = objects.standIn.some((each) => ageMsOf(foundOrNull(each), objects) < loadedWithinMs);
   const loading = 'the API server to load the stand-in';
   const mayLearn = policy !== null && views.length === 0 && isNew(objects);
   const proof = mayLearn ? 'proof that the stand-in sees the heartbeat (at most 30s)' : null;
   if (seen === undefined) return proof;
-  if (seen === null) {
-    if (policy !== null) return isLoading ? loading : proof;
-    const mayFollow = ageMsOf(foundOrNull(objects.configuration), objects) < writtenWithinMs;
-    return mayFollow ? 'the leader to set up the stand-in' : null;
-  }
+  if (seen === null) return policy !== null && isLoading ? loading : proof;
   if (!isOutdated(seen, objects)) return isCurrent(seen, objects) ? null : proof;
   if (views.includes(seen) && skipsFrozenViews(policy, views)) return isLoading ? loading : null;
   return 'the stand-in to leave thefts to the webhook (an API server sees an outdated heartbeat)';
+}
+
+/** A leader that has registered the webhook for certain thefts wants a stand-in too, and fills in the objects that exist. */
+function mayBeSetUpSoon(objects: Objects): boolean {
+  const configuration = foundOrNull(objects.configuration);
+  const isWanted =
+    (configuration?.webhooks ?? []).some(({ name }) => name === theftWebhookName) &&
+    objects.standIn.every(({ kind }) => kind === 'found');
+  return ageMsOf(configuration, objects) < writtenWithinMs[isWanted ? 'wanted' : 'perhaps'];
 }
 
 function answeringPolicyIn({ standIn }: Objects): AdmissionPolicy | null {

@@ -6,6 +6,7 @@ import {
   unlessFrozenCel,
   withFrozenViews,
 } from '../../../../src/webhook/heartbeat/frozen-view.ts';
+import { theftWebhookName } from '../../../../src/webhook/registration/webhook-configuration.ts';
 
 const nowMs = Date.parse('2026-01-01T12:00:00Z');
 const [fresh, old] = ['2026-01-01T11:59:59.000000Z', '2026-01-01T11:59:55.000000Z'];
@@ -16,15 +17,17 @@ const written = (agoS: number) => ({
 function installation({
   agoS = 60,
   isInert = false,
+  isEnforcing = false,
   holderIdentity = 'a',
   noted = [] as (string | null)[],
   ignored = [] as string[],
 }) {
   const matchConditions = unlessFrozenCel(ignored).map((expression) => ({ expression }));
   const spec = isInert ? {} : { matchConditions, validations: [heartbeatAnswerCel('own').validation] };
+  const webhooks = isEnforcing ? [{ name: theftWebhookName }] : [];
   return {
     nowMs,
-    configuration: toObjectRead({ metadata: written(agoS) }),
+    configuration: toObjectRead({ metadata: written(agoS), webhooks }),
     standIn: [toObjectRead({ kind: 'ValidatingAdmissionPolicy' as const, metadata: written(agoS), spec })],
     heartbeat: toObjectRead(withFrozenViews({ spec: { holderIdentity, renewTime: fresh } }, noted)),
   };
@@ -35,9 +38,15 @@ it.each([
   ['a frozen view that is not noticed', old, {}, 'outdated heartbeat'],
   ['a frozen view that is only noted', old, { noted: [old] }, 'outdated heartbeat'],
   ['a frozen view that is ignored since just now', old, { noted: [old], ignored: [old], agoS: 1 }, 'to load'],
+  ['a frozen view at a busy API server', old, { noted: [old], ignored: [old], agoS: 4 }, 'to load'],
   ['a frozen view that is ignored', old, { noted: [old], ignored: [old] }, null],
   ['a stand-in that is not written yet', null, { isInert: true, agoS: 1 }, 'to set up'],
   ['a stand-in that stays inert', null, { isInert: true }, null],
+  ['a stand-in that is neither written nor asked', undefined, { isInert: true, agoS: 1 }, 'to set up'],
+  ['a stand-in that was written after it was read', fresh, { isInert: true, agoS: 1 }, 'to set up'],
+  ['a stand-in that may not be wanted', null, { isInert: true, agoS: 2 }, null],
+  ['a wanted stand-in that is late', null, { isInert: true, isEnforcing: true, agoS: 29 }, 'to set up'],
+  ['a wanted stand-in that stays inert', null, { isInert: true, isEnforcing: true, agoS: 30 }, null],
   ['a stand-in that is not loaded yet', null, { agoS: 1 }, 'to load'],
   ['an API server that skips the stand-in', null, {}, null],
   ['an API server that skips a new stand-in', null, { agoS: 29 }, 'proof that'],
@@ -47,6 +56,12 @@ it.each([
   ['no answer after the leader has had its time', undefined, { agoS: 30 }, null],
 ])('status --wait with %s', (_, seen, state, awaited) => {
   expect(standInWaitOf(seen, installation(state))).toEqual(awaited && expect.stringContaining(awaited));
+});
+
+it('status --wait does not wait for a deleted stand-in, which the leader may not create', () => {
+  const standIn = [{ kind: 'missing' }] as const;
+  const objects = { ...installation({ isEnforcing: true, agoS: 2 }), standIn };
+  expect(standInWaitOf(null, objects)).toBeNull();
 });
 
 it.each([
