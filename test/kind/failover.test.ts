@@ -1,7 +1,7 @@
 /**
  * Fast failover on real nodes. Leaders fail in several ways, and no lock may be released early while the node shows that its
- * leader still runs. `LOCKWARDEN_TRIALS` sets the number of failures under `Release`: 200 take twenty minutes. With it, the times are
- * written to bench/results/failover-kind.json.
+ * leader still runs. `LOCKWARDEN_TRIALS` sets the least number of failures under `Release`: 200 take twenty minutes. With it, the
+ * times are written to bench/results/failover-kind.json.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -14,7 +14,9 @@ import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates } from './support/electors.ts';
 import { isTrial } from '../support/effort.ts';
 
-const trials = Number(process.env['LOCKWARDEN_TRIALS'] ?? (isTrial ? 15 : 6));
+const wanted = Number(process.env['LOCKWARDEN_TRIALS'] ?? (isTrial ? 15 : 6));
+/** LIMIT: the median needs several kills, because a candidate tries again after a random time of up to 4.4 s. */
+const killsMin = 5;
 const namespace = 'failover';
 /** Concurrent elections. No policy covers `slow-a`, so it shows the failover time without lockwarden. */
 const elections = ['fast-a', 'fast-b', 'fast-c', 'fast-d', 'fast-e', 'slow-a'];
@@ -58,6 +60,11 @@ const ways: Readonly<Record<string, (leader: Leader) => Promise<unknown>>> = {
   freeze: ({ node, pid }) => cluster.onNode(node, `kill -STOP ${pid} || true`),
   disconnect: ({ node, pid }) => cluster.onNode(node, `nsenter -t ${pid} -n ip link set eth0 down || true`),
 };
+
+const names = Object.keys(ways);
+const inTurn = Array.from({ length: wanted }, (_, turn) => names[turn % names.length] ?? 'kill');
+const missingKills = Math.max(0, killsMin - inTurn.filter((way) => way === 'kill').length);
+const plan = [...inTurn, ...Array.from({ length: missingKills }, () => 'kill')];
 
 /** Joins the container's cgroup and exceeds its memory limit, from a process that the OOM killer never picks. */
 function exhaust(memoryLimit: string): string {
@@ -180,22 +187,21 @@ function summaryOf(trials: readonly Trial[]): Readonly<Record<'trials' | 'early'
 test(
   'a dead leader is replaced within seconds, and no living one loses its lock',
   // LIMIT: a trial takes up to 45 s, and five run at a time.
-  { tags: 'also-trial', timeout: 180_000 + trials * 15_000 },
+  { tags: 'also-trial', timeout: 180_000 + plan.length * 15_000 },
   async () => {
     const done: Trial[] = [];
-    const names = Object.keys(ways);
     let next = 0;
     const runElection = async (lock: string): Promise<void> => {
       await addCandidates(lock);
-      for (let count = 0; count < trialsPerLock && next < trials; count += 1) {
+      for (let count = 0; count < trialsPerLock && next < plan.length; count += 1) {
         // Without lockwarden, every failover takes a full lease, so one way is enough. These trials are not counted.
         const turn = lock.startsWith('slow') ? 0 : next++;
-        done.push(await endLeader(lock, names[turn % names.length] ?? 'kill'));
+        done.push(await endLeader(lock, plan[turn] ?? 'kill'));
       }
       await cluster.kubectl('-n', namespace, 'delete', 'deployment', lock, '--wait=false');
     };
     const running = elections.map(async (election) => {
-      for (let round = 1; next < trials; round += 1) await runElection(`${election}-${round}`);
+      for (let round = 1; next < plan.length; round += 1) await runElection(`${election}-${round}`);
     });
     const failures = (await Promise.allSettled(running)).filter(({ status }) => status === 'rejected');
     const fast = done.filter(({ lock }) => lock.startsWith('fast'));
@@ -205,9 +211,10 @@ test(
     console.log(JSON.stringify(figures, null, 2));
     expect(done.filter(({ isEarly, isAlive }) => isEarly && isAlive)).toEqual([]);
     expect(failures).toEqual([]);
-    expect(fast).toHaveLength(trials);
+    expect(fast).toHaveLength(plan.length);
+    const kills = fast.filter(({ way }) => way === 'kill');
     // LIMIT: far below a lease, so that a busy machine does not fail it.
-    expect(summaryOf(fast.filter(({ way }) => way === 'kill')).medianMs).toBeLessThan(leaseMs / 2);
+    expect(summaryOf(kills).medianMs, JSON.stringify(kills)).toBeLessThan(leaseMs / 2);
     if (process.env['LOCKWARDEN_TRIALS'] !== undefined) await writeResult('failover-kind', figures);
   },
 );
