@@ -91,6 +91,20 @@ it.each([0, 1])(
   },
 );
 
+it('a former leader that succeeds a crashed one does not share its identity', () => {
+  const { requests } = storyOf({
+    verb: 'update',
+    durations: { everyMs: 15_000, leaseMs: 60_000 },
+    renewsAtOnce: false,
+    acts: [
+      { renewals: [null], fate: 'empties', meanwhile: null, podsAhead: 2 },
+      { renewals: [null], fate: 'empties', meanwhile: null, podsAhead: 1 },
+      { renewals: [], fate: 'crashes', meanwhile: null, podsAhead: 2 },
+    ],
+  });
+  expect(sources['an audit log without objects'](requests, 0).map(({ how }) => how)).not.toContain('shared');
+});
+
 // A source that reported nothing would never be wrong.
 describe('a source that has seen the whole story', () => {
   const endingsIn = (changes: readonly TermChange[]): readonly string[] =>
