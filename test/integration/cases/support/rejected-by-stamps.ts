@@ -88,7 +88,7 @@ export function rejectedByStamps(cluster: () => TestCluster, earlyMaxMs: number)
       for (const client of [java, python]) {
         await lock.rejects(() => client(cluster().b).take(lock, stepped), 'U15 PrematureTakeover');
       }
-      // The second rejection of the same pod is only counted.
+      // A replica only counts its second rejection of the same pod.
       lock.logged({ alsoViolated: ['RenewTimeSkewed'] });
     });
   });

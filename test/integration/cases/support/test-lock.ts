@@ -140,9 +140,11 @@ export class TestLock implements Place {
     return this.#ports.shown({ kind: 'Lease', namespace: this.namespace, name: this.name }) === undefined;
   }
 
-  /** The log has one rejection of this lock, with these fields. */
+  /** The log has one rejection of this lock, with these fields. Each replica counts repeats by itself, so each may have logged one. */
   logged(fields: Partial<RejectionRecord>): void {
-    expect(this.rejections()).toMatchObject([fields]);
+    const logs = [...Map.groupBy(this.rejections(), ({ instance }) => instance).values()];
+    expect(logs).not.toEqual([]);
+    for (const lines of logs) expect(lines).toMatchObject([fields]);
   }
 
   /** The log's rejections of real writes to this lock. */
