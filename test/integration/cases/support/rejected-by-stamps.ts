@@ -89,7 +89,7 @@ export function rejectedByStamps(cluster: () => TestCluster, earlyMaxMs: number)
         await lock.rejects(() => client(cluster().b).take(lock, stepped), 'U15 PrematureTakeover');
       }
       // A replica only counts its second rejection of the same pod.
-      lock.logged({ alsoViolated: ['RenewTimeSkewed'] });
+      lock.logged({ alsoViolated: ['RenewTimeSkewed'] }, { isRepeated: true });
     });
   });
 

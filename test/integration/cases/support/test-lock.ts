@@ -140,11 +140,12 @@ export class TestLock implements Place {
     return this.#ports.shown({ kind: 'Lease', namespace: this.namespace, name: this.name }) === undefined;
   }
 
-  /** The log has one rejection of this lock, with these fields. Each replica counts repeats by itself, so each may have logged one. */
-  logged(fields: Partial<RejectionRecord>): void {
-    const logs = [...Map.groupBy(this.rejections(), ({ instance }) => instance).values()];
-    expect(logs).not.toEqual([]);
-    for (const lines of logs) expect(lines).toMatchObject([fields]);
+  /** The log has one rejection of this lock, with these fields. A repeated write has one from each replica that it reached. */
+  logged(fields: Partial<RejectionRecord>, { isRepeated = false } = {}): void {
+    const lines = this.rejections();
+    const replicas = new Set(lines.map(({ instance }) => instance));
+    const length = isRepeated ? Math.max(1, replicas.size) : 1;
+    expect(lines).toMatchObject(Array.from({ length }, () => fields));
   }
 
   /** The log's rejections of real writes to this lock. */
