@@ -40,8 +40,6 @@ export const leaderWritesMin = 3;
 const rivalsMax = 7;
 /** LIMIT: a holder has missed a renewal after this multiple of its usual renewal interval. */
 const missedGaps = 1.5;
-/** LIMIT: without content the lease is a guess, and may be too long. A write after this share of it may be a takeover of an expired lock. */
-const sureShareOfGuess = 0.5;
 
 export function nextContest(
   holder: LeadershipTerm,
@@ -91,8 +89,10 @@ export function mayRivalLead(rival: LeadershipTerm, holder: LeadershipTerm): boo
  * the other must have written exactly once in between, because two writes may be the use of a mutex.
  */
 function takesTurn(own: LeadershipTerm, other: LeadershipTerm, { record, atMs }: LockWriteEvent): boolean {
-  if (atMs - own.renewedMs >= own.leaseMs * (record === null ? sureShareOfGuess : 1)) return false;
+  if (atMs - own.renewedMs >= own.leaseMs) return false;
   if (record !== null) return other.record !== null && hasAllElectionFields(record);
+  // The first write that interrupts steady renewals may be a short term of its own.
+  if (!own.isShared && steadyRenewalIntervalMs(own) !== null) return false;
   return (
     mayRivalLead(own, other) && mayRivalLead(other, own) && writeTimesSince(other, own.renewedMs).length === 1
   );

@@ -118,9 +118,12 @@ export function renewTerm(event: LockWriteEvent, term: LeadershipTerm): Leadersh
   const { record, atMs, isNext } = event;
   const gapMs = atMs - term.renewedMs;
   const isGap = isNext && gapMs >= 0;
-  const gapsMs = isGap ? withGap(term.gapsMs, gapMs) : term.gapsMs;
+  const isAfterExpiry = isNext && hasTermExpired(term, atMs);
+  // Without content, this may be a new term, and the last interval may have ended with a release.
+  const knownMs = isAfterExpiry && record === null ? [] : term.gapsMs;
+  const gapsMs = isGap ? withGap(knownMs, gapMs) : knownMs;
   // A write after the expiry restarts the count: it may be a stalled request of a process that has ended since.
-  const earlier = isNext && hasTermExpired(term, atMs) ? 0 : term.renewals;
+  const earlier = isAfterExpiry ? 0 : term.renewals;
   const isInTime = isGap && gapMs <= term.leaseMs && term.leaseMs !== Infinity;
   return {
     ...term,

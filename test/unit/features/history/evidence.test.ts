@@ -5,7 +5,7 @@ import type { TermChange } from '../../../../src/features/history/change.ts';
 import type { LeadershipTerm } from '../../../../src/features/history/term.ts';
 import { isTrial } from '../../../support/effort.ts';
 import { auditedChanges, changesHolder, holderIn, loggedSpans, watchedChanges } from './sources.ts';
-import { plots, storyOf, type Request, type Story, type TrueEnding } from './story.ts';
+import { plots, storyOf, type Plot, type Request, type Story, type TrueEnding } from './story.ts';
 
 /** `missed`: how many requests came before the source began. */
 type Source = (requests: readonly Request[], missed: number) => readonly TermChange[];
@@ -68,41 +68,36 @@ describe.each(Object.entries(sources))('%s', (_name, source) =>
     )),
 );
 
-it.each([0, 1])(
-  'a leader that releases after %i renewals, and at once robs its successor, has not paused',
-  (count) => {
-    const { requests } = storyOf({
-      verb: 'update',
-      durations: { everyMs: 15_000, leaseMs: 60_000 },
-      renewsAtOnce: false,
-      acts: [
-        {
-          renewals: Array.from({ length: count }, () => null),
-          fate: 'empties',
-          meanwhile: null,
-          podsAhead: 2,
-        },
-        { renewals: [], fate: 'isRobbed', meanwhile: null, podsAhead: 1 },
-      ],
-    });
-    expect(sources['an audit log without objects'](requests, 0).map(({ how }) => how)).not.toContain(
-      'paused',
-    );
-  },
-);
+describe('after short terms in an audit log without objects', () => {
+  type Act = Plot['acts'][number];
 
-it('a former leader that succeeds a crashed one does not share its identity', () => {
-  const { requests } = storyOf({
-    verb: 'update',
-    durations: { everyMs: 15_000, leaseMs: 60_000 },
-    renewsAtOnce: false,
-    acts: [
-      { renewals: [null], fate: 'empties', meanwhile: null, podsAhead: 2 },
-      { renewals: [null], fate: 'empties', meanwhile: null, podsAhead: 1 },
-      { renewals: [], fate: 'crashes', meanwhile: null, podsAhead: 2 },
-    ],
+  function term(renewals: number, fate: Act['fate'], podsAhead: number): Act {
+    return { renewals: Array.from({ length: renewals }, () => null), fate, meanwhile: null, podsAhead };
+  }
+
+  function reported(acts: Act[], renewsAtOnce = false): readonly string[] {
+    const durations = { everyMs: 15_000, leaseMs: 60_000 };
+    const { requests } = storyOf({ verb: 'update', durations, renewsAtOnce, acts });
+    return sources['an audit log without objects'](requests, 0).map(({ how }) => how);
+  }
+
+  it.each([0, 1])(
+    'a leader that releases after %i renewals, and at once robs its successor, has not paused',
+    (count) => expect(reported([term(count, 'empties', 2), term(0, 'isRobbed', 1)])).not.toContain('paused'),
+  );
+
+  it('a leader that releases at once, and returns after its successor’s crash, has not paused', () => {
+    const crash: Act = { ...term(0, 'crashes', 2), meanwhile: 'preferredHolder' };
+    expect(reported([term(0, 'empties', 1), crash], true)).not.toContain('paused');
   });
-  expect(sources['an audit log without objects'](requests, 0).map(({ how }) => how)).not.toContain('shared');
+
+  it.each(['crashes', 'isEmptiedByPerson'] as const)(
+    'a former leader that succeeds one that %s does not share its identity',
+    (fate) =>
+      expect(reported([term(1, 'empties', 2), term(1, 'empties', 1), term(0, fate, 2)])).not.toContain(
+        'shared',
+      ),
+  );
 });
 
 // A source that reported nothing would never be wrong.
