@@ -158,6 +158,16 @@ describe('lockwarden start, kept running', () => {
     }),
   );
 
+  it('can be suspended and resumed, with its fence', async () => {
+    for (const args of [['suspend', '--reason=drill'], ['resume']]) {
+      const { code, stdout, stderr } = await runLockwarden(
+        [...args, `--kubeconfig=${kubeconfig()}`],
+        decoy.env,
+      );
+      expect(code, stdout + stderr).toBe(0);
+    }
+  });
+
   it.runIf(hasTools && !isQuick)('installs lockwarden anew, and runs docs/first-steps.md again', () =>
     runPageCommands('docs/first-steps.md', kubeconfig(), {
       beforehand: async (run) => {

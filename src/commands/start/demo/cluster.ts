@@ -14,6 +14,7 @@ import type { JsonObject } from '../../../core/locks/json.ts';
 import { pollUntil } from '../../../runtime/until.ts';
 import { fenceObjects } from '../../../features/fences/objects.ts';
 import { apiVersion, lockPolicyDefinition, policyResources } from '../../../policy/api.ts';
+import { withSuspensionCheck } from '../../../webhook/registration/suspension.ts';
 import type { ControlPlane } from '../sandbox/control-plane.ts';
 import { credentialValiditySeconds } from '../sandbox/credentials.ts';
 import { formatKubeconfig } from '../sandbox/kubeconfig.ts';
@@ -62,7 +63,8 @@ export async function createDemoObjects(admin: KubeClient, signal: AbortSignal):
     candidates: { serviceAccount: lockName },
     writes,
   };
-  for (const object of fenceObjects(fence)) await createFromManifest(admin, object);
+  for (const object of fenceObjects(fence))
+    await createFromManifest(admin, withSuspensionCheck(object, lockwardenNamespace));
 }
 
 /** Guesses the resource from the kind, which works for all kinds in the demo. */
