@@ -76,7 +76,7 @@ describe('after short terms in an audit log without objects', () => {
   }
 
   function reported(acts: Act[], renewsAtOnce = false): readonly string[] {
-    const durations = { everyMs: 15_000, leaseMs: 60_000 };
+    const durations = { everyMs: 15_000, leaseMs: 60_000 } as const;
     const { requests } = storyOf({ verb: 'update', durations, renewsAtOnce, acts });
     return sources['an audit log without objects'](requests, 0).map(({ how }) => how);
   }
