@@ -7,7 +7,7 @@ import { listAt, textAt } from '../../../src/core/locks/json.ts';
 import { theftWebhookName } from '../../../src/webhook/registration/webhook-configuration.ts';
 import { Applier } from '../../integration/support/manifests.ts';
 import { ownNamespace, type KindCluster } from './cluster.ts';
-import { Election } from './election.ts';
+import { Election, type Candidate } from './election.ts';
 import { candidates, impatient } from './electors.ts';
 
 const polling = { timeout: 180_000, interval: 500 };
@@ -15,6 +15,8 @@ const polling = { timeout: 180_000, interval: 500 };
 const failoverMaxMs = 15_000 + 2 * 4_400 + 2_000;
 /** LIMIT: until the stand-in is awake. */
 const faultMs = 14_000;
+/** LIMIT: the thief writes at each attempt. If it waited for a second, it might not write at all before the stand-in wakes. */
+const impatience = '1ms';
 
 export class DeadWebhook {
   readonly #cluster: KindCluster;
@@ -39,7 +41,7 @@ export class DeadWebhook {
     const { namespace, name } = this.#robbed;
     const leader = await this.#robbed.untilLeader();
     await new Applier(this.#cluster.client).apply(
-      impatient(namespace, name, this.#cluster.state.images.elector),
+      impatient(namespace, name, this.#cluster.state.images.elector, impatience),
     );
     for (const signal of ['STOP', 'KILL'] as const) await this.#endure(signal);
     expect(await this.#robbed.leaders()).toEqual([leader]);
@@ -52,11 +54,14 @@ export class DeadWebhook {
     const since = async (): Promise<string> => (await this.#thiefsLog()).slice(start).replaceAll('\\', '');
     await vi.waitFor(async () => expect(await since()).toContain(`"${theftWebhookName}" denied`), polling);
     const crashed = await this.#crashing.untilLeader();
-    await this.#signalReplicas(signal);
+    const replicas = await this.#replicas();
     try {
-      await this.#crashing.signal(crashed, 'KILL');
-      const crashedMs = Date.now();
-      await Promise.all([this.#crashing.untilLeader([crashed]), sleep(faultMs)]);
+      const crashedMs = await this.#withoutRestarts(signal === 'KILL' ? replicas : [], async () => {
+        await Promise.all(replicas.map((each) => this.#robbed.signal(each, signal)));
+        await this.#crashing.signal(crashed, 'KILL');
+        return sleep(faultMs, Date.now());
+      });
+      await this.#crashing.untilLeader([crashed]);
       const { acquireTime } = await this.#cluster.spec(this.#crashing.namespace, this.#crashing.name);
       const failoverMs = Date.parse(String(acquireTime)) - crashedMs;
       console.log(
@@ -66,7 +71,19 @@ export class DeadWebhook {
       // A thief that waits for a frozen replica may lose to the next renewal instead.
       if (signal === 'KILL') expect(await since()).toContain(`failed calling webhook "${theftWebhookName}"`);
     } finally {
-      if (signal === 'STOP') await this.#signalReplicas('CONT');
+      if (signal === 'STOP') await Promise.all(replicas.map((each) => this.#robbed.signal(each, 'CONT')));
+    }
+  }
+
+  /** Freezes the pods' kubelets, which would otherwise restart a killed container within seconds. */
+  async #withoutRestarts<T>(pods: readonly Candidate[], work: () => Promise<T>): Promise<T> {
+    const signalKubelets = (signal: 'STOP' | 'CONT') =>
+      Promise.all(pods.map(({ node }) => this.#cluster.onNode(node, `pkill -${signal} -x kubelet`)));
+    try {
+      await signalKubelets('STOP');
+      return await work();
+    } finally {
+      await signalKubelets('CONT');
     }
   }
 
@@ -74,15 +91,15 @@ export class DeadWebhook {
     return this.#cluster.log(this.#robbed.namespace, 'impatient');
   }
 
-  async #signalReplicas(signal: 'STOP' | 'CONT' | 'KILL'): Promise<void> {
-    const signals = (await this.#cluster.replicas()).map(async (pod) => {
+  async #replicas(): Promise<readonly Candidate[]> {
+    const replicas = (await this.#cluster.replicas()).map(async (pod) => {
       const object = await this.#cluster.get(`/api/v1/namespaces/${ownNamespace}/pods/${pod}`);
       const container = textAt(listAt(object, 'status', 'containerStatuses')[0], 'containerID').replace(
         'containerd://',
         '',
       );
-      await this.#robbed.signal({ pod, node: textAt(object, 'spec', 'nodeName'), container }, signal);
+      return { pod, node: textAt(object, 'spec', 'nodeName'), container };
     });
-    await Promise.all(signals);
+    return Promise.all(replicas);
   }
 }

@@ -137,15 +137,15 @@ export function rogue(namespace: string, name: string, image: string): JsonObjec
   };
 }
 
-/** An additional candidate that treats every lease as expired after one second. */
-export function impatient(namespace: string, name: string, image: string): JsonObject {
+/** An additional candidate that treats every lease as expired after `impatience`, which is rounded down to whole seconds. */
+export function impatient(namespace: string, name: string, image: string, impatience = '1s'): JsonObject {
   const identity = '--identity=impatient';
   const args = [
     `--namespace=${namespace}`,
     `--name=${name}`,
     identity,
     '--retry-period=500ms',
-    '--impatience=1s',
+    `--impatience=${impatience}`,
   ];
   return {
     apiVersion: 'v1',
