@@ -81,8 +81,10 @@ function podPath(holder: string): string {
   return `/api/v1/namespaces/${namespace}/pods/${holder.split('_')[0] ?? ''}`;
 }
 
-async function releases(since: Date): Promise<readonly JsonObject[]> {
-  const lines = await cluster.logged('lock released for its dead holder');
+const releases = (since: Date) => logged('lock released for its dead holder', since);
+
+async function logged(message: string, since: Date): Promise<readonly JsonObject[]> {
+  const lines = await cluster.logged(message);
   return lines.filter(
     (line) => textAt(line, 'lock').includes(`/${namespace}/`) && new Date(textAt(line, 'time')) >= since,
   );
@@ -138,11 +140,11 @@ test(
     await sleep(2 * termMs);
     await freeze(holder);
     await vi.waitFor(
-      async () => expect(await releases(frozenAfter)).toMatchObject([{ holder, proof: 'Silent' }]),
-      {
-        ...polling,
-        timeout: 30_000,
+      async () => {
+        const whyNot = JSON.stringify(await logged('silent holder not released', frozenAfter));
+        expect(await releases(frozenAfter), whyNot).toMatchObject([{ holder, proof: 'Silent' }]);
       },
+      { ...polling, timeout: 30_000 },
     );
     console.log(
       JSON.stringify({ terms, releasedAfterDeletion: released, frozen: await releases(frozenAfter) }),
