@@ -136,7 +136,7 @@ function isOnlyPodOf(holder: string, { name, isFound }: PodRef): boolean {
 }
 
 function bySilence(
-  { fencing, reads, isInCrowd }: ReleasePlanInput,
+  { fencing, reads, isInCrowd, rhythm, leaseMs }: ReleasePlanInput,
   deadlines: RenewalDeadlines | null,
   now: number,
 ): Verdict {
@@ -146,6 +146,8 @@ function bySilence(
   if (isInCrowd) return wait(Infinity, [], 'several locks fell silent together');
   if (fencing === null) return wait(Infinity, ['fence'], 'its fences are not known');
   if (!fencing.rejects) return wait(Infinity, [], fencing.why);
+  if (silentAt >= rhythm.last.shownAt + leaseMs)
+    return wait(Infinity, [], 'its recent renewals were too far apart to tell before the lease expires');
   // The reads must prove one whole period without a renewal. To leave a margin, they start two periods before the earliest release.
   const readFrom = silentAt - 2 * periodMs;
   if (now < readFrom) return wait(readFrom);

@@ -88,6 +88,24 @@ describe('a silent leader', () => {
     ]);
   });
 
+  it('keeps its lock if one of its last 32 renewals was two seconds late, and the log says so', async () => {
+    bench.fence();
+    await bench.lead(timesOf([4_000, ...repeated([2_000], 31)]));
+    await bench.until(90_000);
+    expect(bench.outcomes).toEqual(['unproven']);
+    expect(whyNot()).toContain('renewals were too far apart');
+  });
+
+  it.each([
+    [4_000, 32],
+    [3_000, 31],
+  ])('is released after a gap of %i ms and %i renewals on time', async (gapMs, count) => {
+    bench.fence();
+    await bench.lead(timesOf([gapMs, ...repeated([2_000], count)]));
+    await bench.until(90_000);
+    expect(bench.outcomes).toEqual(['released']);
+  });
+
   it('keeps its lock while its rhythm is unknown', async () => {
     bench.fence();
     await bench.lead([0, 10, 2_010]);
