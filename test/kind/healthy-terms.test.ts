@@ -20,6 +20,8 @@ const namespace = 'healthy-terms';
 const locks = ['a', 'b', 'c', 'd', 'e', 'f'].slice(0, Math.ceil(terms / 3)).map((each) => `steady-${each}`);
 /** LIMIT: the rhythm is known after six seconds, so half of a term is spent before that and half after it. */
 const termMs = 12_000;
+/** LIMIT: client-go renews every two seconds. After a gap of three, the release still comes five seconds before the expiry. */
+const steadyGapMaxMs = 3_000;
 const polling = { timeout: 120_000, interval: 500 };
 
 const fences = locks.flatMap((lock) =>
@@ -90,6 +92,23 @@ async function logged(message: string, since: Date): Promise<readonly JsonObject
   );
 }
 
+/** Starting pods can delay a renewal. While that is among the last 32, lockwarden rightly waits longer, or lets the lease expire. */
+async function untilSteady(lock: string): Promise<void> {
+  const renewals = new Set<number>();
+  await vi.waitFor(
+    async () => {
+      renewals.add(Date.parse(textAt(await cluster.spec(namespace, lock), 'renewTime')));
+      const times = [...renewals].slice(-33);
+      const gapsMs = times.slice(1).map((ms, index) => ms - times[index]!);
+      expect(
+        gapsMs.filter((ms) => ms < steadyGapMaxMs),
+        gapsMs.join(' '),
+      ).toHaveLength(32);
+    },
+    { ...polling, timeout: 180_000 },
+  );
+}
+
 /** Stops the holder's process on its node. */
 async function freeze(holder: string): Promise<void> {
   const pod = await cluster.get(podPath(holder));
@@ -104,7 +123,7 @@ async function freeze(holder: string): Promise<void> {
 test(
   'no leader that renews on time is released, and a frozen one is',
   // LIMIT: a term and the start of a pod take up to a minute on a busy machine.
-  { tags: 'trial', timeout: 180_000 + (terms / locks.length) * 60_000 },
+  { tags: 'trial', timeout: 360_000 + (terms / locks.length) * 60_000 },
   async () => {
     const startedAt = new Date();
     const interrupted: string[] = [];
@@ -137,7 +156,7 @@ test(
     const frozenAfter = new Date();
 
     // The same set-up does release, so the terms above were not spared by a missing permission or fence.
-    await sleep(2 * termMs);
+    await untilSteady(locks[0] ?? '');
     await freeze(holder);
     await vi.waitFor(
       async () => {
