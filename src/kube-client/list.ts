@@ -15,10 +15,11 @@ import {
 /** LIMIT: as in client-go. A Lease is 1 to 2 KiB, so a page is about 1 MiB. */
 const pageObjects = 500;
 /**
- * LIMIT: a larger page is requested again with fewer objects, down to one. Writers can inflate each Lease to 10 MiB with forged
- * managedFields.
+ * LIMIT: a larger page is requested again with fewer objects, down to one. Parsing takes about five times a page's size.
  */
-const pageBytesMax = 64 * 1024 * 1024;
+const pageBytesMax = 8 * 1024 * 1024;
+/** LIMIT: for a page of one object. Writers can inflate each Lease to 10 MiB with forged managedFields. */
+const objectBytesMax = 64 * 1024 * 1024;
 /** LIMIT: five million objects. An API server that sends more pages is broken. */
 const pagesMax = 10_000;
 /** LIMIT: the API server's own timeout for requests other than watches. */
@@ -45,12 +46,14 @@ export async function listPages<T>(
   isSmall = resource.fieldSelector?.startsWith('metadata.name=') === true,
 ): Promise<void> {
   let next = '';
-  let limit = resource.pageObjects ?? pageObjects;
+  /** The limits of the next pages. Only a page that was too large is split, so that a few large objects do not slow the whole list. */
+  const limits: number[] = [];
   for (let pages = 0; pages < pagesMax; pages += 1) {
+    const limit = limits.pop() ?? resource.pageObjects ?? pageObjects;
     const request = getPage(client, resource, { limit, next, isSmall }, signal);
     const page = await (limit > 1 ? request.catch(nullOnErrorKind('too-large')) : request);
     if (page === null) {
-      limit = Math.ceil(limit / 10);
+      limits.push(...Array.from({ length: 10 }, () => Math.ceil(limit / 10)));
       continue;
     }
     onPage(page.items, page.version);
@@ -102,7 +105,7 @@ async function getPage<T>(
     accept: acceptHeaderFor(resource, 'list'),
     // Without a resourceVersion, the API server lists the most recent state, and never a stale one from its cache.
     query: { limit: String(limit), ...(next !== '' && { continue: next }), ...selectorQueryParams(resource) },
-    bytesMax: pageBytesMax,
+    bytesMax: limit > 1 ? pageBytesMax : objectBytesMax,
     // With the shorter timeout, a lost request does not delay the following watch by a minute.
     timeoutMs: isSmall ? defaultRequestTimeoutMs : listTimeoutMs,
     signal,

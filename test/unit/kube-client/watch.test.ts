@@ -121,6 +121,18 @@ describe('list and watch', () => {
     expect(sink.lines).toEqual(['synced', 'connected']);
   });
 
+  test('accepts a huge object alone, and returns to larger pages after it', async () => {
+    start();
+    const huge = { ...object('a', 1), huge: 'x'.repeat(9 * 1024 * 1024) };
+    const limits = [];
+    for (let page = 0; page < 14; page += 1) {
+      const asked = await server.next();
+      limits.push(asked.url.searchParams.get('limit'));
+      asked.reply(200, list(10, page < 4 ? [huge] : [], `page-${page}`));
+    }
+    expect(limits.join(' ')).toBe('500 50 5 1 1 1 1 1 1 1 1 1 1 5');
+  });
+
   test('can request metadata only', async () => {
     start({
       ...configMaps,
