@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     pod-security.kubernetes.io/audit: restricted
     pod-security.kubernetes.io/audit-version: latest
     pod-security.kubernetes.io/enforce: restricted
@@ -25,7 +25,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: clusterlockpolicies.lockwarden.dev
 spec:
   group: lockwarden.dev
@@ -626,7 +626,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockpolicies.lockwarden.dev
 spec:
   group: lockwarden.dev
@@ -1064,7 +1064,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden-limits
 spec:
   failurePolicy: Fail
@@ -1134,7 +1134,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden-limits
 spec:
   policyName: lockwarden-limits
@@ -1148,7 +1148,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden
   namespace: lockwarden-system
 ---
@@ -1158,7 +1158,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden
   namespace: lockwarden-system
 rules:
@@ -1243,7 +1243,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden
   namespace: lockwarden-system
 roleRef:
@@ -1261,7 +1261,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden-suspended
   namespace: lockwarden-system
 rules:
@@ -1278,7 +1278,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden
 rules:
 - apiGroups:
@@ -1371,7 +1371,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -1388,7 +1388,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
   name: lockwarden-policies-view
 rules:
@@ -1417,7 +1417,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
   name: lockwarden-policies-admin
 rules:
@@ -1438,7 +1438,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden-critical-pods
   namespace: lockwarden-system
 spec:
@@ -1457,7 +1457,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden
 spec:
   limited:
@@ -1477,7 +1477,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden-leases
 spec:
   matchingPrecedence: 300
@@ -1514,7 +1514,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden-lookups
 spec:
   matchingPrecedence: 300
@@ -1543,7 +1543,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden-facts
 spec:
   matchingPrecedence: 300
@@ -1574,7 +1574,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden
   namespace: lockwarden-system
 spec:
@@ -1594,7 +1594,7 @@ metadata:
     app.kubernetes.io/component: metrics
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden-metrics
   namespace: lockwarden-system
 spec:
@@ -1615,7 +1615,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden
   namespace: lockwarden-system
 spec:
@@ -1663,7 +1663,7 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.namespace
-        image: ghcr.io/lockwarden/lockwarden:0.3.0
+        image: ghcr.io/lockwarden/lockwarden:0.4.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
@@ -1735,7 +1735,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden
   namespace: lockwarden-system
 spec:
@@ -1752,7 +1752,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden
   namespace: lockwarden-system
 spec:
@@ -1803,7 +1803,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden-guard
 spec:
   policyName: lockwarden-guard
@@ -1818,7 +1818,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden-switch
 spec:
   policyName: lockwarden-switch
@@ -1833,7 +1833,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden-guard
 spec:
   auditAnnotations:
@@ -1873,7 +1873,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden-switch
 spec:
   auditAnnotations:
@@ -1908,7 +1908,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden-anchor
 spec:
   paramRef:
@@ -1931,7 +1931,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
   name: lockwarden-anchor
 spec:
   failurePolicy: Ignore
@@ -1962,6 +1962,6 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     remediation.webhook.shoot.gardener.cloud/exclude: "true"
   name: lockwarden
