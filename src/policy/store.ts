@@ -162,8 +162,8 @@ export class PolicyStore {
   }
 
   /** As if the cluster's default enforcement were `Deny`. The result is not cached. */
-  resolveEnforcing(lock: LockRef): EffectivePolicy | null {
-    const [namespaceLabels, policies] = [this.labelsOf(lock.namespace), this.policiesFor(lock.namespace)];
+  resolveEnforcing(lock: LockRef, policies = this.policiesFor(lock.namespace)): EffectivePolicy | null {
+    const namespaceLabels = this.labelsOf(lock.namespace);
     const [ownNamespace, inspectsAll] = [this.#ownNamespace, this.inspectsAll];
     return resolveEffectivePolicy({
       lock,

@@ -73,7 +73,7 @@ function addState(context: ReplicaDependencies, { add }: ReplicaComponents) {
 }
 
 function addReports(context: ReplicaDependencies, { add }: ReplicaComponents, state: State) {
-  const { policies, lockEvents: events, holders, tested } = state;
+  const { policies, store, lockEvents: events, holders, tested } = state;
   const { config, metrics, logger: log } = context;
   const recent = new RecentRejectionsStore();
   const listeners: RecordListener[] = [];
@@ -86,6 +86,7 @@ function addReports(context: ReplicaDependencies, { add }: ReplicaComponents, st
       log,
       events,
       recent,
+      store,
       policies,
       listeners,
       dropped,

@@ -2,35 +2,31 @@
  * Predicts which logged writes lockwarden would reject if the cluster changed from audit-only to enforcing, and which exception policy
  * would let them pass. Pure.
  */
-import { asStringList } from '../../core/locks/json.ts';
-import { lockKinds, type LockRef } from '../../core/lock.ts';
-import { compatibleProfile, type ViolationReason } from '../../core/reasons.ts';
-import { isExempt } from '../../core/holder/identity.ts';
-import { restrictsCandidates } from '../../features/lint/lock-out.ts';
+import type { LockRef } from '../../core/lock.ts';
+import { compatibleProfile, isViolationReason, type ViolationReason } from '../../core/reasons.ts';
+import { enforcedLockOf } from '../../features/enforcing/enforced.ts';
+import { lockOf, provenReasons, rejectionsBy } from '../../features/enforcing/rejections.ts';
+import type { EnforcedLock } from '../../features/enforcing/requirements.ts';
 import {
   exceptionPolicyFor,
   exceptionRefFor,
   exemptionsToKeep,
   settingsToAllow,
-  isViolationReason,
   type ExceptionPolicy,
   type ExceptionSettings,
   type RejectedWriter,
 } from '../../inspect/locks/exception.ts';
 import type { LogSourceOptions } from '../../inspect/logs/source.ts';
-import { isExcludedNamespace } from '../../policy/built-in.ts';
 import { parsePolicy, type Policy } from '../../policy/policy.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
-import { resolveEffectivePolicy } from '../../policy/resolve.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import type { LoggedLockName, LoggedViolation } from '../../inspect/logs/entry.ts';
-import { checkRequirements, mayBeExempt, requesterOf, type EnforcedLock } from './requirements.ts';
+import type { LoggedViolation } from '../../inspect/logs/entry.ts';
 import { SeenClients } from './seen-clients.ts';
 
 type Violation = LoggedViolation['record'];
 
 /** Without a namespace, the whole cluster would enforce. */
-type Scope = Pick<LogSourceOptions, 'namespace' | 'lockwardenNamespace'>;
+type Scope = Pick<LogSourceOptions, 'namespace'>;
 
 export interface RejectionPredictor {
   /** The rules that would reject the write. Empty if it would pass. */
@@ -126,21 +122,10 @@ export class PolicyPredictor implements RejectionPredictor {
   }
 
   #rejectionsBy(lock: EnforcedLock | null, record: Violation): readonly ViolationReason[] {
-    if (lock === null || isExempt(requesterOf(record), lock.settings.exempt)) return [];
-    const newHolder = record.wouldBeHolder;
     // The lease of a rejected write was never stored, so the lock does not show it.
-    const storedMs = record.enforcement === 'Deny' ? null : this.#clients.durationMsOf(record, newHolder);
-    const { met, unmet } = checkRequirements(
-      { ...record, newHolder, newDurationMs: askedDurationMs(record) ?? storedMs },
-      lock,
-    );
-    const recorded = provenReasons(record).filter(
-      (reason) => lock.settings.enforcement[reason] === 'Deny' && !met.includes(reason),
-    );
-    // The log does not say who may release locks in spite of policies, or in which groups a person is.
-    const mayPass = newHolder === null || mayBeExempt(requesterOf(record), lock.settings);
-    const added = mayPass ? [] : unmet.map(({ reason }) => reason);
-    return [...new Set([...recorded, ...added])];
+    const storedMs =
+      record.enforcement === 'Deny' ? null : this.#clients.durationMsOf(record, record.wouldBeHolder);
+    return rejectionsBy(this.#store, lock, record, storedMs);
   }
 
   /** False if the namespace was deleted, or belongs to a policy test. */
@@ -150,66 +135,8 @@ export class PolicyPredictor implements RejectionPredictor {
 
   /** Null if the lock is excluded. */
   enforcedFor(lock: LockRef, added?: Policy): EnforcedLock | null {
-    const all = [
-      ...this.#store.policiesFor(lock.namespace).map((each) => enforced(each, this.#scope.namespace ?? null)),
-      ...this.#added,
-      ...(added ? [added] : []),
-    ];
-    const policies = [...new Map(all.map((policy) => [describePolicy(policy.ref), policy])).values()];
-    const namespaceLabels = this.#store.labelsOf(lock.namespace);
-    const effective = resolveEffectivePolicy({
-      lock,
-      namespaceLabels,
-      policies,
-      ownNamespace: this.#scope.lockwardenNamespace,
-    });
-    if (effective === null) return null;
-    const covering = policies.filter(({ ref }) => effective.policies.includes(ref));
-    return { lock, settings: effective.settings, expressions: covering.flatMap(expressionsOf).join('\n') };
+    return enforcedLockOf(this.#store, lock, this.#scope.namespace ?? null, this.#added.concat(added ?? []));
   }
-}
-
-function expressionsOf({ spec: { conditions = [], candidates } }: Policy): readonly string[] {
-  return [...conditions.map(({ expression }) => expression), candidates?.holderExpression ?? ''];
-}
-
-/**
- * Whether a policy turns enforcement off for all locks in its scope, or tries out requirements with `Audit`. Any other policy that names
- * particular locks is a deliberate exception, and stays when enforcement is turned on.
- */
-function holdsBackEnforcement(policy: Policy): boolean {
-  const { enforcement = 'Deny' } = policy.layer;
-  if (enforcement === 'Audit' && restrictsCandidates(policy)) return true;
-  return enforcement !== 'Deny' && (policy.spec.match?.names?.includes('*') ?? true);
-}
-
-/** To enforce in the whole cluster does not mean to enforce every lock of a system namespace that a policy only observes. */
-export function isToEnforce(policy: Policy, namespace: string | null): boolean {
-  const isOfSystem = policy.spec.match?.namespaces?.every((each) => isExcludedNamespace(each)) === true;
-  return holdsBackEnforcement(policy) && !(isOfSystem && namespace === null);
-}
-
-function enforced(policy: Policy, namespace: string | null): Policy {
-  return isToEnforce(policy, namespace)
-    ? { ...policy, layer: { ...policy.layer, enforcement: 'Deny' } }
-    : policy;
-}
-
-/** Only the message has the lease that broke a bound. Null if it is about another rule, or has other words. */
-function askedDurationMs({ reason, detail }: Violation): number | null {
-  const seconds = /(?<![\d.])(\d+(?:\.\d)?) s is (?:more|less) than /.exec(detail)?.[1];
-  return reason === 'LeaseDurationOutOfBounds' && seconds !== undefined ? Number(seconds) * 1_000 : null;
-}
-
-/**
- * Leaves out the rules that lockwarden only suspected, and never rejects for. Records of earlier versions do not mark suspicions, so all
- * their rules count.
- */
-function provenReasons(record: Violation): readonly ViolationReason[] {
-  const capped = asStringList(record.neverRefusedFor);
-  return [record.reason, ...record.alsoViolated]
-    .filter(isViolationReason)
-    .filter((each) => !capped.includes(each));
 }
 
 /** Null if a record names no user, or the log has cut or escaped the name. */
@@ -222,16 +149,6 @@ function writersOf(
     user: record.requester,
     reasons: rejectionsOf(record).filter(isViolationReason),
   }));
-}
-
-/** Null if the name is invalid. Logs are untrusted, and a `*` would widen the suggested policy. */
-export function lockOf(record: LoggedLockName | undefined): LockRef | null {
-  const kind = lockKinds.find((each) => each === record?.lockKind);
-  if (record === undefined || kind === undefined) return null;
-  const { namespace, name } = record;
-  return [namespace, name].every((each) => /^[-.a-z0-9]{1,253}$/.test(each))
-    ? { kind, namespace, name }
-    : null;
 }
 
 function policyOf({ ref, spec }: ExceptionPolicy): Policy | null {

@@ -1,4 +1,5 @@
 import { Option, type Command } from 'commander';
+import { defaultLimit } from './limit.ts';
 import { enforcementActions } from '../../core/reasons.ts';
 import { failOnFlag, lockArgumentHelp, type CliCommand } from '../cli/command.ts';
 import { allNamespacesFlag, addLiveFlags } from '../cli/live-flags.ts';
@@ -14,7 +15,11 @@ export function addReviewCommands(program: CliCommand): void {
     .option('--reason <reason>', 'only this reason, such as PrematureTakeover, or this rule, such as U15')
     .option('--holder <identity>', 'only if this identity is the holder or the would-be holder')
     .option('-f, --follow', 'keep printing new rejections', false)
-    .option('--limit <count>', 'how many of the newest to show', '200')
+    .option(
+      '--limit <count>',
+      'how many of the newest to show; the default prefers thefts to harmless writes',
+      defaultLimit,
+    )
     .addOption(failOnFlag('enforcements', [...enforcementActions, 'any']).conflicts('follow'))
     .addOption(
       new Option(
@@ -90,10 +95,10 @@ With --fail-on, a filter that can match nothing is wrong usage, because the chec
 namespace or lock that is in no record and that the cluster shows not to exist.
 
 Exit codes:
-  0  the logs were read
-  1  they could not be read; or, with --fail-on or --may-enforce, part of the period was not seen
+  0  the logs were read; with --may-enforce, the answer is yes
+  1  they could not be read; with --fail-on, part of the period was not seen; with --may-enforce, the answer is not known
   2  wrong usage
-  3  --fail-on or --may-enforce found a violation; dry runs do not count`;
+  3  --fail-on found a violation that was no dry run; with --may-enforce, the answer is no`;
 
 const showExamples = `
 Examples:

@@ -13,7 +13,7 @@ import { describePolicy } from '../../policy/policy-ref.ts';
 import type { Policy } from '../../policy/policy.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { joinWords } from '../../text/print/words.ts';
-import { isToEnforce } from './enforcing.ts';
+import { isToEnforce } from '../../features/enforcing/enforced.ts';
 
 export type ClusterPolicies = Omit<LoadedPolicies, 'errors'>;
 

@@ -7,7 +7,7 @@ import { rejectionTable, type TableLayout } from '../output/rejection-table.ts';
 import { joinParagraphs } from '../output/report-text.ts';
 
 export interface RejectionList {
-  /** Oldest first. `shown` has the newest of them, up to `--limit`. */
+  /** Oldest first. `shown` has up to `--limit` of them. */
   readonly matches: readonly LoggedViolation[];
   readonly shown: readonly LoggedViolation[];
   /** How many older matches are not printed. */

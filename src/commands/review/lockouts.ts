@@ -7,14 +7,15 @@ import { builtInDefaults, type Settings } from '../../core/settings.ts';
 import { checkReelection, type Reelection } from '../../features/lint/lock-out.ts';
 import type { LoggedHolderChange } from '../../inspect/logs/entry.ts';
 import { shortUsername } from '../../inspect/logs/rejections.ts';
-import { lockOf, type PolicyPredictor } from './enforcing.ts';
+import { lockOf } from '../../features/enforcing/rejections.ts';
+import type { PolicyPredictor } from './enforcing.ts';
 import {
   checkRequirements,
   mayBeExempt,
   readsUnknownGroups,
   requesterOf,
   type EnforcedLock,
-} from './requirements.ts';
+} from '../../features/enforcing/requirements.ts';
 import type { SeenClients } from './seen-clients.ts';
 
 export interface PresentHolder extends RecordWithRequester {

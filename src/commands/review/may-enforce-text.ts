@@ -1,28 +1,20 @@
 /** Formats the answer of `lockwarden review --may-enforce`. */
 import { formatTimeSpan } from '../../core/time/span.ts';
 import { formatPolicyAsYaml } from '../../inspect/locks/exception.ts';
-import {
-  isCoverageEnough,
-  enforcingPolicyFor,
-  type MayEnforceReport,
-  type RejectedWrites,
-} from './may-enforce.ts';
+import { enforcingPolicyFor, type MayEnforceReport, type RejectedWrites } from './may-enforce.ts';
 import { isLockPolicyName, needsOwnPolicy, type HeldBackBy } from './held-back.ts';
 import { addOnsManual } from '../../policy/add-ons.ts';
 import { shortUsername } from '../../inspect/logs/rejections.ts';
 import { isExcludedNamespace } from '../../policy/built-in.ts';
+import { isPolicyRefString } from '../../policy/policy-ref.ts';
 import { Table, type Column } from '../../text/print/table.ts';
 import { printable } from '../../text/print/text.ts';
 import { createTextStyler } from '../../text/print/terminal.ts';
 import { countWithNoun, formatRfc3339Seconds, joinWords } from '../../text/print/words.ts';
-import {
-  describeCoverage,
-  hasGap,
-  ignoringRepeats,
-  isFullyCovered,
-} from '../../features/summary/coverage.ts';
+import { describeCoverage, formatLength } from '../../features/summary/coverage.ts';
 import { joinParagraphs } from '../output/report-text.ts';
 import type { UnwatchedScope } from './unwatched.ts';
+import { placeOf, whyNotKnown } from './not-known.ts';
 import { hiddenFencesNote } from './list-text.ts';
 
 interface MayEnforceLayout {
@@ -33,6 +25,9 @@ interface MayEnforceLayout {
 
 /** LIMIT: a `review show` command for this many writers is enough to begin with. */
 const writersMax = 3;
+
+/** LIMIT: this many names of locks fit into two lines. */
+const locksMax = 3;
 
 /** LIMIT: a line about a lock or a policy quotes names and a message, which are untrusted. */
 const lineMax = 1_024;
@@ -68,7 +63,10 @@ export function renderMayEnforce(answer: MayEnforceReport, { colour, width }: Ma
       createTextStyler(colour)(styles[answer.answer], mayEnforceHeadline(answer)),
       ...describeCoverage(coverage),
       `Checked: ${judged} of holder.`,
-      ...(answer.answer === 'yes' ? [hiddenFencesNote] : []),
+      ...(answer.droppedAllowed
+        ? ['Dropped to make room: records of writes that the policies allowed.']
+        : []),
+      ...(answer.answer === 'yes' ? [...untriedLines(answer), hiddenFencesNote] : []),
     ].join('\n'),
     table.print(refused).trimEnd(),
     findingLines(answer)
@@ -77,6 +75,16 @@ export function renderMayEnforce(answer: MayEnforceReport, { colour, width }: Ma
     policiesOf(answer).trimEnd(),
     nextStep(answer),
   ]);
+}
+
+function untriedLines({ untried }: MayEnforceReport): readonly string[] {
+  if (untried === null) return ['Some locks may not have changed hands: they could not all be listed.'];
+  if (untried.length === 0) return [];
+  const names =
+    untried.slice(0, locksMax).join(', ') + (untried.length > locksMax ? ', … (-o json has all)' : '');
+  return [
+    `No change of holder was seen for ${countWithNoun(untried.length, 'held lock')}: ${printable(names, lineMax)}.`,
+  ];
 }
 
 function findingLines({
@@ -98,7 +106,7 @@ function findingLines({
 }
 
 function describeUnwatched({ policy, adds, since }: UnwatchedScope): string {
-  return `No evidence before ${formatRfc3339Seconds(Date.parse(since))}: the ${adds} that ${policy} adds to the checks`;
+  return `No evidence before ${formatRfc3339Seconds(Date.parse(since))}: the ${adds} that ${isPolicyRefString(policy) ? policy : 'a change of the policies'} adds to the checks`;
 }
 
 /**
@@ -110,21 +118,18 @@ function policiesOf({ answer, namespace, heldBackBy }: MayEnforceReport): string
   return isDue ? formatPolicyAsYaml(enforcingPolicyFor(namespace)) : '';
 }
 
-export function mayEnforceHeadline({
-  answer,
-  namespace,
-  refused,
-  coverage,
-  heldBackBy,
-  namespaceExists,
-  lockouts,
-  unknownHolders,
-  leftOutPolicies,
-  unwatched,
-}: MayEnforceReport): string {
-  const where = namespace === null ? 'this cluster' : `the namespace ${namespace}`;
+export function mayEnforceHeadline(report: MayEnforceReport): string {
+  const {
+    answer,
+    refused,
+    coverage: { gaps },
+    lockouts,
+    leftOutPolicies,
+  } = report;
+  const where = placeOf(report);
   if (answer === 'yes') {
-    const when = isFullyCovered(coverage) ? '' : ' in the time that was seen';
+    const when =
+      gaps.length === 0 ? '' : ` in the time that was seen, which is all but ${formatLength(gaps)}`;
     const but =
       leftOutPolicies.length === 0
         ? ''
@@ -138,46 +143,28 @@ export function mayEnforceHeadline({
     const locks = countWithNoun(new Set(refused.map(({ lock }) => lock)).size, 'lock');
     return `No: enforcing in ${where} would have rejected ${writers} on ${locks}.`;
   }
-  if (!namespaceExists) return `Not known: ${where} does not exist.`;
-  if (!isCoverageEnough(coverage)) return `Not known yet: ${where} was not watched for the whole period.`;
-  if (heldBackBy === null) return 'Not known: you may not read the policies.';
-  if (unknownHolders === null) return 'Not known: the locks could not all be listed.';
-  if (unknownHolders.length > 0)
-    return `Not known yet: ${countWithNoun(unknownHolders.length, 'holder')} could not be checked.`;
-  if (unwatched.length > 0)
-    return `Not known yet: only a part of ${where} has evidence for the whole period.`;
-  return `Not known yet: no covered lock in ${where} has changed hands.`;
+  return whyNotKnown(report)[0];
 }
 
-function nextStep(answer: MayEnforceReport): string {
-  const { coverage, heldBackBy, refused, namespace, unwatched } = answer;
-  if (answer.answer === 'no')
+function nextStep(report: MayEnforceReport): string {
+  const { answer, heldBackBy, refused } = report;
+  if (answer === 'no')
     return refused.length > 0 ? writerByWriter(refused) : 'Change the client or the policy, and ask again.';
-  if (answer.answer === 'yes' && heldBackBy !== null) return howToEnforce(answer, heldBackBy);
-  if (!answer.namespaceExists) return 'Check the name after -n.';
-  if (answer.unknownHolders === null)
-    return 'To check the holders, you must be able to list Leases, ConfigMaps and Endpoints.';
-  if (answer.unknownHolders.length > 0)
-    return 'Compare these holders with their policies yourself. If one does not fit an enforced policy, a restart may leave its lock without a leader.';
-  if (isCoverageEnough(coverage) && unwatched.length === 0)
-    return heldBackBy === null
-      ? 'Ask somebody who may list policies and namespaces.'
-      : 'Ask again after the next rollout of a program that elects a leader.';
-  if (hasGap(coverage, 'LogLevel')) return 'Run the replicas with `--log-level info`, and ask again.';
-  const last = ignoringRepeats(coverage).seen.at(-1);
-  if (last === undefined && namespace !== null && isExcludedNamespace(namespace))
-    return 'lockwarden checks this namespace only if a policy names it: see policies/kube-system-observe.';
-  const seenFromMs = isCoverageEnough(coverage)
-    ? coverage.fromMs
-    : last?.toMs === coverage.toMs
-      ? last.fromMs
-      : null;
-  if (seenFromMs === null) return 'The present is not seen either. Run `lockwarden status` to find out why.';
-  const fromMs = Math.max(seenFromMs, ...unwatched.map(({ since }) => Date.parse(since)));
-  const later = `Ask again later, or accept less evidence with \`--since ${roughly(coverage.toMs - fromMs)}\`.`;
-  return coverage.gaps.some(({ cause }) => cause === 'Bypassed')
-    ? `First look at the writes that bypassed lockwarden, with \`lockwarden diagnose -A\`. ${later}`
-    : later;
+  const step =
+    answer === 'yes' && heldBackBy !== null ? howToEnforce(report, heldBackBy) : whyNotKnown(report)[1];
+  return isIdleNow(report)
+    ? `The present is not seen. Run \`lockwarden status\` to find out why.\n${step}`
+    : step;
+}
+
+/** An excluded namespace is not seen however healthy lockwarden is. */
+function isIdleNow({ coverage: { gaps, toMs }, namespace }: MayEnforceReport): boolean {
+  const last = gaps.at(-1);
+  return (
+    last?.toMs === toMs &&
+    ['NoRecord', 'Suspended', 'StandIn'].includes(last.cause) &&
+    !isExcludedNamespace(namespace ?? '')
+  );
 }
 
 function howToEnforce({ namespace, leftOutPolicies }: MayEnforceReport, heldBackBy: HeldBackBy): string {
@@ -210,7 +197,7 @@ function showCommand({ reviewUid }: RejectedWrites): string {
   return `  lockwarden review show ${uid} --cluster`;
 }
 
-/** A value for `--since`, rounded down to its largest unit, such as `3h`. */
+/** Rounded down to its largest unit, such as `3h`. */
 function roughly(ms: number): string {
   return formatTimeSpan(Math.max(1_000, ms)).split(' ')[0] ?? '';
 }

@@ -6,6 +6,7 @@ import { KubeError } from '../../kube-client/errors.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
 import type { LogLevel } from '../../webhook/log/log-level.ts';
 import type { TimeCoverage } from '../../features/summary/coverage.ts';
+import type { SummaryNote } from '../../features/summary/summary.ts';
 import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
 import { readFenceNames } from '../../inspect/cluster/fences.ts';
 import { isNamespaceMissing, nullOnKubeError } from '../../inspect/cluster/read.ts';
@@ -27,6 +28,7 @@ export interface PeriodReading {
   readonly coverage: TimeCoverage;
   /** The violations in all namespaces that only the summary still has. */
   readonly summarised: readonly LoggedViolation[];
+  readonly notes: readonly SummaryNote[];
   /** How many violations the logs have, before any filter by time or namespace. */
   readonly rejections: number;
   /** A lower bound on the changes of holder that were checked in the requested period and namespace. */
@@ -106,6 +108,7 @@ async function readFrom(
   return {
     coverage: collector.coverage(query, summary, [...outage, ...repeats]),
     summarised: beyond.unlogged(collector.replicaLogs),
+    notes: summary.dropped,
     rejections: collector.rejections,
     changes: Math.max(changes.logged, changes.unsaved + beyond.changesIn(namespace)),
   };

@@ -6,6 +6,9 @@ import { isValidName } from '../../policy/names.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
 import { clauseTexts } from '../../core/clauses.ts';
 import { entryKey, type LockLogEntry, type LoggedViolation } from '../../inspect/logs/entry.ts';
+import { asStringList } from '../../core/locks/json.ts';
+import { logPredictor } from './enforcing.ts';
+import { defaultLimit } from './limit.ts';
 import { checkMayEnforce } from './may-enforce.ts';
 import { keptEntriesMax, NewestLogEntries } from '../../inspect/logs/newest.ts';
 import { clusterMayHaveFences, findMissingNamespace, readPeriod, readsCluster } from './read-period.ts';
@@ -125,7 +128,7 @@ async function list(options: ListOptions, isMatch: Filter, limit: number, io: Re
   });
   const matches = mergeRepeats([...newest.entries(), ...reading.summarised.filter(isMatch)]);
   matches.forEach(note);
-  const shown = matches.slice(-limit);
+  const shown = options.limit === defaultLimit ? theftsFirst(matches, limit) : matches.slice(-limit);
   const leftOut = matches.length - shown.length + newest.leftOut;
   const source = options.cluster ? '--cluster' : options.live === true ? '--live' : null;
   const missingNamespace = matches.length === 0 ? await findMissingNamespace(sources) : null;
@@ -149,6 +152,16 @@ async function list(options: ListOptions, isMatch: Filter, limit: number, io: Re
   const advice = failOn.length === 0 ? null : whyUnseen(ignoringRepeats(reading.coverage), options);
   if (advice === null) return 0;
   throw new LockwardenError('StorageFailed', `--fail-on cannot pass for a time that was not seen: ${advice}`);
+}
+
+/** Keeps the order. Without this, the harmless records of a day's jobs would hide yesterday's theft. */
+function theftsFirst(all: readonly LoggedViolation[], limit: number): readonly LoggedViolation[] {
+  const rank = ({ record }: LoggedViolation): number =>
+    Number(
+      logPredictor.rejectionsOf(record).some((rule) => !asStringList(record['relaxedFor']).includes(rule)),
+    );
+  const kept = new Set(all.toSorted((a, b) => rank(a) - rank(b)).slice(-limit));
+  return all.filter((each) => kept.has(each));
 }
 
 /** Null if enough was seen for `--fail-on` to pass. */

@@ -3,11 +3,12 @@ import type { LockRecord, LockRef, Requester } from '../../core/lock.ts';
 import { loggedLockKey, type LoggedHolderChange, type LoggedLockName } from '../../inspect/logs/entry.ts';
 import { keptEntriesMax } from '../../inspect/logs/newest.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
-import { requesterOf } from './requirements.ts';
+import { requesterOf } from '../../features/enforcing/requirements.ts';
 
 export class SeenClients {
   readonly #lastByUser = new Map<string, LoggedHolderChange>();
   readonly #takenByIdentity = new Map<string, LoggedHolderChange>();
+  readonly #ended = new Map<string, LoggedHolderChange>();
   readonly #durations = new Map<string, { readonly atMs: number; readonly ms: number | null }>();
 
   /** How each user last took each lock, and last freed it. Earlier writes may come from a version that has been replaced. */
@@ -20,6 +21,7 @@ export class SeenClients {
     const { holder, newHolder, requester, leaseDurationMs } = record;
     keepNewest(this.#lastByUser, keyOf(record, requester, newHolder === null), change);
     if (newHolder !== null) keepNewest(this.#takenByIdentity, keyOf(record, newHolder), change);
+    if (holder !== null) keepNewest(this.#ended, keyOf(record), change);
     // A line has the lease of the holder that it replaces.
     if (holder !== null) keepNewest(this.#durations, keyOf(record, holder), { atMs, ms: leaseDurationMs });
   }
@@ -29,6 +31,10 @@ export class SeenClients {
       atMs: Infinity,
       ms: leaseDurationMs,
     });
+  }
+
+  hasChangedHands(lock: LockRef): boolean {
+    return this.#ended.has(keyOf({ ...lock, lockKind: lock.kind }));
   }
 
   durationMsOf(lock: LoggedLockName, identity: string | null): number | null {

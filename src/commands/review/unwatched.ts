@@ -1,6 +1,7 @@
 /**
  * Finds the policies that make lockwarden check more than it did when the period began. The records say nothing about the earlier writes
- * that such a policy would reject. Its earlier versions are not known, so a policy counts as absent until its last change.
+ * that such a policy would reject. Its earlier versions are not known, so a policy counts as absent until its last change. If
+ * it was edited, its tolerance may have been longer.
  */
 import type { LockRef } from '../../core/lock.ts';
 import { jsonValueAt } from '../../core/locks/json.ts';
@@ -28,7 +29,7 @@ export interface UnwatchedScope {
   readonly since: string;
 }
 
-interface Question {
+export interface Question {
   readonly store: PolicyStore;
   readonly enforcing: PolicyPredictor;
   readonly namespace: string | null;
@@ -77,10 +78,17 @@ function unwatchedIn(
   return all.flatMap((policy) => {
     if (sinceMs(policy) <= dueMs) return [];
     const older = all.filter((each) => sinceMs(each) < sinceMs(policy));
-    for (const lock of exampleLocks(namespace, policy, older)) {
+    const mayHaveBeenLonger = policy.generation > 1 && policy.spec.tolerance !== undefined;
+    for (const lock of exampleLocks(
+      namespace,
+      policy.scope.kinds,
+      policy.spec.match?.names ?? ['*'],
+      older,
+    )) {
       const under = (some: readonly Policy[]) => store.resolveAmong(lock, some, shared);
-      const adds = addedChecks(under(older), under([...older, policy]));
-      if (adds === null || addedChecks(under(older), under(all)) === null) continue;
+      const then = mayHaveBeenLonger ? withLongestTolerance(under(older)) : under(older);
+      const adds = addedChecks(then, under([...older, policy]));
+      if (adds === null || addedChecks(then, under(all)) === null) continue;
       const rules = Object.values(enforcing.enforcedFor(lock)?.settings.enforcement ?? {});
       // Renewals are inspected for a whole namespace, even if this lock stays mild.
       if (adds === 'renewals' || rules.includes('Deny'))
@@ -93,6 +101,10 @@ function unwatchedIn(
     }
     return [];
   });
+}
+
+function withLongestTolerance(effective: EffectivePolicy | null): EffectivePolicy | null {
+  return effective && { ...effective, settings: { ...effective.settings, toleranceMs: Infinity } };
 }
 
 /** What no record could show as a rejection under the earlier settings. Requirements are left out, because holders are checked again. */
@@ -111,17 +123,18 @@ function addedChecks(then: EffectivePolicy | null, now: EffectivePolicy | null):
 /** LIMIT: far more than policies written by hand need. Patterns beyond it are tried without their overlaps. */
 const overlapLimits = { overlaps: 256, steps: 50_000 };
 
-function exampleLocks(
+export function exampleLocks(
   namespace: string,
-  { spec, scope }: Policy,
+  kinds: readonly LockRef['kind'][],
+  own: readonly string[],
   older: readonly Policy[],
 ): readonly LockRef[] {
   const others = older.flatMap(({ spec: { match } }) => [match?.names ?? [], match?.excludeNames ?? []]);
-  const { patterns, leftOut } = withOverlaps([spec.match?.names ?? ['*'], ...others], overlapLimits);
+  const { patterns, leftOut } = withOverlaps([own, ...others], overlapLimits);
   const names = [...patterns, ...leftOut, ...nonElectionLeases.map(({ name }) => name)].map((each) =>
     placeholderNameFor(each),
   );
-  return scope.kinds.flatMap((kind) => names.map((name) => ({ kind, namespace, name })));
+  return kinds.flatMap((kind) => names.map((name) => ({ kind, namespace, name })));
 }
 
 /** An edit that only removes fields leaves no time. It came before lockwarden's last write of the status. */

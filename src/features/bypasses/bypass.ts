@@ -31,6 +31,8 @@ export const bypassSchema = z.object({
   atMs: z.number().min(0).max(253_402_300_799_000),
   /** The replicas that might have allowed the write, but have not answered. */
   unconfirmedBy: text.optional(),
+  /** A holder that steps down would have made the same write. */
+  mayBeHolder: z.literal(true).optional().catch(undefined),
 });
 
 export type Bypass = Readonly<z.infer<typeof bypassSchema>>;

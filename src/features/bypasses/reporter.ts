@@ -29,10 +29,10 @@ export function createBypassReporter(
     const lock = parseLockRef(bypass.lock);
     count.inc({ kind: lock.kind });
     // Listed one by one, so that the test of the public log fields finds the keys in the source.
-    const { change, holder, newHolder, atMs, unconfirmedBy } = bypass;
-    const fields = { lock: bypass.lock, change, holder, newHolder, atMs, unconfirmedBy };
+    const { change, holder, newHolder, atMs, unconfirmedBy, mayBeHolder } = bypass;
+    const fields = { lock: bypass.lock, change, holder, newHolder, atMs, unconfirmedBy, mayBeHolder };
     logger.warn({ ...fields, remedy: bypassAdvice }, bypassMessage);
-    summary.bypassed(bypass.atMs);
+    summary.bypassed(bypass);
     events.record({
       regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },
       type: 'Warning',

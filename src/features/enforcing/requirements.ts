@@ -8,8 +8,8 @@ import { serviceAccountOf } from '../../core/holder/identity.ts';
 import type { LockRef, LockWrite, Requester } from '../../core/lock.ts';
 import type { ViolationReason } from '../../core/reasons.ts';
 import { floorAndOwnSettings, responsiblePolicyFor, type Settings } from '../../core/settings.ts';
-import { stateRenewedAt } from '../../features/lint/lock-out.ts';
-import type { LoggedHolderChange } from '../../inspect/logs/entry.ts';
+import { stateRenewedAt } from '../lint/lock-out.ts';
+import type { RejectionRecord } from '../../webhook/log/record-schema.ts';
 import { serviceAccountGroups } from '../../kube-client/holder-requester.ts';
 import { fieldValuesOf, requirements } from '../../policy/values.ts';
 import { severalIdentities } from '../../webhook/log/identities.ts';
@@ -22,12 +22,11 @@ export interface EnforcedLock {
   readonly expressions: string;
 }
 
-type Change = LoggedHolderChange['record'];
-
 export interface LoggedWrite extends Pick<
-  Change,
-  'transition' | 'holder' | 'newHolder' | 'requester' | 'pod' | 'leaseDurationMs'
+  RejectionRecord,
+  'transition' | 'holder' | 'requester' | 'pod' | 'leaseDurationMs'
 > {
+  readonly newHolder: string | null;
   /** The lease that the write asked for. Null if unknown. */
   readonly newDurationMs: number | null;
 }
@@ -61,7 +60,7 @@ export function checkRequirements(logged: LoggedWrite, enforced: EnforcedLock): 
 }
 
 /** The log has no groups, but those of a ServiceAccount follow from its name. */
-export function requesterOf({ requester, pod }: Pick<Change, 'requester' | 'pod'>): Requester {
+export function requesterOf({ requester, pod }: Pick<LoggedWrite, 'requester' | 'pod'>): Requester {
   const user = { username: requester, groups: [], pod: pod === null ? null : { name: pod, uid: '' } };
   const account = serviceAccountOf(user);
   return account === null ? user : { ...user, groups: serviceAccountGroups(account.namespace) };
@@ -77,7 +76,7 @@ export function readsUnknownGroups({ groups }: Requester, { expressions }: Enfor
   return groups.length === 0 && /\bgroups\b/.test(expressions);
 }
 
-function askedBy(settings: Settings): readonly ViolationReason[] {
+export function askedBy(settings: Settings): readonly ViolationReason[] {
   const values = floorAndOwnSettings(settings).map((each) => fieldValuesOf({ settings: each }));
   return requirements
     .filter(({ field, asks }) => values.some((each) => asks(each[field]).length > 0))

@@ -2,6 +2,9 @@
 import { mergePeriods, clipPeriods, type TimePeriod } from './coverage.ts';
 import { idleSaveIntervalMs, type ReplicaRun, type ActivitySummary } from './summary.ts';
 import { mergeSummaryRows, type SummaryRows } from './rows.ts';
+import type { Worth } from './worth.ts';
+
+export type QuietReport = Readonly<Record<'aliveMs' | 'quietMs', number>>;
 
 export interface SummaryBatch extends SummaryRows {
   readonly run: ReplicaRun;
@@ -9,6 +12,8 @@ export interface SummaryBatch extends SummaryRows {
   readonly suspended?: readonly TimePeriod[];
   /** When each other replica first and last published its state since this one last wrote the summary. */
   readonly peers: ReadonlyMap<string, TimePeriod>;
+  /** By the id of another run, its last report in the roster. A name would not do, because a container may restart. */
+  readonly quiet: ReadonlyMap<string, QuietReport>;
 }
 
 /** LIMIT: users collect a week of evidence before they enforce, and may decide weeks later. */
@@ -24,7 +29,11 @@ const periodsMax = 500;
 const leavingMs = 10_000;
 
 /** Null if the summary already has the batch, because only the response to an earlier write was lost. */
-export function mergeBatch(summary: ActivitySummary, batch: SummaryBatch): ActivitySummary | null {
+export function mergeBatch(
+  summary: ActivitySummary,
+  batch: SummaryBatch,
+  worth?: Worth,
+): ActivitySummary | null {
   const known = summary.runs.find(({ id }) => id === batch.run.id);
   if (known !== undefined && known.batch >= batch.run.batch) return null;
   const own = { ...known, ...batch.run, fromMs: known?.fromMs ?? batch.run.fromMs };
@@ -33,6 +42,7 @@ export function mergeBatch(summary: ActivitySummary, batch: SummaryBatch): Activ
     run === known || (run.id === '' && run.replica === own.replica && run.fromMs >= own.fromMs - leavingMs);
   const runs = [...batch.peers]
     .reduce(withPeer, [...summary.runs.filter((run) => !isOwn(run)), own])
+    .map((run) => withQuiet(run, batch.quiet.get(run.id)))
     .toSorted((a, b) => b.aliveMs - a.aliveMs);
 
   // If a run drops off the list, nobody can tell any more whether it saved all its records. So the summary stops claiming to be complete up
@@ -50,10 +60,19 @@ export function mergeBatch(summary: ActivitySummary, batch: SummaryBatch): Activ
   ]);
   return {
     ...summary,
-    ...mergeSummaryRows([summary, batch], oldestMs),
+    ...mergeSummaryRows([summary, batch], worth, oldestMs),
     watched: watched.slice(-periodsMax),
     suspended: suspended.length > 0 ? suspended.slice(-periodsMax) : undefined,
     runs: runs.slice(0, runsMax).filter(({ aliveMs }) => aliveMs + 2 * idleSaveIntervalMs >= oldestMs),
+  };
+}
+
+function withQuiet(run: ReplicaRun, report?: QuietReport): ReplicaRun {
+  if (report === undefined || run.hasEnded) return run;
+  return {
+    ...run,
+    aliveMs: Math.max(report.aliveMs, run.aliveMs),
+    quietMs: Math.max(report.quietMs, run.quietMs ?? 0),
   };
 }
 

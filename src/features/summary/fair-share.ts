@@ -6,18 +6,27 @@ interface RowOwner {
   readonly lastMs: number;
 }
 
-/** Namespaces share the space equally, and so do the locks within a namespace. Each lock keeps its newest rows. */
+/**
+ * Rows of a higher rank get their space first. Within a rank, namespaces share the space equally, and so do the locks within a namespace.
+ * Each lock keeps its newest rows.
+ */
 export function trimFairly<Row>(
   rows: readonly Row[],
   bytesMax: number,
   ownerOf: (row: Row) => RowOwner,
+  rankOf: (row: Row) => number = () => 0,
 ): Record<'kept' | 'dropped', Row[]> {
   const sized = rows
     .map((row) => ({ row, ...ownerOf(row), bytes: Buffer.byteLength(JSON.stringify(row)) + 1 }))
     .sort((a, b) => b.lastMs - a.lastMs);
-  const queue = inTurns(
-    inTurns(sized, ({ namespace, lock }) => `${namespace}/${lock}`),
-    ({ namespace }) => namespace,
+  // A rank can be costly to find.
+  const isFull = sized.reduce((sum, { bytes }) => sum + bytes, 0) > bytesMax;
+  const ranks = [...Map.groupBy(sized, ({ row }) => (isFull ? rankOf(row) : 0))].sort(([a], [b]) => b - a);
+  const queue = ranks.flatMap(([, equals]) =>
+    inTurns(
+      inTurns(equals, ({ namespace, lock }) => `${namespace}/${lock}`),
+      ({ namespace }) => namespace,
+    ),
   );
   let total = 0;
   const end = queue.findIndex(({ bytes }) => (total += bytes) > bytesMax);

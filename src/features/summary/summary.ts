@@ -40,6 +40,8 @@ const run = z.looseObject({
   /** The summary has the results of all requests that the run handled between `fromMs` and `savedMs`. */
   fromMs: ms,
   savedMs: ms,
+  /** Until then it had nothing more to save, as another replica has read in the roster. */
+  quietMs: ms.optional(),
   /** The number of its last batch, so that a retried write does not add that twice. */
   batch: z.int(),
   /** When it was last known to be running. */
@@ -62,6 +64,19 @@ const violationIdentity = z.looseObject({
   enforcement: z.string(),
   reason: z.string(),
   alsoViolated: z.array(z.string()),
+});
+
+/** Version 0.3.0 loses the optional fields when it saves. Without them, a note claims a longer or a graver gap. */
+const note = z.looseObject({
+  of: z.string(),
+  namespace: z.string(),
+  ...period,
+  /** The note stands for several gaps. These are the lengths of the first gap, of the time until the second, of the second, and so on. */
+  partsMs: z.array(ms).optional(),
+  /** For bypasses: each may have been a holder's own write. */
+  mayBeHolder: z.literal(true).optional(),
+  /** The writes may break these rules, but the policies with this hash would not have rejected them. */
+  allowed: z.object({ rules: z.array(z.string()), policies: z.string() }).optional(),
 });
 
 const summarySchema = z.looseObject({
@@ -89,11 +104,12 @@ const summarySchema = z.looseObject({
    * When the summary is incomplete, because rows were dropped for lack of room, writes bypassed the webhook, or answers came late. An empty namespace stands
    * for any.
    */
-  dropped: z.array(z.looseObject({ of: z.string(), namespace: z.string(), ...period })),
+  dropped: z.array(note),
 });
 
 export type ActivitySummary = z.infer<typeof summarySchema>;
 export type ReplicaRun = ActivitySummary['runs'][number];
+export type SummaryNote = z.infer<typeof note>;
 export type WriteTally = z.infer<typeof tally>;
 export type TallyBucket = WriteTally[number];
 

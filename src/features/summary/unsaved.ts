@@ -1,10 +1,11 @@
 /** Buffers, in bounded memory, what a replica has seen since it last wrote the summary. Callers pass in all times. */
-import { periodBeforeBypass, mergePeriods, type TimePeriod } from './coverage.ts';
+import { mergePeriods, type TimePeriod } from './coverage.ts';
 import type { RejectionRecord } from '../../webhook/log/record-schema.ts';
-import { emptySummary, violationRowKeyOf } from './summary.ts';
-import type { SummaryBatch } from './batch.ts';
+import { emptySummary, violationRowKeyOf, type SummaryNote } from './summary.ts';
+import type { QuietReport, SummaryBatch } from './batch.ts';
 import { mergeSummaryRows, type SummaryRows } from './rows.ts';
 import { mergeTallies } from './tally.ts';
+import { unknownWorth, type Worth } from './worth.ts';
 
 /** LIMIT: the buffer is compacted after this many new rows. Sorting them takes a few milliseconds, and they take 3 MiB at most. */
 const freshMax = 500;
@@ -20,7 +21,7 @@ export interface ObservedLoss {
 }
 
 export class SummaryBuffer {
-  /** Whether there is a violation, a lost leader or a bypass, which should be saved soon. */
+  /** Whether there is a violation, a lost leader, a gap or a lost replica, which should be saved soon. */
   hasNews = false;
   /** The period that the records cover, in Unix milliseconds. */
   #fromMs: number;
@@ -32,8 +33,12 @@ export class SummaryBuffer {
   readonly #watched: { fromMs: number; toMs: number }[] = [];
   #suspended: readonly TimePeriod[] = [];
   readonly #peers = new Map<string, TimePeriod>();
+  readonly #quiet = new Map<string, QuietReport>();
+  readonly #notes: SummaryNote[] = [];
+  readonly #worth: () => Worth;
 
-  constructor(nowMs: number) {
+  constructor(nowMs: number, worth = () => unknownWorth) {
+    this.#worth = worth;
     this.#fromMs = this.#toMs = nowMs;
   }
 
@@ -65,14 +70,10 @@ export class SummaryBuffer {
     this.#limit();
   }
 
-  addBypass(atMs: number): void {
-    this.addUnseen('bypasses', periodBeforeBypass(atMs));
-  }
-
-  addUnseen(of: 'bypasses' | 'late answers', period: TimePeriod): void {
-    const dropped = [{ of, namespace: '', ...period }];
-    this.#rows = mergeSummaryRows([this.#rows, { ...emptySummary(), dropped }]);
+  addNote(note: SummaryNote): void {
+    this.#notes.push(note);
     this.hasNews = true;
+    this.#limit();
   }
 
   addWatched(period: TimePeriod): void {
@@ -91,6 +92,10 @@ export class SummaryBuffer {
       this.#peers.set(replica, { fromMs: known?.fromMs ?? atMs, toMs: atMs });
   }
 
+  addQuiet(run: string, report: QuietReport): void {
+    if (this.#quiet.has(run) || this.#quiet.size < peersMax) this.#quiet.set(run, report);
+  }
+
   /**
    * Returns a batch that ends at `nowMs`. INVARIANT: each write in it lies within `period`, so that readers can tell which log lines the
    * summary already includes.
@@ -98,11 +103,19 @@ export class SummaryBuffer {
   close(nowMs: number): Omit<SummaryBatch, 'run'> & { readonly period: TimePeriod } {
     this.#compact();
     const period = { fromMs: this.#fromMs, toMs: Math.max(this.#toMs, nowMs) };
-    return { ...this.#rows, watched: this.#watched, suspended: this.#suspended, peers: this.#peers, period };
+    return {
+      ...this.#rows,
+      watched: this.#watched,
+      suspended: this.#suspended,
+      peers: this.#peers,
+      quiet: this.#quiet,
+      period,
+    };
   }
 
   #limit(): void {
-    if (this.#violations.size + this.#changes.size + this.#incidents.length >= freshMax) this.#compact();
+    if (this.#violations.size + this.#changes.size + this.#incidents.length + this.#notes.length >= freshMax)
+      this.#compact();
   }
 
   #compact(): void {
@@ -110,9 +123,9 @@ export class SummaryBuffer {
       violations: [...this.#violations.values()],
       changes: [...this.#changes.values()],
       incidents: this.#incidents.splice(0),
-      dropped: [],
+      dropped: this.#notes.splice(0),
     };
-    this.#rows = mergeSummaryRows([this.#rows, fresh]);
+    this.#rows = mergeSummaryRows([this.#rows, fresh], this.#worth());
     this.#violations.clear();
     this.#changes.clear();
   }

@@ -3,6 +3,7 @@ import { stampOfWrite } from '../../core/time/stamps.ts';
 import type { Counter } from 'prom-client';
 import type { EventRecorder } from '../../kube-client/event-recorder.ts';
 import { repeatUntilAborted, type Logger, type MonotonicClock, type Sleep } from '../../runtime/ports.ts';
+import type { PolicyStore } from '../../policy/store.ts';
 import type { Decision } from '../../core/decision.ts';
 import type { LockRef, LockWrite } from '../../core/lock.ts';
 import type { MonotonicMs } from '../../core/time/time.ts';
@@ -42,6 +43,7 @@ interface DecisionReporterOptions {
     shown(lock: LockRef, at: MonotonicMs): { readonly state: { readonly uid: string } } | null;
     exists(lock: LockRef, at: MonotonicMs): boolean;
   };
+  readonly store: Pick<PolicyStore, 'effectiveFor'>;
   /** For the status of the policy that rejected the write. */
   readonly policies: { countRejection(policy: string): void };
   /** Counts the records that exceed the rate limits. */
@@ -102,11 +104,11 @@ export class DecisionReporter {
   }
 
   report(write: LockWrite, decision: Decision, reviewUid: string): void {
-    const { instance, nowMs, clock, log, policies, dropped, listeners, memories } = this.#options;
+    const { instance, nowMs, clock, log, policies, dropped, listeners, memories, store } = this.#options;
     const now = clock.monotonicMs();
     const judged = { reviewUid, instance, atMs: nowMs() };
     if (decision.outcome === 'Deny' && !write.dryRun) policies.countRejection(decision.policy);
-    const violation = buildRejectionRecord(write, decision, judged);
+    const violation = buildRejectionRecord(write, decision, judged, store.effectiveFor(write.lock));
     if (violation !== null) {
       for (const each of listeners) each.violated(violation);
       if (!this.#violations.add(violation, now)) dropped.inc({ record: 'violation' });

@@ -51,6 +51,11 @@ export const rejectionRecordSchema = z.strictObject({
     .describe(
       'Reasons that would not reject this write even if set to Deny, such as a suspicion without proof.',
     ),
+  relaxedFor: z
+    .array(reason)
+    .max(Object.keys(reasonDescriptions).length)
+    .optional()
+    .describe('Reasons that a policy has set to Warn or Audit, whatever the cluster’s default is.'),
   policy: text.describe('Source of the rules: `built-in defaults` or a policy.'),
   detail: z.string().max(detailLengthMax).describe('Message for the client.'),
   holder: textOrNull.describe('Holder before the write, or last holder of a deleted lock; null if none.'),

@@ -66,6 +66,10 @@ export class TaskFailureTracker {
     return [...this.#overheard.values()].flatMap(({ failures }) => failures);
   }
 
+  get overheardReplicas(): readonly string[] {
+    return this.overheardExcept([]).map(({ replica }) => replica);
+  }
+
   /** Takes the failures in one replica's answer to a probe. */
   overhear(failures: readonly ReplicaTaskFailure[]): void {
     const endsAt = this.#clock.monotonicMs() + overheardMs;

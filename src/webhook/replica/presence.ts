@@ -45,6 +45,11 @@ const lineSchema = z.object({
   plan: planSchema.optional().catch(undefined),
   /** Includes those of replicas that cannot write the roster. Absent if there are none. */
   failures: z.array(replicaTaskFailureSchema).optional().catch(undefined),
+  /** The summary has all that this run of the replica had recorded until `toMs`. */
+  saved: z
+    .object({ run: text, toMs: z.int().min(0) })
+    .optional()
+    .catch(undefined),
   /** The replica is shutting down, and only answers the requests that still reach it. */
   leaves: z.literal(true).optional().catch(undefined),
 });

@@ -35,6 +35,8 @@ type Options = ConfigMapPublisherOptions &
 
 /** A standalone process lists only itself, in memory. */
 export class ReplicaRoster extends ConfigMapPublisher<Options> {
+  /** Goes out with the next periodic report. */
+  saved: ReplicaReport['saved'];
   readonly #name: string;
   readonly #observed: SingleObjectWatch<ConfigMap>;
   #state: ReplicaState | null = null;
@@ -181,7 +183,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     const state = failures.length > 0 ? { ...this.#state, failures } : this.#state;
     if (state === null || saidAtMs === null) return null;
     const brought = describeExternal(this.options.config.certificates);
-    return { ...state, brought, saidAtMs, ...(this.#isLeaving && { leaves: true }) };
+    return { ...state, brought, saidAtMs, saved: this.saved, ...(this.#isLeaving && { leaves: true }) };
   }
 }
 

@@ -63,12 +63,12 @@ it.each<[string, ByName, ByName, string]>([
   expect([answer, found.join()]).toEqual([expected === '' ? 'yes' : 'not known', expected]);
 });
 
-it('names what is missing, and says yes for the advised period and for other namespaces', async () => {
+it('names what is missing, and says yes for a shorter period and for other namespaces', async () => {
   const change = JSON.parse(changeLine('11:50:00', 'a', 'b')) as object;
   const { review } = await install({ ...afterRollout({}, [change]), policies: { 'add-ons': p } });
   const { out, code } = await review({ mayEnforce: true });
   expect(out).toMatch(
-    /^Not known yet[^]*the locks that clusterlockpolicy\/add-ons .* in kube-system\.[^]*--since 1h/,
+    /^Not known yet[^]*the locks that clusterlockpolicy\/add-ons .* in kube-system\.[^]*on 2026-03-08, after 11:00 UTC/,
   );
   expect(code).toBe(1);
   for (const options of [{ since: '1h' }, { namespace: 'team' }])

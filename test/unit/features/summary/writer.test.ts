@@ -4,6 +4,7 @@ import { createKubeClient } from '../../../../src/kube-client/client.ts';
 import { objectPath } from '../../../../src/kube-client/paths.ts';
 import { loadKubeconfig } from '../../../../src/kube-client/login/kubeconfig.ts';
 import { coverageOfCluster } from '../../../../src/inspect/logs/coverage.ts';
+import { PolicyStore } from '../../../../src/policy/store.ts';
 import { timerSleep } from '../../../../src/runtime/ports.ts';
 import { readSuspension } from '../../../../src/webhook/judge/suspension.ts';
 import { SummaryWriter } from '../../../../src/features/summary/writer.ts';
@@ -35,6 +36,7 @@ async function setUp(overrides: Partial<ConstructorParameters<typeof SummaryWrit
       // The last save has three seconds, which a busy machine may need for one request.
       sleep: (ms, signal) => timerSleep(ms === 3_000 ? patience.timeout : ms, signal),
       ...overrides,
+      store: new PolicyStore('own'),
       canary: { isProven: true },
       roster: { living: () => [] },
     });

@@ -7,6 +7,7 @@ import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { parseLogLine } from '../../../../src/inspect/logs/entry.ts';
 import { DecisionReporter } from '../../../../src/webhook/log/decision-reporter.ts';
 import { rejectionRecordSchema, type RejectionRecord } from '../../../../src/webhook/log/record-schema.ts';
+import { PolicyStore } from '../../../../src/policy/store.ts';
 import { ManualTime } from '../../kube-client/support/manual-time.ts';
 import { record } from './support/records.ts';
 
@@ -53,6 +54,7 @@ const rejection: Decision = {
 const allowed = { outcome: 'Allow', violations: [] } as const;
 
 let reporter: DecisionReporter;
+let store: PolicyStore;
 let time: ManualTime;
 let now: number;
 let storedLock: LockState | null;
@@ -65,9 +67,11 @@ let counted: unknown[];
 
 beforeEach(() => {
   [now, storedLock, lines, records, events, counted, changes] = [0, null, [], [], [], [], 0];
+  store = new PolicyStore('own', 'Audit');
   time = new ManualTime();
   const logAt = (level: string) => (fields: object, msg: string) => lines.push({ level, ...fields, msg });
   reporter = new DecisionReporter({
+    store,
     instance: 'replica-0',
     clock: { monotonicMs: () => monotonicMs(now) },
     sleep: time.sleep,
@@ -94,6 +98,17 @@ function advance(ms: number): void {
 }
 
 describe('a violation', () => {
+  it.each([
+    [{ rules: [{ reason: 'PrematureTakeover', enforcement: 'Audit' }] }, ['PrematureTakeover']],
+    [{ enforcement: 'Warn' }, ['PrematureTakeover']],
+    [{ enforcement: 'Deny' }, undefined],
+    [{ tolerance: '2s' }, undefined],
+  ])('under audit-only and %j names the rules that the policy relaxes', (spec, relaxedFor) => {
+    store.put({ ref: { kind: 'LockPolicy', namespace: 'team', name: 'p' }, generation: 1, spec });
+    report();
+    expect(records.map((each) => each.relaxedFor)).toEqual([relaxedFor]);
+  });
+
   it('goes to the log, an Event, the read API and the count of its policy', () => {
     report({}, { violations: [violation, { ...violation, clause: 'W3', reason: 'TransitionsOdd' }] });
     expect(records).toEqual([record({ alsoViolated: ['TransitionsOdd'] })]);

@@ -1,0 +1,24 @@
+/** Decides whether enough of a period was seen for a yes, and otherwise when that will be so. Pure. */
+import {
+  gravestCauses,
+  ignoringRepeats,
+  totalLengthMs,
+  type CoverageGap,
+  type TimeCoverage,
+} from '../../features/summary/coverage.ts';
+
+/** LIMIT: 100 minutes of a week. Evictions and an upgrade of the control plane must not cost another week of waiting. */
+export const unseenShareMax = 0.01;
+
+/**
+ * The newest gap that prevents a yes, up to the time at which a period of this length would have to begin. Null if none does.
+ */
+export function decidingGapOf(coverage: TimeCoverage): CoverageGap | null {
+  let allowedMs = unseenShareMax * totalLengthMs([coverage]);
+  for (const gap of ignoringRepeats(coverage).gaps.toReversed()) {
+    if (gravestCauses.includes(gap.cause)) return gap;
+    if (totalLengthMs([gap]) > allowedMs) return { ...gap, toMs: gap.toMs - allowedMs };
+    allowedMs -= totalLengthMs([gap]);
+  }
+  return null;
+}

@@ -1,0 +1,2 @@
+/** LIMIT: a few screens of violations. */
+export const defaultLimit = '200';

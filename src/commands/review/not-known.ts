@@ -1,0 +1,74 @@
+/** Says why `review --may-enforce` has no answer, and what to do about that. Pure. */
+import {
+  describeGap,
+  gravestCauses,
+  type CoverageGap,
+  type TimeCoverage,
+} from '../../features/summary/coverage.ts';
+import { isExcludedNamespace } from '../../policy/built-in.ts';
+import { countWithNoun } from '../../text/print/words.ts';
+import { decidingGapOf, unseenShareMax } from './evidence.ts';
+import type { MayEnforceReport } from './may-enforce.ts';
+
+type Reason = readonly [headline: string, nextStep: string];
+
+export function placeOf({ namespace }: MayEnforceReport): string {
+  return namespace === null ? 'this cluster' : `the namespace ${namespace}`;
+}
+
+/** What waiting cannot cure comes first, and then what needs the longest wait. */
+export function whyNotKnown(report: MayEnforceReport): Reason {
+  const { coverage, unknownHolders, unwatched } = report;
+  const where = placeOf(report);
+  if (!report.namespaceExists) return [`Not known: ${where} does not exist.`, 'Check the name after -n.'];
+  if (report.heldBackBy === null)
+    return [
+      'Not known: you may not read the policies.',
+      'Ask somebody who may list policies and namespaces.',
+    ];
+  if (unknownHolders === null)
+    return [
+      'Not known: the locks could not all be listed.',
+      'To check the holders, you must be able to list Leases, ConfigMaps and Endpoints.',
+    ];
+  const gap = decidingGapOf(coverage);
+  const changedMs = Math.max(...unwatched.map(({ since }) => Date.parse(since)));
+  if (gap !== null && gap.toMs >= changedMs)
+    return [`Not known yet: ${whyUnseen(gap, where)}.`, stepFor(gap, report)];
+  if (unwatched.length > 0)
+    return [
+      `Not known yet: the policies in ${where} have changed during the period.`,
+      askAgain(coverage, changedMs),
+    ];
+  if (unknownHolders.length > 0)
+    return [
+      `Not known yet: ${countWithNoun(unknownHolders.length, 'holder')} could not be checked.`,
+      'Compare these holders with their policies yourself. If one does not fit an enforced policy, a restart may leave its lock without a leader.',
+    ];
+  return [
+    `Not known yet: no covered lock in ${where} has changed hands.`,
+    'Ask again after the next rollout of a program that elects a leader.',
+  ];
+}
+
+function whyUnseen(gap: CoverageGap, where: string): string {
+  return gravestCauses.includes(gap.cause)
+    ? `a gap may hide a theft, ${describeGap(gap)}`
+    : `${where} was watched for less than ${100 * (1 - unseenShareMax)} % of the period`;
+}
+
+function stepFor({ cause, toMs }: CoverageGap, { coverage, namespace }: MayEnforceReport): string {
+  if (cause === 'LogLevel') return 'Run the replicas with `--log-level info`, and ask again.';
+  if (coverage.seen.length === 0 && namespace !== null && isExcludedNamespace(namespace))
+    return 'lockwarden checks this namespace only if a policy names it: see policies/kube-system-observe.';
+  const later = askAgain(coverage, toMs);
+  return cause === 'Bypassed'
+    ? `First look at the writes that bypassed lockwarden, with \`lockwarden diagnose -A\`. ${later}`
+    : later;
+}
+
+/** When a period of the same length begins after `startMs`. */
+function askAgain({ fromMs, toMs }: TimeCoverage, startMs: number): string {
+  const time = new Date(Math.ceil((startMs + toMs - fromMs) / 60_000) * 60_000).toISOString();
+  return `Ask again on ${time.slice(0, 10)}, after ${time.slice(11, 16)} UTC.`;
+}

@@ -1,0 +1,52 @@
+/** Finds the writes that have no record because the policies allowed them, but that the present policies may reject. Pure. */
+import { lockKinds } from '../../core/lock.ts';
+import { isViolationReason, type ViolationReason } from '../../core/reasons.ts';
+import { responsiblePolicyFor } from '../../core/settings.ts';
+import { enforcedLockOf, policiesHashOf } from '../../features/enforcing/enforced.ts';
+import { askedBy, type EnforcedLock } from '../../features/enforcing/requirements.ts';
+import { afterDeletion } from '../../features/summary/notes.ts';
+import type { SummaryNote } from '../../features/summary/summary.ts';
+import { requirements } from '../../policy/values.ts';
+import { exampleLocks, type Question, type UnwatchedScope } from './unwatched.ts';
+
+export function unrecordedIn(notes: readonly SummaryNote[], question: Question): readonly UnwatchedScope[] {
+  const { store, fromMs } = question;
+  return notes.flatMap((note) => {
+    const { allowed, of, toMs } = afterDeletion(note, (name) => store.hasNamespace(name));
+    if (!allowed || allowed.rules.length === 0 || toMs <= fromMs) return [];
+    const [adds, since] = [of === 'violations' ? 'rules' : of, new Date(toMs).toISOString()];
+    return (note.namespace === '' ? [...store.namespaces] : [note.namespace])
+      .filter((namespace) => namespace === (question.namespace ?? namespace))
+      .flatMap((namespace) => {
+        const policy = stricterPolicyIn(namespace, allowed, question);
+        return policy === null ? [] : { policy, namespace, adds, since };
+      });
+  });
+}
+
+/** The names of the locks are not known, so any lock of the namespace counts. */
+function stricterPolicyIn(
+  namespace: string,
+  allowed: NonNullable<SummaryNote['allowed']>,
+  { store, enforcing }: Question,
+): string | null {
+  const isUnchanged = allowed.policies === policiesHashOf(store, namespace);
+  const locks = exampleLocks(namespace, lockKinds, ['*'], store.policiesFor(namespace));
+  for (const lock of locks) {
+    // Even with unchanged policies, the one that a namespace needs to enforce may be stricter.
+    const [now, then] = [
+      enforcing.enforcedFor(lock),
+      isUnchanged ? enforcedLockOf(store, lock, namespace) : null,
+    ];
+    const rule = allowed.rules
+      .filter(isViolationReason)
+      .find((each) => rejects(now, each) && !rejects(then, each));
+    if (now !== null && rule !== undefined) return responsiblePolicyFor(now.settings, rule);
+  }
+  return null;
+}
+
+function rejects(lock: EnforcedLock | null, rule: ViolationReason): boolean {
+  if (lock?.settings.enforcement[rule] !== 'Deny') return false;
+  return !requirements.some(({ reason }) => reason === rule) || askedBy(lock.settings).includes(rule);
+}

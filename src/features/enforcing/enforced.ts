@@ -1,0 +1,72 @@
+/** The settings that locks would have without the audit-only settings of the cluster, of whole namespaces and of trials. Pure. */
+import { createHash } from 'node:crypto';
+import type { LockRef } from '../../core/lock.ts';
+import { isExcludedNamespace } from '../../policy/built-in.ts';
+import { describePolicy } from '../../policy/policy-ref.ts';
+import type { Policy } from '../../policy/policy.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import { restrictsCandidates } from '../lint/lock-out.ts';
+import type { EnforcedLock } from './requirements.ts';
+
+/**
+ * Null if the lock is excluded.
+ *
+ * @param namespace the one that would enforce; null for the whole cluster
+ * @param added policies that do not exist yet
+ */
+export function enforcedLockOf(
+  store: PolicyStore,
+  lock: LockRef,
+  namespace: string | null,
+  added: readonly Policy[] = [],
+): EnforcedLock | null {
+  const all = [...store.policiesFor(lock.namespace).map((each) => enforced(each, namespace)), ...added];
+  const policies = [...new Map(all.map((policy) => [describePolicy(policy.ref), policy])).values()];
+  const effective = store.resolveEnforcing(lock, policies);
+  if (effective === null) return null;
+  const covering = policies.filter(({ ref }) => effective.policies.includes(ref));
+  return { lock, settings: effective.settings, expressions: covering.flatMap(expressionsOf).join('\n') };
+}
+
+const hashes = new WeakMap<readonly Policy[], string>();
+
+/** Changes with the policies of the namespace, except when one of them begins to enforce. */
+export function policiesHashOf(store: PolicyStore, namespace: string): string {
+  const policies = store.policiesFor(namespace);
+  const textOf = (policy: Policy): string =>
+    JSON.stringify([
+      policy.ref.kind,
+      { ...policy.spec, enforcement: enforced(policy, namespace).layer.enforcement },
+    ]);
+  const hash =
+    hashes.get(policies) ??
+    createHash('sha256').update(policies.map(textOf).sort().join()).digest('hex').slice(0, 12);
+  hashes.set(policies, hash);
+  return hash;
+}
+
+function expressionsOf({ spec: { conditions = [], candidates } }: Policy): readonly string[] {
+  return [...conditions.map(({ expression }) => expression), candidates?.holderExpression ?? ''];
+}
+
+/**
+ * Whether a policy turns enforcement off for all locks in its scope, or tries out requirements with `Audit`. Any other policy that names
+ * particular locks is a deliberate exception, and stays when enforcement is turned on.
+ */
+function holdsBackEnforcement(policy: Policy): boolean {
+  const { enforcement = 'Deny' } = policy.layer;
+  if (enforcement === 'Audit' && restrictsCandidates(policy)) return true;
+  return enforcement !== 'Deny' && (policy.spec.match?.names?.includes('*') ?? true);
+}
+
+/** To enforce in the whole cluster does not mean to enforce every lock of a system namespace that a policy only observes. */
+export function isToEnforce(policy: Policy, namespace: string | null): boolean {
+  const isOfSystem = policy.spec.match?.namespaces?.every((each) => isExcludedNamespace(each)) === true;
+  return holdsBackEnforcement(policy) && !(isOfSystem && namespace === null);
+}
+
+function enforced(policy: Policy, namespace: string | null): Policy {
+  return isToEnforce(policy, namespace)
+    ? { ...policy, layer: { ...policy.layer, enforcement: 'Deny' } }
+    : policy;
+}

@@ -1,0 +1,124 @@
+/** Merges the summary's notes about what it lacks, within their size limits. Pure. */
+import { compatibleProfile, isViolationReason } from '../../core/reasons.ts';
+import { mergePeriods, spanningPeriodOf, type CoverageGap, type TimePeriod } from './coverage.ts';
+import type { SummaryNote as Note } from './summary.ts';
+
+/**
+ * LIMIT: this many gaps of each kind keep their exact times, at 13 bytes each. Older ones become one long gap. A week with more has missed
+ * over 1 % anyway.
+ */
+const gapsMax = new Map([
+  ['bypasses', 600],
+  ['late answers', 2_000],
+]);
+/** LIMIT: the newest gaps get a note each, because version 0.3.0 reads a packed note as one long gap. They take 4 KiB. */
+const unpackedMax = 50;
+/** LIMIT: about 200 notes on dropped rows. More are merged into notes that apply to all namespaces. */
+const bytesMax = 24 * 1024;
+
+type Exists = (namespace: string) => boolean;
+
+/** Forgets what ended before `horizonMs`. */
+export function mergeNotes(notes: readonly Note[], horizonMs: number, exists: Exists): Note[] {
+  const all = notes.flatMap(unpack).filter(({ fromMs, toMs }) => toMs >= horizonMs && toMs > fromMs);
+  const [gaps, ofRows] = [all.filter(({ of }) => gapsMax.has(of)), all.filter(({ of }) => !gapsMax.has(of))];
+  const kinds = Map.groupBy(gaps, ({ of, mayBeHolder }) => `${of} ${mayBeHolder}`);
+  return [...withFronts(joinDropped(ofRows, exists)), ...[...kinds.values()].flatMap(joinGaps)];
+}
+
+/** The gaps in the records of one kind. A null namespace means all. */
+export function notedGaps(
+  notes: readonly Note[],
+  kind: 'violations' | 'incidents',
+  namespace: string | null,
+): CoverageGap[] {
+  const causeOf = ({ of, allowed, mayBeHolder }: Note): CoverageGap['cause'] | null => {
+    if (of === kind) return allowed ? 'Trimmed' : 'Overflow';
+    if (kind === 'incidents') return null;
+    if (of === 'bypasses') return mayBeHolder ? 'SteppedDown' : 'Bypassed';
+    return of === 'late answers' ? 'Late' : null;
+  };
+  return notes.flatMap(unpack).flatMap((note) => {
+    const cause = [namespace ?? note.namespace, ''].includes(note.namespace) ? causeOf(note) : null;
+    return cause === null ? [] : { fromMs: note.fromMs, toMs: note.toMs, cause };
+  });
+}
+
+/** Its policies went with the namespace, so the rules that only a policy can have relaxed stay excused. */
+export function afterDeletion(note: Note, exists: Exists): Note {
+  if (!note.allowed || note.namespace === '' || exists(note.namespace)) return note;
+  const rules = note.allowed.rules.filter(
+    (rule) => !isViolationReason(rule) || compatibleProfile[rule] !== 'Deny',
+  );
+  return { ...note, allowed: { ...note.allowed, rules } };
+}
+
+function unpack({ partsMs, ...note }: Note): readonly Note[] {
+  if (partsMs === undefined) return [note];
+  let atMs = note.fromMs;
+  const parts = partsMs.map((ms) => ({
+    ...note,
+    fromMs: atMs,
+    toMs: (atMs = Math.min(atMs + ms, note.toMs)),
+  }));
+  return parts.filter((_, index) => index % 2 === 0);
+}
+
+function pack(periods: readonly TimePeriod[]): (TimePeriod & Pick<Note, 'partsMs'>)[] {
+  const span = spanningPeriodOf(periods);
+  const times = periods.flatMap(({ fromMs, toMs }) => [fromMs, toMs]);
+  return span === null
+    ? []
+    : [{ ...span, partsMs: times.slice(1).map((ms, index) => ms - (times[index] ?? 0)) }];
+}
+
+/** For notes of one kind. lockwarden did see the writes between them, so they keep their lengths. */
+function joinGaps(notes: readonly Note[]): Note[] {
+  const [first] = notes;
+  if (first === undefined) return [];
+  const oldest = [...mergePeriods(notes)];
+  const packed = oldest.splice(-(gapsMax.get(first.of) ?? 0));
+  const newest = packed.splice(-unpackedMax);
+  return [spanningPeriodOf(oldest) ?? [], pack(packed), newest]
+    .flat()
+    .map((period) => ({ ...first, ...period }));
+}
+
+/** If room is short, the notes of deleted namespaces lose their namespace first. */
+function joinDropped(notes: readonly Note[], exists: Exists): Note[] {
+  let joined = joinAlike(notes);
+  for (const keepsNamespace of [exists, () => false])
+    if (JSON.stringify(joined).length > bytesMax)
+      joined = joinAlike(
+        joined.map((note) => (keepsNamespace(note.namespace) ? note : forAll(afterDeletion(note, exists)))),
+      );
+  return joined;
+}
+
+function forAll({ allowed, ...note }: Note): Note {
+  return { ...note, namespace: '', ...(allowed && { allowed: { ...allowed, policies: '' } }) };
+}
+
+function joinAlike(notes: readonly Note[]): Note[] {
+  const groups = Map.groupBy(
+    notes,
+    ({ of, namespace, allowed }) => `${of} ${namespace} ${allowed?.policies}`,
+  );
+  return [...groups.values()].map((group) => {
+    const note = group.reduce((a, b) => ({ ...a, ...spanningPeriodOf([a, b]) }));
+    const rules = [...new Set(group.flatMap(({ allowed }) => allowed?.rules ?? []))].sort();
+    return note.allowed ? { ...note, allowed: { ...note.allowed, rules } } : note;
+  });
+}
+
+/**
+ * Version 0.3.0 merges all notes of a namespace into the first, also those about thefts that it drops. So an empty note stands in front of
+ * each that says `allowed`.
+ */
+function withFronts(notes: readonly Note[]): Note[] {
+  return notes.flatMap((note) => {
+    const { of, namespace, toMs, allowed } = note;
+    // It has the later time, so that it is not forgotten sooner.
+    return allowed && of === 'violations' ? [{ of, namespace, fromMs: toMs, toMs }, note] : note;
+  });
+}

@@ -1,0 +1,36 @@
+/** Says which rows the summary can best do without, by the present policies and namespaces. Pure. */
+import type { JsonObject } from '../../core/locks/json.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import { requirements } from '../../policy/values.ts';
+import { rejectionRecordSchema } from '../../webhook/log/record-schema.ts';
+import { enforcedLockOf, policiesHashOf } from '../enforcing/enforced.ts';
+import { lockOf, provenReasons, rejectionsBy } from '../enforcing/rejections.ts';
+import type { SummaryNote } from './summary.ts';
+
+export interface Worth {
+  readonly exists: (namespace: string) => boolean;
+  /** Undefined if the write may be rejected once its namespace enforces. */
+  readonly allowed: (record: JsonObject) => SummaryNote['allowed'];
+}
+
+export const unknownWorth: Worth = { exists: () => true, allowed: () => undefined };
+
+const recordSchema = rejectionRecordSchema.strip();
+
+export function worthBy(store: PolicyStore): Worth {
+  return {
+    exists: (namespace) => store.hasNamespace(namespace),
+    allowed(stored) {
+      const record = recordSchema.safeParse(stored).data;
+      const lock = lockOf(record);
+      if (record === undefined || lock === null) return undefined;
+      // A later policy may also require something of the candidate.
+      const required = record.wouldBeHolder === null ? [] : requirements.map(({ reason }) => reason);
+      const rules = [...provenReasons(record), ...required];
+      const isRejected =
+        rules.length > 0 &&
+        rejectionsBy(store, enforcedLockOf(store, lock, lock.namespace), record).length > 0;
+      return isRejected ? undefined : { rules, policies: policiesHashOf(store, lock.namespace) };
+    },
+  };
+}

@@ -1,0 +1,218 @@
+/** Which gaps and dropped rows prevent a yes of `review --may-enforce`, and what the answer rests on. */
+import { describe, expect, it } from 'vitest';
+import { policiesHashOf } from '../../../../src/features/enforcing/enforced.ts';
+import { mergeSummaryRows } from '../../../../src/features/summary/rows.ts';
+import {
+  emptySummary,
+  type ActivitySummary,
+  type SummaryNote,
+} from '../../../../src/features/summary/summary.ts';
+import { worthBy } from '../../../../src/features/summary/worth.ts';
+import { PolicyStore } from '../../../../src/policy/store.ts';
+import type { RejectionRecord } from '../../../../src/webhook/log/record-schema.ts';
+import {
+  afterRollout,
+  ago,
+  install,
+  row,
+  run,
+  time,
+  week,
+  type Installation,
+} from './support/installation.ts';
+import type { Written } from '../../inspect/support/leases.ts';
+
+const old = { creationTimestamp: time(2 * week) };
+
+async function ask(summary: Partial<ActivitySummary>, more: Installation = {}): Promise<string> {
+  const { review } = await install({
+    ...afterRollout(summary),
+    metadata: { 'team/p': old, p: old },
+    ...more,
+  });
+  return (await review({ mayEnforce: true })).out;
+}
+
+function note(of: string, from: number, to: number, more: Partial<SummaryNote> = {}): SummaryNote {
+  return { of, namespace: '', fromMs: ago(from), toMs: ago(to), ...more };
+}
+
+function storeWith(spec?: object): PolicyStore {
+  const store = new PolicyStore('own', 'Audit');
+  store.putNamespace('team', {});
+  if (spec) store.put({ ref: { kind: 'LockPolicy', namespace: 'team', name: 'p' }, generation: 1, spec });
+  return store;
+}
+
+function saved(rows: Partial<ActivitySummary>, spec?: object) {
+  const { violations, dropped } = mergeSummaryRows(
+    [{ ...emptySummary(), ...rows }],
+    worthBy(storeWith(spec)),
+  );
+  return { violations, dropped };
+}
+
+const many = (minutes: number, more: (index: number) => Partial<RejectionRecord>) =>
+  Array.from({ length: 700 }, (_, index) => row([minutes], { name: `lock-${index}`, ...more(index) }));
+const own = { mayBeHolder: true } as const;
+const job: Partial<RejectionRecord> = {
+  reason: 'LiveLockDeleted',
+  neverRefusedFor: ['LiveLockDeleted'],
+  wouldBeHolder: null,
+};
+
+it.each<[string, SummaryNote[], RegExp]>([
+  ['100 minutes', [note('late answers', 300, 200)], /^Yes: .* all but 1h 40m\./],
+  [
+    '102 minutes',
+    [note('late answers', 302, 200)],
+    /^Not known yet: .* less than 99 %[^]*on 2026-03-08, after 07:00 UTC/,
+  ],
+  ['a holder’s own bypass', [note('bypasses', 201, 200, own)], /^Yes/],
+  [
+    'a stranger’s bypass',
+    [note('bypasses', 1_441, 1_440)],
+    /^Not known yet: a gap .* not checked[^]*on 2026-03-07, after 12:00 UTC/,
+  ],
+  [
+    'a stranger’s bypass within a holder’s',
+    [note('bypasses', 210, 190, own), note('bypasses', 201, 200)],
+    /^Not known/,
+  ],
+  [
+    'a dropped theft within another gap',
+    [note('bypasses', 210, 190, own), note('violations', 201, 200)],
+    /^Not known.* too many/,
+  ],
+])('a gap of %s', async (_, dropped, answer) => expect(await ask(saved({ dropped }))).toMatch(answer));
+
+it('a thousand stalls keep their length through many saves', async () => {
+  let dropped: SummaryNote[] = [];
+  for (let save = 0; save < 10; save += 1) {
+    const minutes = Array.from({ length: 100 }, (_, index) => 9_000 - 500 * save - 5 * index);
+    ({ dropped } = saved({
+      dropped: [...dropped, ...minutes.map((each) => note('late answers', each + 0.05, each))],
+    }));
+  }
+  expect(dropped).toHaveLength(51);
+  expect(await ask({ dropped })).toMatch(/^Yes: .* all but 50m\./);
+});
+
+it.each([
+  ['that had saved all', { aliveMs: ago(497), quietMs: ago(497) - 2_000 }, '17s'],
+  ['with unsaved records', { aliveMs: ago(497), quietMs: ago(498) }, '1m 15s'],
+  ['whose reports nobody has read', {}, '5m 20s'],
+])('the gap of a killed replica %s', async (_, more, length) => {
+  const runs = [run('a', 61, 2), run('killed', 600, 500, more)];
+  expect(await ask({ runs })).toContain(`all but ${length}.`);
+});
+
+it('a replica may have lived on if its witness has not saved since', async () => {
+  const runs = [run('a', 61, 2), run('killed', 600, 3, { aliveMs: ago(2), quietMs: ago(2) })];
+  expect(await ask({ runs })).toContain('all but 2m.');
+});
+
+describe('dropped rows', () => {
+  const warn = {
+    match: { names: ['lock-*'] },
+    rules: [{ reason: 'PrematureTakeover', enforcement: 'Warn' }],
+  };
+  const jobs = many(100, (index) => ({ ...job, name: `job-${index}` }));
+
+  it('are first the allowed ones, and then those of deleted namespaces', () => {
+    const thefts = ['a', 'b', 'c'].map((name) => row([9_000], { name }));
+    const previews = many(500, (index) => ({ namespace: `preview-${index}` }));
+    const { violations } = saved({ violations: [...thefts, ...jobs, ...previews] });
+    expect(violations.filter(({ record }) => record.namespace === 'team')).toEqual(thefts);
+  });
+
+  it('are still a gap for the list and for --fail-on', async () => {
+    const { review } = await install(afterRollout(saved({ violations: jobs })));
+    const { out, code } = await review({ output: 'json', failOn: 'Deny' });
+    expect([code, out]).toEqual([1, expect.stringContaining('"cause": "Overflow"')]);
+  });
+
+  it.each<[string, Partial<RejectionRecord>, object | undefined, object | undefined, RegExp]>([
+    ['the same policy', {}, warn, warn, /^Yes[^]*Dropped to make room/],
+    ['the removal of the policy', {}, warn, undefined, /^Not known[^]*No evidence before .* in team/],
+    [
+      'a stricter profile',
+      { reason: 'DeadHolderTakeover' },
+      undefined,
+      { profile: 'Strict' },
+      /^Not known[^]*lockpolicy\/team\/p/,
+    ],
+    [
+      'a new requirement',
+      { reason: 'DeadHolderTakeover' },
+      undefined,
+      { leaseDuration: { max: '5s' } },
+      /^Not known/,
+    ],
+    ['an unrelated policy', { reason: 'DeadHolderTakeover' }, undefined, warn, /^Yes/],
+  ])('and %s', async (_, more, then, now, answer) => {
+    const summary = saved({ violations: [row([5_000], { name: 'lock-a', ...more }), ...jobs] }, then);
+    expect(await ask(summary, { policies: now ? { 'team/p': now } : {} })).toMatch(answer);
+  });
+
+  it('do not pass their excuse on to a theft that version 0.3.0 drops, which extends the first note', async () => {
+    const [first] = saved({ violations: jobs }).dropped;
+    expect(await ask({ dropped: [{ ...first!, fromMs: ago(200) }] })).toMatch(/^Not known/);
+  });
+});
+
+describe('a tolerance', () => {
+  const spec = { tolerance: '10s' };
+
+  it('that a takeover has needed must stay', async () => {
+    const allowed = { rules: ['PrematureTakeover'], policies: policiesHashOf(storeWith(spec), 'team') };
+    const dropped = [note('early takeovers', 300, 200, { namespace: 'team', allowed })];
+    expect(await ask({ dropped }, { policies: { 'team/p': spec } })).toMatch(/^Yes/);
+    expect(await ask({ dropped })).toMatch(/^Not known[^]*early takeovers/);
+  });
+
+  it('may have been longer before an edit', async () => {
+    const metadata = { 'team/p': { ...old, generation: 2, managedFields: [{ time: time(60) }] } };
+    expect(await ask({}, { policies: { 'team/p': { tolerance: '2s' } }, metadata })).toMatch(
+      /^Not known[^]*early takeovers/,
+    );
+  });
+});
+
+describe('a takeover in a deleted namespace', () => {
+  const selecting = { match: { namespaceSelector: { matchLabels: { preview: 'yes' } } } };
+  const rules = [{ reason: 'PrematureTakeover', enforcement: 'Audit' }];
+  it.each<[string, string, boolean, object, RegExp]>([
+    ['its own policy allowed', 'lockpolicy/gone/p', true, {}, /^Yes/],
+    ['only audit-only allowed', 'lockpolicy/gone/p', false, {}, /^No:/],
+    ['a policy for its label allows', 'clusterlockpolicy/p', true, { ...selecting, rules }, /^Yes/],
+    [
+      'a policy allows that is to be enforced',
+      'clusterlockpolicy/p',
+      true,
+      { ...selecting, enforcement: 'Audit' },
+      /^No:/,
+    ],
+  ])('that %s', async (_, policy, isRelaxed, p, answer) => {
+    const violations = [
+      row([500], { namespace: 'gone', policy, relaxedFor: isRelaxed ? ['PrematureTakeover'] : [] }),
+    ];
+    expect(await ask({ violations }, { policies: { p } })).toMatch(answer);
+  });
+});
+
+it.each<[string, Written, boolean]>([
+  ['a holder from before the period', { acquiredAgoMs: 8 * 86_400_000, transitions: 3 }, true],
+  ['a first holder', { acquiredAgoMs: 60_000 }, true],
+  ['a new holder', { acquiredAgoMs: 60_000, transitions: 3 }, false],
+  ['an expired lease', { renewedAgoMs: 60_000 }, false],
+])('whether a yes names a lock with %s', async (_, written, isNamed) => {
+  const out = await ask({}, { lease: 'db', written });
+  expect(out).toMatch(/^Yes/);
+  expect(out.includes('No change of holder was seen for 1 held lock: lease/team/db.')).toBe(isNamed);
+});
+
+it('a yes says if the locks could not be listed', async () =>
+  expect(await ask({}, { forbidden: ['/apis/coordination.k8s.io/v1/leases'] })).toMatch(
+    /^Yes[^]*could not all be listed/,
+  ));
