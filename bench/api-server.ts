@@ -1,5 +1,5 @@
 /**
- * Measures the time that lockwarden adds to a write through a real API server: `node bench/api-server.ts [--turns 1000]`.
+ * Measures the time that lockwarden adds to a write through a real API server: `node bench/api-server.ts [--turns 1000] [--full-table]`.
  * Each operation is written in several ways, which take turns:
  *
  *   baseline             lockwarden runs in the cluster, but the namespace is excluded
@@ -28,10 +28,13 @@ import { startControllerRuntime } from './support/peer.ts';
 import { untilRejected } from './support/rejection.ts';
 import { registerConditionalPeer, registerPeer } from './support/registration.ts';
 import { printRow, writeResult } from './support/result.ts';
+import { fillTable } from './support/teams.ts';
 import { takeTurns } from './support/turns.ts';
 import { configMapWrites, leaseRenewals, leaseTakeovers, recordOf, type Write } from './support/writes.ts';
 
-const { values: flags } = parseArgs({ options: { turns: { type: 'string', default: '1000' } } });
+const { values: flags } = parseArgs({
+  options: { turns: { type: 'string', default: '1000' }, 'full-table': { type: 'boolean' } },
+});
 
 const namespaceOf = {
   baseline: 'longhorn-system',
@@ -89,6 +92,7 @@ async function prepareCluster(): Promise<void> {
   for (const name of [ownNamespace, namespaceOf.baseline, namespaceOf.lockwarden])
     await Namespace.create(client, name);
   await installCrds(client);
+  if (flags['full-table'] === true) await fillTable(client);
   await enforceByHand(client, namespaceOf.policy);
   const lock = withRecord({}, JSON.stringify(recordOf('a', 15, 0)));
   await new Namespace(client, namespaceOf.lockwarden).post('configmaps', 'a-lock', lock);
@@ -175,7 +179,9 @@ try {
   await untilStandInLoaded();
   const results: object[] = [];
   for (const operation of operations) results.push(await measure(operation, lockwarden));
-  await writeResult('api-server', { operations: results });
+  await writeResult(flags['full-table'] === true ? 'api-server-full-table' : 'api-server', {
+    operations: results,
+  });
 } finally {
   await plane.stop();
 }

@@ -15,6 +15,9 @@ import { decide } from '../../src/core/decide.ts';
 import { emptyDecisionFacts } from '../../src/core/facts.ts';
 import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { readLock } from '../../src/core/locks/registry.ts';
+import { isExempt } from '../../src/core/holder/identity.ts';
+import { theftSettingsFor } from '../../src/features/stand-in/certain-thefts.ts';
+import { standInScopeOf } from '../../src/features/stand-in/scope-of-policies.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { classifyNamespaces, ignoredLeases } from '../../src/policy/classes.ts';
 import type { PolicyStore } from '../../src/policy/store.ts';
@@ -184,6 +187,50 @@ test(
   },
 );
 
+/** More than fit. Their rows are longer than those of generated policies, so they are the ones that are left out. */
+const crowd = Array.from({ length: 25 }, (_, index) =>
+  local(`crowd-${index}`, 'own', {
+    exempt: { users: ['a', 'b', 'c', 'd'].map((each) => `${index}'\\"${each.repeat(240)}`) },
+  }),
+);
+
+test(
+  'nor under the policies of teams in a full table, which weaken only what they name',
+  { tags: 'also-trial', timeout: 600_000 },
+  async () => {
+    const outcomes = new Set<boolean>();
+    const places = ['team', 'mild', 'inspected'];
+    const cases = fc.tuple(fc.oneof(fc.constant([]), clusterPolicies), ...places.map(() => clusterPolicies));
+    for (const [ofCluster, ...ofTeams] of fc.sample(cases, isTrial ? 15 : 4)) {
+      const store = storeWith(
+        ...crowd,
+        ...ofCluster.map((spec, index) => forCluster(`p${index}`, spec)),
+        ...ofTeams.flatMap((specs, team) =>
+          specs.map((spec, index) => local(places[team]!, `p${index}`, spec)),
+        ),
+      );
+      await register(store);
+      const [scope, thefts] = [standInScopeOf(store, ownNamespace), certainTheftsUnder(store)];
+      const property = fc.asyncProperty(writes, fc.constantFrom(...places), async (write, namespace) => {
+        await check(store, write, namespace);
+        const { name, user } = write;
+        if (user.username.startsWith('system:')) return;
+        // What `explain` promises.
+        const promised =
+          thefts?.leftOut.includes(namespace) === false
+            ? theftSettingsFor(scope, { kind: 'Lease', namespace, name })
+            : null;
+        const isDue = promised !== null && !isExempt({ ...user, pod: null }, promised.exempt);
+        expect(await check(store, { ...plainTheft, name, user }, namespace)).toBe(isDue);
+        outcomes.add(isDue);
+      });
+      await fc.assert(property, { numRuns: 40 });
+    }
+    expect(outcomes.size).toBe(2);
+    expect(certainTheftsUnder(storeWith(...crowd))?.leftOut).toContain('crowd-24');
+  },
+);
+
 test('the largest settings, names and users stay within the cost limit', async () => {
   const many = (count: number, prefix: string) =>
     Array.from({ length: count }, (_, index) => `${prefix}${index}`);
@@ -201,7 +248,11 @@ test('the largest settings, names and users stay within the cost limit', async (
     old: { ...plainTheft.old, holderIdentity: 'h'.repeat(512) },
     user,
   };
-  for (const policies of [named, [forCluster('groups', { exempt: { groups: many(64, 'exempt-') } })]]) {
+  const groups = forCluster('groups', { exempt: { groups: many(64, 'exempt-') } });
+  const patterns = ['a', 'b'].map((each) =>
+    forCluster(each, { match: { names: many(39, each.repeat(242)) }, enforcement: 'Warn' }),
+  );
+  for (const policies of [named, [...named, ...crowd], [groups, ...patterns], [groups]]) {
     await register(storeWith(...policies, ...milder));
     expect(await isSelected({ ...write, change: { holderIdentity: 'h'.repeat(1_000_000) } })).toBe(true);
   }

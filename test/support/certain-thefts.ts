@@ -10,13 +10,23 @@ export const ownNamespace = 'lockwarden-system';
 
 export function certainTheftsUnder(store: PolicyStore, clockSkewMs = 0): CertainThefts | null {
   const username = `system:serviceaccount:${ownNamespace}:lockwarden`;
-  return certainTheftsOf(standInScopeOf(store, ownNamespace), { ownNamespace, username, clockSkewMs });
+  return certainTheftsOf(standInScopeOf(store, ownNamespace), store, { ownNamespace, username, clockSkewMs });
 }
 
 const byDefault = certainTheftsUnder(new PolicyStore(ownNamespace))!;
 const request = { operation: 'UPDATE', namespace: 'team', name: 'lock', userInfo: { username: 'rival' } };
 
-export function isCertainTheft(before: JsonObject, after: JsonObject, { condition } = byDefault): boolean {
-  const scope = { request, oldObject: forCel(before), object: forCel(after), isSuspended: false };
+export function isCertainTheft(
+  before: JsonObject,
+  after: JsonObject,
+  { condition } = byDefault,
+  more: object = {},
+): boolean {
+  const scope = {
+    request: { ...request, ...more },
+    oldObject: forCel(before),
+    object: forCel(after),
+    isSuspended: false,
+  };
   return meetsConditions({ matchConditions: [{ expression: condition }] }, scope);
 }

@@ -11,6 +11,7 @@ import { formatMetaV1Time } from '../../core/locks/recorded-time.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import type { PolicyStatus } from '../../policy/api.ts';
 import type { EffectivePolicy, PolicyFieldConflict } from '../../policy/effective.ts';
+import { placeholderNameFor } from '../../policy/pattern.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import type { PolicyStore, StoredPolicy } from '../../policy/store.ts';
 import type { TimeSlicer } from '../../runtime/pacer.ts';
@@ -44,6 +45,7 @@ class LockTally {
   readonly gapsWhileDown = new Map<ProtectionGap['cause'], [string, ProtectionGap]>();
   readonly ifHoldersDied = new Map<string, DeadHolderCount>();
   readonly releaseDeniedIn = new Set<string>();
+  readonly leftOutIn = new Set<string>();
   readonly rejectedHolders: string[] = [];
   readonly failures: string[] = [];
   unknownHolders = 0;
@@ -70,6 +72,14 @@ export class PolicyDescriber implements PolicyConditions {
     const { checks } = this.#options;
     const coverage = this.#tallies.get(describePolicy(policy.ref)) ?? new LockTally();
     if (policy.inForce) coverage.warnings = await checks.warningsAbout(policy.inForce, pacer);
+    const { namespace } = policy.ref;
+    const name = placeholderNameFor(policy.inForce?.spec.match?.names?.[0] ?? '*');
+    // A team learns of it before it has a lock.
+    if (
+      namespace !== '' &&
+      isLeftOut(this.#options.protection.installation, { kind: 'Lease', namespace, name })
+    )
+      coverage.leftOutIn.add(namespace);
     return (before, rejections) => this.#status(policy, coverage, rejections, before);
   }
 
@@ -84,6 +94,7 @@ export class PolicyDescriber implements PolicyConditions {
     const reelection = reelectionOf(lock, effective);
     const { now, whileDown } = protection.of(lock, installation);
     const outlook = failover.outlook(lock);
+    const isUnlisted = isLeftOut(installation, lock);
     for (const ref of effective.policies) {
       const coverage = this.#tallies.get(describePolicy(ref)) ?? new LockTally();
       this.#tallies.set(describePolicy(ref), coverage);
@@ -92,6 +103,7 @@ export class PolicyDescriber implements PolicyConditions {
       coverage.whileDown[whileDown.by] = (coverage.whileDown[whileDown.by] ?? 0) + 1;
       for (const gap of now.gaps) keepExample(coverage.gaps, lock, gap);
       if (whileDown.gap !== null) keepExample(coverage.gapsWhileDown, lock, whileDown.gap);
+      if (isUnlisted) coverage.leftOutIn.add(lock.namespace);
       if (outlook !== null) {
         if (effective.deadHolder.action !== 'Wait' && failover.lacksPermission(lock))
           coverage.releaseDeniedIn.add(lock.namespace);
@@ -130,7 +142,7 @@ export class PolicyDescriber implements PolicyConditions {
     const releaseDeniedIn = [...coverage.releaseDeniedIn];
     const findings = { ...this.#checked(policy, coverage), protection, gapsWhileDown, releaseDeniedIn };
     return policyStatusOf(
-      { ...facts, ...findings, isSuspended },
+      { ...facts, ...findings, isSuspended, leftOutIn: [...coverage.leftOutIn].sort() },
       before,
       formatMetaV1Time(this.#options.nowMs()),
     );
@@ -150,6 +162,14 @@ export class PolicyDescriber implements PolicyConditions {
       warnings: [...coverage.warnings, ...coverage.failures.toSorted()],
     };
   }
+}
+
+/** Whether the lock must wait for the stand-in, because no webhook that fails closed selects it. */
+function isLeftOut(
+  { theftWebhookFor, standInFor, failurePolicyFor }: InstallationState,
+  lock: LockRef,
+): boolean {
+  return theftWebhookFor?.(lock) === null && standInFor(lock) !== null && failurePolicyFor(lock) === 'Ignore';
 }
 
 /**

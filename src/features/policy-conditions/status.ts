@@ -29,6 +29,8 @@ export interface PolicyStatusInputs {
     readonly doubt?: string | null;
   };
   readonly isSuspended?: boolean;
+  /** The namespaces in which only the stand-in rejects thefts without a replica. */
+  readonly leftOutIn?: readonly string[];
   /** Absent if the policy does not restrict candidates. */
   readonly reelections?: ReelectionProblems | undefined;
   /** Lint errors, for the condition `Mistaken`. */
@@ -67,7 +69,7 @@ export function policyStatusOf(facts: PolicyStatusInputs, before: PolicyStatus, 
     Ready: ready(policy),
     Invalid: invalid(policy),
     Conflicted: conflicted(facts),
-    StandIn: standIn(facts),
+    StandIn: withLeftOut(standIn(facts), facts),
     ...(policy.inForce?.spec.deadHolder !== undefined && { EarlyRelease: earlyRelease(facts) }),
     ...(facts.protection !== undefined && { Enforcing: enforcing(facts.protection) }),
     ...(reelections !== undefined && { LocksOut: locksOut(reelections) }),
@@ -161,6 +163,22 @@ function standIn({
   const message = `while lockwarden is down, its locks are protected by: ${counts.join(', ')}`;
   if (!hasGap && gapsWhileDown.length > 0) return ['False', 'Milder', firstOf([message, ...gapsWhileDown])];
   return [hasGap ? 'False' : 'True', commonReason(protections), firstOf([message, ...gapsWhileDown])];
+}
+
+function withLeftOut(
+  [status, reason, message]: Condition,
+  { leftOutIn: [first, ...others] = [] }: PolicyStatusInputs,
+): Condition {
+  if (first === undefined || reason === 'Suspended') return [status, reason, message];
+  const where =
+    others.length === 0
+      ? `the namespace ${first} is`
+      : `the namespace ${first} and ${others.length} more are`;
+  return [
+    status,
+    reason,
+    `${message}; ${where} left out of the webhook that fails closed, so thefts pass in the first seconds of an outage (docs/outages.md#certain-thefts)`,
+  ];
 }
 
 function earlyRelease({ ifHoldersDied }: PolicyStatusInputs): Condition {

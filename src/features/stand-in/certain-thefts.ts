@@ -1,20 +1,32 @@
 /**
- * Selects the takeovers that fail if no replica answers in time: those that the stand-in would reject under the cluster's default settings
+ * Selects the takeovers that fail if no replica answers in time: those that the stand-in would reject
  * (docs/development/decisions/0018-certain-thefts.md). Pure.
  *
- * INVARIANT: the condition never fails, because that would reject the write even while lockwarden is healthy. So it has no text of a team,
- * and whatever a writer can make large has a limit.
+ * INVARIANT: the condition never fails, because that would reject the write even while lockwarden is healthy. So policies are only data in
+ * it, and whatever a writer can make large has a limit.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { serviceAccountOf } from '../../core/holder/identity.ts';
 import { isExcludedNamespace, openShiftNamespacePrefix, unenforcedLockNames } from '../../policy/built-in.ts';
+import type { LockRef } from '../../core/lock.ts';
+import type { Policy } from '../../policy/policy.ts';
+import type { PolicyStore } from '../../policy/store.ts';
 import { all, celList, celString, not } from '../../webhook/registration/cel.ts';
 import { oldLeaseCel } from '../../webhook/registration/lease-cel.ts';
 import { isSuspendedCel } from '../../webhook/registration/suspension.ts';
 import type { CertainThefts } from '../../webhook/registration/webhook-configuration.ts';
 import { earlyTakeoverCel } from './expressions.ts';
-import type { StandInCoverage, StandInScope, StandInSettings } from './scope.ts';
+import { isClusterPolicy } from './floors.ts';
+import { policyAffectsStandIn } from './mildest-policy.ts';
+import {
+  coverageIn,
+  settingsForName,
+  type StandInCoverage,
+  type StandInScope,
+  type StandInSettings,
+} from './scope.ts';
 import { hasLockNameCel, ordinaryWriterTerms } from './tables.ts';
+import { charactersOf, isForbiddenCel, rowOf } from './theft-table.ts';
 
 interface Installation {
   readonly ownNamespace: string;
@@ -25,26 +37,35 @@ interface Installation {
 }
 
 /**
- * LIMIT: an expression may cost 1,000,000, of which the two calls of the authorizer take 700,000. With these limits, the name patterns cost
- * at most 130,000, and the groups 100,000.
+ * LIMIT: an expression may cost 1,000,000, of which the two calls of the authorizer take 700,000. A table of this size costs at most
+ * 160,000, and the groups 100,000.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/apis/cel/config.go (PerCallLimit)
  */
-const settingsCharactersMax = 20_000;
-const groupComparisonsMax = 100_000;
+const tableCharactersMax = 20_000;
 const holderCharactersMax = 512;
-/** LIMIT: each override nests the expression deeper, which CEL's parser allows only so far. */
-const overridesMax = 24;
+/** LIMIT: no team may fill the table. This fits about 20 of the exemptions that `review` prints. */
+const teamCharactersMax = 2_000;
 /** LIMIT: the webhooks that fail open list these namespaces in their condition, which may have 100,000 characters. */
 const leftOutCharactersMax = 50_000;
 
-/** Null if the cluster's default settings reject no takeover, or the policies are too large. */
-export function certainTheftsOf(scope: StandInScope, installation: Installation): CertainThefts | null {
-  const { others: defaults, unguarded, classes } = scope;
-  if (defaults === null || (defaults.overrides?.length ?? 0) > overridesMax) return null;
-  if (isForbiddenCel(defaults, () => '').length > settingsCharactersMax) return null;
+type Store = Pick<PolicyStore, 'policiesFor'>;
+
+/** Null if no takeover is rejected outside the system namespaces, or the cluster's policies are too large. */
+export function certainTheftsOf(
+  scope: StandInScope,
+  store: Store,
+  installation: Installation,
+): CertainThefts | null {
+  const defaults = rowOf(scope.others);
+  if (defaults === null || charactersOf(defaults) > tableCharactersMax) return null;
+  const { rows, unlisted } = fillTable(scope, store, tableCharactersMax - charactersOf(defaults));
+  if (scope.others === null && rows.size === 0) return null;
   const { ownNamespace, clockSkewMs } = installation;
   const condition = all(
-    earlyTakeoverCel((isEarly) => isForbiddenCel(defaults, (ms) => isEarly(ms + clockSkewMs))),
+    earlyTakeoverCel((isEarly) =>
+      isForbiddenCel(defaults, rows, (tolerance) => isEarly(`(${tolerance} + duration('${clockSkewMs}ms'))`)),
+    ),
+    not(hasLockNameCel(unenforcedLockNames)),
     `size(${oldLeaseCel.holder}) <= ${holderCharactersMax}`,
     ...ordinaryWriterTerms,
     // A selector lists these namespaces only once a replica has seen them.
@@ -52,33 +73,49 @@ export function certainTheftsOf(scope: StandInScope, installation: Installation)
     not(isSuspendedCel(ownNamespace)),
     ...installedTerms(installation),
   );
-  const deviating = classes.flatMap(({ coverage, namespaces }) =>
-    rejectsAsMuch(coverage, defaults) ? namespaces.filter(isExcludedNamespace) : namespaces,
-  );
-  const leftOut = [...unguarded, ...deviating].sort();
-  return celList(leftOut).length > leftOutCharactersMax ? null : { condition, leftOut };
+  const ofSystem = scope.classes.flatMap(({ namespaces }) => namespaces.filter(isExcludedNamespace));
+  const leftOut = [...scope.unguarded, ...ofSystem, ...unlisted].sort();
+  if (celList(leftOut).length > leftOutCharactersMax) return null;
+  return { condition, leftOut, ...(scope.others && { defaults: `${defaults} ${clockSkewMs}` }) };
 }
 
-function isForbiddenCel(coverage: StandInCoverage, isEarly: (toleranceMs: number) => string): string {
-  const { names, excludeNames, overrides = [] } = coverage;
-  const under = ({ toleranceMs, exempt }: StandInSettings): string =>
-    all(isEarly(toleranceMs), ...notExemptTerms(exempt));
-  const byName = overrides.map((each) => `${hasLockNameCel(each.names)} ? (${under(each.settings)}) : `);
-  return all(
-    `${byName.join('')}(${under(coverage)})`,
-    not(hasLockNameCel([...unenforcedLockNames, ...excludeNames])),
-    ...(names === null ? [] : [hasLockNameCel(names)]),
-  );
+/** The settings that the condition has for a lock, unless its namespace is left out. */
+export function theftSettingsFor(scope: StandInScope, { namespace, name }: LockRef): StandInSettings | null {
+  const own = coverageIn(scope, namespace);
+  const used = own && scope.others && rejectsAsMuch(own, scope.others) ? scope.others : own;
+  return used && settingsForName(used, name);
 }
 
-function notExemptTerms({ usernames, groups }: StandInSettings['exempt']): readonly string[] {
-  const own = 'request.userInfo.?groups.orValue([])';
-  const ofUser = [not(`request.userInfo.?username.orValue('') in ${celList(usernames)}`)];
-  const ofGroups = [
-    `size(${own}) * ${groups.length} <= ${groupComparisonsMax}`,
-    not(`${celList(groups)}.exists(group, group in ${own})`),
-  ];
-  return [...(usernames.length > 0 ? ofUser : []), ...(groups.length > 0 ? ofGroups : [])];
+/** A namespace needs a row unless the defaults will do. Those of administrators' policies come first, and then the shortest. */
+function fillTable({ classes, others }: StandInScope, store: Store, room: number) {
+  const wanted = classes
+    .filter(({ coverage }) => others === null || !rejectsAsMuch(coverage, others))
+    .flatMap(({ coverage, namespaces }) => {
+      const row = rowOf(coverage);
+      const characters = row === null ? tableCharactersMax : charactersOf(row);
+      return namespaces
+        .filter((name) => !isExcludedNamespace(name))
+        .map((name) => ({ name, row, characters, rank: rankOf(store.policiesFor(name)) }));
+    })
+    .sort((a, b) => a.rank - b.rank || a.characters - b.characters);
+  const [rows, unlisted] = [new Map<string, string[]>(), [] as string[]];
+  for (const { name, row, characters, rank } of wanted) {
+    const sharing = rows.get(row ?? '');
+    const needed = charactersOf(name) + (sharing ? 0 : characters);
+    if (row === null || needed > room || (rank > 0 && characters > teamCharactersMax)) unlisted.push(name);
+    else {
+      rows.set(row, [...(sharing ?? []), name]);
+      room -= needed;
+    }
+  }
+  return { rows, unlisted };
+}
+
+/** 0 if only ClusterLockPolicies shape the row, 1 if one of them selects the namespace beside a team's policy, and otherwise 2. */
+function rankOf(policies: readonly Policy[]): number {
+  const shaping = policies.filter(policyAffectsStandIn);
+  if (shaping.every(isClusterPolicy)) return 0;
+  return shaping.some(({ spec: { match } }) => match?.namespaces ?? match?.namespaceSelector) ? 1 : 2;
 }
 
 /** Once lockwarden's namespace is deleted, its Role is gone, and the webhook that is left behind selects nothing. */

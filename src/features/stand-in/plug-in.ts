@@ -33,7 +33,7 @@ function addCertainThefts(replica: Replica, keeper: StandInReconciler): void {
     const [scope, clockSkewMs] = [keeper.desiredScope, replica.heartbeat?.notedSkewMs ?? 0];
     if (last?.scope === scope && last.clockSkewMs === clockSkewMs) return last.thefts;
     const installation = { ownNamespace: config.namespace, username: identity.username, clockSkewMs };
-    last = { scope, clockSkewMs, thefts: certainTheftsOf(scope, installation) };
+    last = { scope, clockSkewMs, thefts: certainTheftsOf(scope, replica.store, installation) };
     return last.thefts;
   });
 }

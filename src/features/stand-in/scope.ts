@@ -53,13 +53,16 @@ const cache = new WeakMap<StandInScope, ReadonlyMap<string, StandInCoverage | nu
 
 /** Null if the stand-in does not cover the lock. */
 export function standInSettingsFor(scope: StandInScope, lock: LockRef): StandInSettings | null {
-  if (lock.kind !== 'Lease') return null;
+  const coverage = lock.kind === 'Lease' ? coverageIn(scope, lock.namespace) : null;
+  return coverage && settingsForName(coverage, lock.name);
+}
+
+export function coverageIn(scope: StandInScope, namespace: string): StandInCoverage | null {
   const byNamespace = cache.get(scope) ?? coverageByNamespace(scope);
   cache.set(scope, byNamespace);
-  const own = byNamespace.get(lock.namespace);
-  const unlisted = lock.namespace.startsWith(openShiftNamespacePrefix) ? null : scope.others;
-  const coverage = own === undefined ? unlisted : own;
-  return coverage && settingsForName(coverage, lock.name);
+  const own = byNamespace.get(namespace);
+  const unlisted = namespace.startsWith(openShiftNamespacePrefix) ? null : scope.others;
+  return own === undefined ? unlisted : own;
 }
 
 export function settingsForName(coverage: StandInCoverage, name: string): StandInSettings | null {

@@ -89,19 +89,20 @@ export class DesiredWebhook {
     if (last === undefined) return calls;
     const at = this.#options.clock.monotonicMs();
     const isPaced =
-      certainThefts !== null && isDeepStrictEqual(this.#urgentPart(calls), this.#urgentPart(last));
+      (certainThefts ?? last.certainThefts) != null &&
+      isDeepStrictEqual(this.#urgentPart(calls), this.#urgentPart(last));
     if ((isPaced && at - this.#changedAt < changeGapMs) || isDeepStrictEqual(calls, last)) return last;
     this.#changedAt = at;
     return calls;
   }
 
-  /** What only an administrator can change: the condition, and the namespaces in which `lockwarden test` is about to write. */
+  /** What only an administrator can change: the defaults, and the namespaces in which `lockwarden test` is about to write. */
   #urgentPart({ certainThefts, leases, records }: Calls): unknown {
     const ofTests = [...leases.special, ...records.special].flatMap(({ namespaces, ...settings }) =>
       namespaces
         .filter((name) => this.#options.store.standsFor(name) !== null)
         .map((name) => [name, settings]),
     );
-    return [certainThefts?.condition, ofTests];
+    return [certainThefts?.defaults, ofTests];
   }
 }

@@ -49,7 +49,7 @@ function isUnlikeElector({ actor, workload, ledger: { term } }: LockWrite, victi
 function failsClosed({ node, attempt }: LockWrite): boolean {
   const entry = node.configuration.webhooks.find(({ name }) => name === theftWebhookName);
   const isLeftOut = JSON.stringify(entry?.['namespaceSelector'] ?? {}).includes(`"${attempt.namespace}"`);
-  return !isLeftOut && JSON.stringify(entry ?? {}).includes("duration('1000ms')");
+  return !isLeftOut && JSON.stringify(entry ?? {}).includes("duration('0ms')");
 }
 
 export class Thefts implements Check {

@@ -101,3 +101,12 @@ it('knows the status path of both kinds', () => {
     `${api}/clusterlockpolicies/c/status`,
   );
 });
+
+it('says if a namespace must wait for the stand-in', () => {
+  const messageWith = (leftOutIn: readonly string[]) =>
+    policyStatusOf({ ...facts, leftOutIn }, {}, '2026-01-01T00:00:00Z').conditions?.find(
+      ({ type }) => type === 'StandIn',
+    )?.message;
+  expect(messageWith(['team'])).toContain('the namespace team is left out');
+  expect(messageWith([])).not.toContain('left out');
+});

@@ -8,23 +8,77 @@ import { readLock } from '../../../../src/core/locks/registry.ts';
 import { isEarlyTakeover } from '../../../../src/core/rules/premature-takeover.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import type { LockPolicySpec } from '../../../../src/policy/api.ts';
+import type { PolicyStore } from '../../../../src/policy/store.ts';
 import { certainTheftsUnder, isCertainTheft } from '../../../support/certain-thefts.ts';
 import { t0, update } from '../../../support/locks.ts';
-import { cluster, storeWith, team } from '../../policy/policies.ts';
+import { cluster, local, storeWith, team } from '../../policy/policies.ts';
 
-test.each<[LockPolicySpec, boolean]>([
-  [{ inspectRenewals: true }, false],
-  [{ tolerance: '0s' }, false],
-  [{ rules: [{ reason: 'ForeignRelease', enforcement: 'Warn' }] }, false],
-  [{ tolerance: '5s' }, true],
-  [{ exempt: { users: ['jane'] } }, true],
-  [{ match: { names: ['one'] }, exempt: { groups: ['on-call'] } }, true],
-  [{ match: { names: ['one'] }, enforcement: 'Warn' }, true],
-  [{ enforcement: 'Audit' }, true],
-])('a team with %j is left out: %s', (spec, isLeftOut) => {
-  const { leftOut, condition } = certainTheftsUnder(storeWith(team(spec)))!;
-  expect(leftOut.includes('team')).toBe(isLeftOut);
-  expect(condition).toBe(certainTheftsUnder(storeWith())!.condition);
+function selects(
+  store: PolicyStore,
+  name: string,
+  user: string,
+  { namespace = 'team', ageMs = 0 } = {},
+): boolean {
+  const thefts = certainTheftsUnder(store);
+  if (thefts === null || thefts.leftOut.includes(namespace)) return false;
+  const request = { namespace, name, userInfo: { username: user, groups: [`of-${user}`, ''] } };
+  return isCertainTheft(leaseOf('a', 15, t0), leaseOf('b', 15, t0 + ageMs), thefts, request);
+}
+
+test.each<LockPolicySpec>([
+  { inspectRenewals: true },
+  { tolerance: '0s' },
+  { rules: [{ reason: 'ForeignRelease', enforcement: 'Warn' }] },
+])('a team with %j changes nothing', (spec) =>
+  expect(certainTheftsUnder(storeWith(team(spec)))).toEqual(certainTheftsUnder(storeWith())),
+);
+
+test.each<[LockPolicySpec, string]>([
+  [{ tolerance: '5s' }, ''],
+  [{ exempt: { users: ['jane'] } }, 'one jane,two jane'],
+  [{ match: { names: ['one'] }, exempt: { groups: ['of-jane'] } }, 'one jane'],
+  [{ match: { names: ['one'] }, enforcement: 'Warn' }, 'one jane,one thief'],
+  [{ enforcement: 'Audit' }, 'one jane,one thief,two jane,two thief'],
+  [{ exempt: { users: ['jane\fother\f'] } }, 'one jane,one thief,two jane,two thief'],
+])('a team with %j lets pass: %s', (spec, expected) => {
+  const store = storeWith(team(spec));
+  const writes = ['one', 'two'].flatMap((name) => ['jane', 'thief'].map((user) => [name, user] as const));
+  expect(
+    writes
+      .filter((write) => !selects(store, ...write))
+      .map((write) => write.join(' '))
+      .join(),
+  ).toBe(expected);
+  expect(writes.every((write) => selects(store, ...write, { namespace: 'other' }))).toBe(true);
+});
+
+test('a longer tolerance holds for its own lock', () => {
+  const store = storeWith(team({ match: { names: ['one'] }, tolerance: '5s' }));
+  expect(['one', 'two'].map((name) => selects(store, name, 'thief', { ageMs: 11_000 }))).toEqual([
+    false,
+    true,
+  ]);
+});
+
+test('in a full table, the namespaces of an administrator’s policy come first', () => {
+  const teams = Array.from({ length: 900 }, (_, index) =>
+    local(`a-${index}`, 'p', { exempt: { users: [`u${index}`] } }),
+  );
+  const production = cluster('prod', {
+    match: { namespaces: ['prod-*'] },
+    exempt: { groups: ['g'.repeat(200)] },
+  });
+  const store = storeWith(production, local('prod-b', 'p', { tolerance: '2s' }), ...teams);
+  store.putNamespace('prod-a', {});
+  expect(
+    ['prod-a', 'prod-b', 'a-1', 'a-899'].map((namespace) => selects(store, 'one', 'thief', { namespace })),
+  ).toEqual([true, true, true, false]);
+});
+
+test('a Lease that was created before the clock was set back expires', () => {
+  const { metadata, spec } = leaseOf('a', 8, t0);
+  const before = { metadata: { ...metadata, creationTimestamp: formatMetaV1Time(t0 + 10_800_000) }, spec };
+  expect([1_000, 9_000].map((ms) => isCertainTheft(before, leaseOf('b', 8, t0 + ms)))).toEqual([true, false]);
 });
 
 test('a system namespace is left out, even if a policy protects it', () => {
@@ -32,9 +86,13 @@ test('a system namespace is left out, even if a policy protects it', () => {
   expect(certainTheftsUnder(store)!.leftOut).toContain('kube-system');
 });
 
-test('nothing fails closed if the cluster only audits, even where a team enforces', () => {
+test('nothing fails closed if the cluster only audits, except where a team enforces', () => {
   const store = storeWith(cluster('all', { enforcement: 'Audit' }), team({ enforcement: 'Deny' }));
-  expect(certainTheftsUnder(store)).toBeNull();
+  expect(['team', 'other'].map((namespace) => selects(store, 'one', 'thief', { namespace }))).toEqual([
+    true,
+    false,
+  ]);
+  expect(certainTheftsUnder(storeWith(cluster('all', { enforcement: 'Audit' })))).toBeNull();
 });
 
 test('nothing fails closed if the cluster’s settings are too large', () => {

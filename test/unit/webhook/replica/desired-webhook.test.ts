@@ -15,7 +15,7 @@ let desired: DesiredWebhook;
 
 beforeEach(renewFixture);
 beforeEach(() => {
-  thefts = { condition: 'true', leftOut: [] };
+  thefts = { condition: 'true', defaults: 'd', leftOut: [] };
   store = new PolicyStore('own');
   desired = new DesiredWebhook({
     ...configure(standalone),
@@ -26,7 +26,7 @@ beforeEach(() => {
 });
 
 function relax(namespace: string): string {
-  thefts = { condition: 'true', leftOut: [namespace] };
+  thefts = { condition: `'${namespace}' != ''`, defaults: 'd', leftOut: [namespace] };
   return JSON.stringify(desired.build('ca', false));
 }
 
@@ -46,7 +46,17 @@ test('a new CA and the switch to audit-only do not wait for that', () => {
   expect(JSON.stringify(desired.build('ca', false))).not.toContain(theftWebhookName);
 });
 
-test('nor does a namespace of a policy test, once an administrator has marked it', () => {
+test('under audit-only, a tenant cannot add and remove the webhook any faster', () => {
+  const has = (next: CertainThefts | null): boolean => {
+    thefts = next;
+    time.advance(3_000);
+    return JSON.stringify(desired.build('ca', false)).includes(theftWebhookName);
+  };
+  const ofTenant = { condition: 'true', leftOut: [] };
+  expect([null, ofTenant, ofTenant, null, null].map(has)).toEqual([false, false, true, true, false]);
+});
+
+test('a namespace of a policy test does not wait, once an administrator has marked it', () => {
   relax('team');
   store.putNamespace('locktest-1', { [standsForLabel]: 'team' });
   store.put(local('locktest-1', 'p', { inspectRenewals: true }));

@@ -1,0 +1,20 @@
+import type { KubeClient } from '../../src/kube-client/client.ts';
+import { apiVersion } from '../../src/policy/api.ts';
+import { Namespace } from '../../test/unit/kube-client/support/cluster.ts';
+
+/** Adds a namespace whose policy exempts a group. */
+export async function addTeam(client: KubeClient, name: string, group = `on-call-of-${name}`): Promise<void> {
+  await Namespace.create(client, name);
+  const body = {
+    apiVersion,
+    kind: 'LockPolicy',
+    metadata: { name: 'own' },
+    spec: { exempt: { groups: [group] } },
+  };
+  await client.request({ method: 'POST', path: `/apis/${apiVersion}/namespaces/${name}/lockpolicies`, body });
+}
+
+/** More teams than fit into the condition of the webhook that fails closed. */
+export async function fillTable(client: KubeClient): Promise<void> {
+  for (let index = 0; index < 400; index += 1) await addTeam(client, `team-${index}`);
+}

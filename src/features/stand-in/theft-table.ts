@@ -1,0 +1,76 @@
+/**
+ * Writes the settings for provable thefts as text, which a fixed expression reads. So policies supply no code, and compiling takes about as
+ * long with a full table as with none. Pure.
+ *
+ * A row has entries, of which the first with a matching pattern applies. An entry has a pattern of lock names, a tolerance, the exempt
+ * users and the exempt groups. The row ends with its namespaces.
+ */
+import { protectedLeaseMaxMs } from '../../core/lock.ts';
+import { all, celString, not } from '../../webhook/registration/cel.ts';
+import type { StandInCoverage, StandInSettings } from './scope.ts';
+import { patternOf } from './tables.ts';
+
+const separators = { row: '\n', entry: '\r', field: '\t', name: '\b', namespace: '\f' };
+
+/** No takeover is early by that much. */
+const uncovered = { toleranceMs: protectedLeaseMaxMs + 60_000, exempt: { usernames: [], groups: [] } };
+
+/** LIMIT: the API server compiles each entry's pattern for each early takeover. */
+const overridesMax = 24;
+/** LIMIT: each costs one of the 1,000,000 units that an expression may use. */
+const groupComparisonsMax = 100_000;
+
+/** Without its namespaces. Null if it has too many entries, or an exempt name contains a separator. */
+export function rowOf(coverage: StandInCoverage | null): string | null {
+  if (coverage === null) return entryOf(null, uncovered);
+  const { names, excludeNames, overrides = [] } = coverage;
+  const exempt = [coverage, ...overrides.map(({ settings }) => settings)].flatMap((each) =>
+    Object.values(each.exempt).flat(),
+  );
+  if (overrides.length > overridesMax || exempt.some((name) => /\p{Cc}/u.test(name))) return null;
+  return [
+    ...(excludeNames.length === 0 ? [] : [entryOf(excludeNames, uncovered)]),
+    ...overrides.map((each) => entryOf(each.names, each.settings)),
+    entryOf(names, coverage),
+    ...(names === null ? [] : [entryOf(null, uncovered)]),
+  ].join(separators.entry);
+}
+
+/** The empty pattern matches every name. */
+function entryOf(
+  names: readonly string[] | null,
+  { toleranceMs, exempt }: Pick<StandInSettings, 'toleranceMs' | 'exempt'>,
+): string {
+  const lists = [exempt.usernames, exempt.groups].map((list) => list.join(separators.name));
+  return [names === null ? '' : `^(${patternOf(names)})$`, `${toleranceMs}ms`, ...lists, ''].join(
+    separators.field,
+  );
+}
+
+/** What a row or a namespace adds to the condition, with its separators. */
+export function charactersOf(text: string): number {
+  return celString(text).length + 2;
+}
+
+/** @param rows the namespaces of each row, apart from that of the defaults */
+export function isForbiddenCel(
+  defaults: string,
+  rows: ReadonlyMap<string, readonly string[]>,
+  isEarly: (tolerance: string) => string,
+): string {
+  const split = (text: string, at: keyof typeof separators) => `${text}.split(${celString(separators[at])})`;
+  const mark = celString(separators.namespace);
+  const table = [
+    ...[...rows].map(([row, namespaces]) => [row, ...namespaces, ''].join(separators.namespace)),
+    defaults,
+  ];
+  const isOwn = `row.contains(${mark} + request.namespace + ${mark}) || !row.endsWith(${mark})`;
+  const row = `${split(celString(table.join(separators.row)), 'row')}.filter(row, ${isOwn})[0]`;
+  const entry = `${split(row, 'entry')}.map(text, ${split('text', 'field')}).filter(each, request.name.matches(each[0]))[0]`;
+  const [groups, own] = [split('entry[3]', 'name'), 'request.userInfo.?groups.orValue([])'];
+  return `[${entry}].exists(entry, ${all(
+    isEarly('duration(entry[1])'),
+    not(`request.userInfo.?username.orValue('') in ${split('entry[2]', 'name')}`),
+    `entry[3] == '' || size(${own}) * size(${groups}) <= ${groupComparisonsMax} && !${groups}.exists(group, group in ${own})`,
+  )})`;
+}
