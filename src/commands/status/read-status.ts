@@ -7,6 +7,7 @@ import { checkApiServers } from '../../inspect/cluster/api-servers.ts';
 import { assessCluster } from '../../inspect/cluster/assessment.ts';
 import { ignoresPolicies, tryReplicaReport } from '../../inspect/cluster/health-objects.ts';
 import { liveReplicaReports } from '../../inspect/cluster/health.ts';
+import { findLeftOverEntry } from '../../inspect/cluster/left-over-entry.ts';
 import { LockLoader } from '../../inspect/cluster/lock-loader.ts';
 import { completeSnapshot, readHealthSnapshot, readLockDetails } from '../../inspect/cluster/read-cluster.ts';
 import { readBudgetNote, readClosedPort, readFlowControlNote } from '../../inspect/cluster/read-fit.ts';
@@ -50,7 +51,12 @@ export async function readStatusReport(
   ]);
   const snapshot = await completeSnapshot(reading, loader, parts, ownFindings);
   const hasAllLocks = error === null && snapshot.hasAllLocks;
-  const objects = { ...snapshot.objects, ...(podFailure !== null && { podFailure }) };
+  const leftOver = snapshot.own.obstacle && (await nullOnKubeError(findLeftOverEntry(client)));
+  const objects = {
+    ...snapshot.objects,
+    ...(podFailure !== null && { podFailure }),
+    ...(leftOver !== null && { leftOver }),
+  };
   const asked = await withAskedStandIn(scope, { ...snapshot, objects, hasAllLocks });
   const report = clusterStatusOf(await withCauseOfSilence(client, asked), { secret, lease });
   return isThorough ? withClusterNotes(client, report) : report;

@@ -14,6 +14,7 @@ import {
   type ProtectionVerdict,
 } from '../../inspect/cluster/assessment.ts';
 import { recentBypassesIn } from '../../inspect/cluster/causes.ts';
+import type { LeftOverEntry } from '../../inspect/cluster/left-over-entry.ts';
 import { slowestServerMs } from '../../inspect/cluster/clocks.ts';
 import type { LockwardenHealth, LastProof, StandInState } from '../../inspect/cluster/health.ts';
 import { foundOrNull, type CertObjects } from '../../inspect/cluster/installation.ts';
@@ -57,6 +58,7 @@ export interface ClusterStatus {
   readonly failures: readonly ReplicaTaskFailure[];
   /** Why new pods of lockwarden cannot start; absent if nothing is known to stop them. */
   readonly podFailure?: string;
+  readonly leftOver?: LeftOverEntry;
   /** Where the manifests do not fit the cluster, without harm to the protection; absent if nothing is known. */
   readonly clusterNotes?: readonly string[];
   readonly suspension: Suspension | null;
@@ -141,6 +143,7 @@ export function clusterStatusOf(
     apiServers: apiServersOf(own),
     failures: own.failures,
     ...(objects.podFailure !== undefined && { podFailure: objects.podFailure }),
+    ...(objects.leftOver !== undefined && { leftOver: objects.leftOver }),
     suspension: own.suspension,
     lockedOut: assessment.lockedOut,
     bypasses: recentBypassesIn(snapshot).map((each) => ({

@@ -8,7 +8,7 @@ import type {
   WebhookConfiguration,
 } from '../../kube-client/objects.ts';
 import { beforeDeleting, ownerOf } from '../../kube-client/owner.ts';
-import { create } from '../../kube-client/requests.ts';
+import { create, get } from '../../kube-client/requests.ts';
 import {
   admissionPolicies,
   admissionPolicyBindings,
@@ -25,7 +25,15 @@ import { webhookConfigurationPlace } from '../../webhook/registration/webhook-co
 import { describeLock } from '../../core/lock.ts';
 import { isFencePolicy } from '../../features/fences/objects.ts';
 import { standInPolicyNames } from '../../webhook/replica/names.ts';
-import { foundOrNull, readIfPermitted } from '../../inspect/cluster/installation.ts';
+import { leaseRecordFromSpec } from '../../election/record.ts';
+import { isHeartbeatLive } from '../../webhook/heartbeat/heartbeat-record.ts';
+import {
+  foundOrNull,
+  heartbeatLocation,
+  readIfPermitted,
+  readServerTimeMs,
+} from '../../inspect/cluster/installation.ts';
+import { findLeftOverEntry } from '../../inspect/cluster/left-over-entry.ts';
 import { selectorNamespaceOf } from '../../inspect/cluster/own-namespace.ts';
 import { warningIfForbidden, forEachListed } from '../../inspect/cluster/read.ts';
 import type { TheftDryRunResult, Rejecter } from './probes.ts';
@@ -82,6 +90,18 @@ export async function findLeftovers(
     ...ofWebhook.map((why) => `${why}. ${run(removeWebhook, configuration)}`),
     ...policies,
   ];
+}
+
+/** Null if there is none, or a replica runs that will remove it. @throws KubeError */
+export async function describeLeftOverEntry(
+  client: KubeClient,
+  ownNamespace: string,
+): Promise<string | null> {
+  const heartbeat = await get(client, heartbeatLocation(ownNamespace));
+  if (heartbeat && isHeartbeatLive(leaseRecordFromSpec(heartbeat.spec), await readServerTimeMs(client)))
+    return null;
+  const entry = await findLeftOverEntry(client);
+  return entry && `${entry.headline} ${entry.remedy}`;
 }
 
 async function deafAuthorizer(client: KubeClient, namespace: string): Promise<readonly string[]> {

@@ -1,6 +1,8 @@
 /** `lockwarden suspend`: turns off all rejections in an emergency, and confirms that with dry runs. */
 import { usageError } from '../../runtime/errors.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import { nullOnKubeError } from '../../inspect/cluster/read.ts';
+import { describeLeftOverEntry } from './leftovers.ts';
 import { verifySuspension, recordSuspensionEvent, storeSuspension } from './suspension.ts';
 import { describeSuspension, suspensionTextLengthMax } from '../../webhook/judge/suspension.ts';
 import { parseDurationFlagMs } from '../../policy/duration.ts';
@@ -36,6 +38,8 @@ export async function runSuspendCommand(
     await recordSuspensionEvent(client, namespace, suspension);
     for (const problem of problems) say(`But ${problem}`);
     if (problems.length === 0) say(`Nothing rejects any more: ${countWithNoun(passed, 'dry run')} passed.`);
+    const leftOver = await nullOnKubeError(describeLeftOverEntry(client, namespace));
+    if (leftOver !== null) say(problems.length === 0 ? `Before you resume: ${leftOver}` : leftOver);
     say('To end the suspension: lockwarden resume');
     return problems.length === 0 ? 0 : exitCodeForFindings;
   });

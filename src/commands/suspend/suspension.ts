@@ -21,8 +21,8 @@ import { readServerTimeMs } from '../../inspect/cluster/installation.ts';
 import { requireOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
 import { readPolicies } from '../../inspect/cluster/policies.ts';
 import { readHealthSnapshot } from '../../inspect/cluster/read-cluster.ts';
-import type { ReadScope } from '../../inspect/cluster/read.ts';
-import { findLeftovers } from './leftovers.ts';
+import { nullOnKubeError, type ReadScope } from '../../inspect/cluster/read.ts';
+import { describeLeftOverEntry, findLeftovers } from './leftovers.ts';
 import { chooseTheftDryRuns, sendTheftDryRuns, type TheftDryRunResult } from './probes.ts';
 
 /** LIMIT: the documented maximum for a suspension to take effect. Replicas and the API servers' RBAC caches usually need a tenth of it. */
@@ -52,10 +52,13 @@ export async function storeSuspension(
     const created = await create(client, place, body).catch(nullOnErrorKind('already-exists'));
     return readSuspension(created ?? (await update(client, place, body)));
   } catch (error) {
-    if (isKubeError(error, 'forbidden'))
-      throw new KubeError('forbidden', `nothing was suspended: ${error.message}`);
-    if (!isKubeError(error, 'not-found')) throw error;
-    const why = `the namespace \`${namespace}\` does not exist; if it runs in another, name that with -n`;
+    if (!(error instanceof KubeError) || !['forbidden', 'not-found'].includes(error.kind)) throw error;
+    const leftOver = await nullOnKubeError(describeLeftOverEntry(client, namespace));
+    const advice = leftOver === null ? '' : `. ${leftOver}`;
+    // A namespace that is being deleted forbids new objects.
+    if (error.kind === 'forbidden')
+      throw new KubeError('forbidden', `nothing was suspended: ${error.message}${advice}`);
+    const why = `the namespace \`${namespace}\` does not exist${advice || '; if it runs in another, name that with -n'}`;
     throw new KubeError('not-found', `nothing was suspended, because lockwarden is not installed: ${why}`);
   }
 }

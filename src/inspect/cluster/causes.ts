@@ -27,6 +27,7 @@ import { capitalised, countWithNoun, formatRfc3339Seconds } from '../../text/pri
 import { worstServerFault, letsTheftsPass } from './api-servers.ts';
 import type { NotCalledReason } from './health.ts';
 import { foundOrNull } from './installation.ts';
+import { theftEntryOf } from './left-over-entry.ts';
 import { podsGuessedMessage } from './lock-loader.ts';
 import type { LockedOutLock } from './lockouts.ts';
 import { commandToEnforce, defaultRemedyInSource, invalidPoliciesIn, policyToEdit } from './policies.ts';
@@ -79,6 +80,7 @@ const ranking = {
   LockedOut: lockoutProblem,
   Terminating: terminating,
   TwoInstallations: twoInstallations,
+  LeftOver: ({ snapshot }) => snapshot.objects.leftOver ?? null,
   Suspended: suspended,
   NotCalled: notCalled,
   ServerLetsPass: serverLetsPass,
@@ -154,7 +156,8 @@ function terminating({ snapshot: { objects, own } }: ProblemInputs): Found {
     ...(own.state === 'Down'
       ? { ...limiting(own.obstacle?.isUnprovable ? 'not known' : 'no', clause), fails: 'always' }
       : { headline: `${capitalised(clause)}.` }),
-    remedy: `Wait until the namespace is gone, and ${reinstallAdvice()}.`,
+    remedy:
+      `Wait until the namespace is gone, and ${reinstallAdvice()}. ${objects.leftOver?.remedy ?? ''}`.trim(),
   };
 }
 
@@ -163,7 +166,8 @@ function twoInstallations({ snapshot: { objects } }: ProblemInputs): Found {
   const { registered, bound, isRegisteredGone } = objects.installations;
   if (isRegisteredGone)
     return {
-      headline: `The webhook configuration is left from an installation in ${registered}, and keeps the one in ${bound} from starting.`,
+      headline:
+        `The webhook configuration is left from an installation in ${registered}, and keeps the one in ${bound} from starting. ${objects.leftOver?.headline ?? ''}`.trim(),
       remedy: `Run \`kubectl delete validatingwebhookconfiguration lockwarden\`, and ${reinstallAdvice(bound)}.`,
     };
   return {
@@ -243,13 +247,14 @@ function wordsFor(
     case 'Unread':
       return unreadWords(own.doubt?.kind === 'Denied');
     case 'Down': {
-      const rest =
-        locks.StandInOnly + locks.FailingClosed > 0
-          ? 'The API server itself rejects some thefts'
-          : 'Thefts pass';
+      const rejects = locks.StandInOnly + locks.FailingClosed > 0;
+      const rest = rejects ? 'The API server itself rejects some thefts' : 'Thefts pass';
+      // The counts go by the present settings, but the entry that fails closed may have earlier ones.
+      const isKnown =
+        isEnforcementKnown(snapshot) && (rejects || !theftEntryOf(foundOrNull(objects.configuration)));
       const look = own.obstacle?.mayBeOver ? `${recoveryRemedy}, look` : 'Look';
       return no(
-        `lockwarden does not answer${isEnforcementKnown(snapshot) ? `. ${rest}` : ''}`,
+        `lockwarden does not answer${isKnown ? `. ${rest}` : ''}`,
         own.obstacle?.isCutOff ? firewallRemedy : `${look} at its pods and their logs: ${pods}`,
       );
     }

@@ -41,6 +41,7 @@ import {
   toObjectRead,
   type ObjectRead,
 } from './installation.ts';
+import type { LeftOverEntry } from './left-over-entry.ts';
 import type { UnreadData } from './limits.ts';
 import {
   ownBindingLocation,
@@ -77,6 +78,8 @@ export interface HealthObjects {
   readonly isPluginOff?: boolean;
   /** Why new pods of lockwarden cannot start. Only `status` reads that. */
   readonly podFailure?: string;
+  /** Only `status` looks for it. */
+  readonly leftOver?: LeftOverEntry;
   /** Failures of replicas that the command has detected itself, such as lost permissions. */
   readonly foundFailures: readonly ReplicaTaskFailure[];
   readonly limits: readonly UnreadData[];

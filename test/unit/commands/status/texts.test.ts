@@ -1,6 +1,6 @@
 /** The text of the commands about an installation, in each of its states. Read every change of a file in `texts/` as an operator would. */
 import { certainTheftsUnder } from '../../../support/certain-thefts.ts';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { collectionPath, objectPath } from '../../../../src/kube-client/paths.ts';
 import { caBundleOfState, encodeCaSecretData } from '../../../../src/certificates/authority-state.ts';
 import { caSecretName } from '../../../../src/certificates/secret-store.ts';
@@ -24,6 +24,8 @@ import { withServerReport } from '../../../../src/webhook/heartbeat/server-repor
 import { standInScopeOf } from '../../../../src/features/stand-in/scope-of-policies.ts';
 import { enforcementLabel } from '../../../../src/policy/built-in.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
+import { readPolicyObject } from '../../../../src/policy/stored-object.ts';
+import { addressAdvice, setAdviceTarget } from '../../../../src/text/print/advice.ts';
 import { messageOf } from '../../../../src/runtime/errors.ts';
 import { ownElectionLeaseName } from '../../../../src/webhook/replica/names.ts';
 import { replicasConfigMapName } from '../../../../src/webhook/replica/presence.ts';
@@ -100,7 +102,7 @@ function apply(): void {
   for (const object of noOpStandInObjects) cluster.objects.set(admissionObjectPathOf(object), object);
 }
 
-function run(agoMs = 2_000): void {
+function run(agoMs = 2_000, store = new PolicyStore(namespace)): void {
   apply();
   const { objects } = cluster;
   const classes = { renewals: 'skip', unguarded: ['kube-system', namespace], special: [] } as const;
@@ -109,11 +111,11 @@ function run(agoMs = 2_000): void {
   objects.set(ownWebhookConfigurationApiPath, {
     ...desiredWebhookConfiguration({
       ...options,
-      certainThefts: certainTheftsUnder(new PolicyStore(namespace)),
+      certainThefts: certainTheftsUnder(store),
       caBundle: caBundleOfState(authority, t0),
     }),
   });
-  const scope = standInScopeOf(new PolicyStore(namespace), namespace);
+  const scope = standInScopeOf(store, namespace);
   for (const object of standInObjects({ scope, ownNamespace: namespace, username: 'lockwarden' }))
     objects.set(admissionObjectPathOf(object), object);
   const spec = {
@@ -220,6 +222,133 @@ it('a mistyped lock or namespace is named in the first line', async () => {
   );
   expect(await runCertsStatusCommand({ kubeconfig, namespace: 'team', output: 'table' }, ofCerts)).toBe(1);
   expect(ofCerts.text).toMatch(/^lockwarden is installed in lockwarden-system, not in team\./);
+});
+
+describe('the entry that fails closed', () => {
+  const named = 'not-expired.leases.lockwarden.dev is left over';
+  const uninstall = 'lockwarden uninstall --context=prod';
+  const patch = `kubectl --context=prod patch validatingwebhookconfiguration lockwarden -p '{"webhooks":[{"name":"not-expired.leases.lockwarden.dev","$patch":"delete"}]}'`;
+  const policies = '/apis/lockwarden.dev/v1alpha1/lockpolicies';
+  const ref = { kind: 'LockPolicy', namespace: 'team', name: 'strict' } as const;
+  const strict = {
+    metadata: { namespace: 'team', name: 'strict', resourceVersion: '1' },
+    spec: { enforcement: 'Deny' },
+  };
+
+  function deleteNamespace(): void {
+    for (const path of [
+      own,
+      secret,
+      `${own}/configmaps/${replicasConfigMapName}`,
+      `${leases}/${heartbeatLeaseName}`,
+      `${leases}/${ownElectionLeaseName}`,
+    ])
+      cluster.objects.delete(path);
+  }
+
+  function applyAgain(enforcement: string): void {
+    deleteNamespace();
+    const metadata = { name: namespace, resourceVersion: '1', labels: { [enforcementLabel]: enforcement } };
+    cluster.objects.set(own, { metadata });
+    cluster.lists.set('/api/v1/namespaces', [
+      { metadata },
+      { metadata: { name: 'team', resourceVersion: '1' } },
+    ]);
+  }
+
+  async function said(line: string): Promise<string> {
+    setAdviceTarget({ context: 'prod' });
+    onTestFinished(() => setAdviceTarget({}));
+    const io = testIo();
+    return addressAdvice(await commands[line]!(io).then(() => io.text, messageOf));
+  }
+
+  const answers = async () => [await said('status'), await said('suspend --reason INC-42')];
+
+  it.each<[string, string, () => void]>([
+    ['its namespace is gone', uninstall, deleteNamespace],
+    [
+      'its namespace is being deleted',
+      uninstall,
+      () => {
+        cluster.objects.set(own, { status: { phase: 'Terminating' } });
+        cluster.onWrite = (asked) =>
+          asked.url.pathname.includes(namespace)
+            ? asked.reply(403, failure(403, 'Forbidden', 'it is being terminated'))
+            : answerWrite(asked);
+      },
+    ],
+    [
+      'the namespace of a Helm release is gone',
+      patch,
+      () => {
+        deleteNamespace();
+        const metadata = { annotations: { 'meta.helm.sh/release-name': 'lockwarden' } };
+        cluster.objects.set(ownWebhookConfigurationApiPath, {
+          ...cluster.objects.get(ownWebhookConfigurationApiPath),
+          metadata,
+        });
+      },
+    ],
+    ['lockwarden is applied again, audit-only', patch, () => applyAgain('Audit')],
+    ['lockwarden is applied again, and only warns', patch, () => applyAgain('Warn')],
+    [
+      'it covers all namespaces, and only one enforces',
+      patch,
+      () => {
+        applyAgain('Audit');
+        cluster.lists.set(policies, [strict]);
+      },
+    ],
+  ])('is named with its remedy if %s', async (_, command, change) => {
+    run(600_000);
+    change();
+    for (const text of await answers()) {
+      expect(text).toContain(named);
+      expect(text).toContain(command);
+      expect(text).not.toContain('Thefts pass');
+    }
+  });
+
+  it('is no reason to uninstall a new installation in another namespace', async () => {
+    run();
+    deleteNamespace();
+    cluster.objects.set('/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/lockwarden', {
+      subjects: [{ kind: 'ServiceAccount', name: 'lockwarden', namespace: 'team' }],
+    });
+    const { text } = await resultOf((io) =>
+      runStatusCommand({ kubeconfig, namespace: 'team', output: 'json', wait: false, timeout: '5s' }, io),
+    );
+    expect(text).toContain(named);
+    expect(text).not.toContain('uninstall');
+    expect(await said('status')).toContain(named);
+  });
+
+  it.each<[string, () => void]>([
+    ['lockwarden is applied again, and enforces', () => applyAgain('Deny')],
+    [
+      'the policies cannot be read',
+      () => {
+        applyAgain('Audit');
+        cluster.forbidden.add(policies);
+      },
+    ],
+    [
+      'it was written for the one namespace that enforces',
+      () => {
+        const store = new PolicyStore(namespace, 'Audit');
+        store.putNamespace('team', {});
+        store.put(readPolicyObject(ref, strict));
+        run(600_000, store);
+        applyAgain('Audit');
+        cluster.lists.set(policies, [strict]);
+      },
+    ],
+  ])('is not called left over if %s', async (_, change) => {
+    run(600_000);
+    change();
+    for (const text of await answers()) expect(text).not.toContain('left over');
+  });
 });
 
 describe('`status -n team`', () => {

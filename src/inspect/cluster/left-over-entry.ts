@@ -1,0 +1,62 @@
+/** Only a leader removes the webhook that fails closed for certain thefts, so it can outlive its installation or its settings. */
+import { certainTheftsOf } from '../../features/stand-in/certain-thefts.ts';
+import { standInScopeOf } from '../../features/stand-in/scope-of-policies.ts';
+import { rowOf } from '../../features/stand-in/theft-table.ts';
+import type { KubeClient } from '../../kube-client/client.ts';
+import type { Webhook, WebhookConfiguration } from '../../kube-client/objects.ts';
+import { ownerOf } from '../../kube-client/owner.ts';
+import { get } from '../../kube-client/requests.ts';
+import { namespaces } from '../../kube-client/resources.ts';
+import { celString } from '../../webhook/registration/cel.ts';
+import {
+  theftWebhookName,
+  webhookConfigurationPlace,
+} from '../../webhook/registration/webhook-configuration.ts';
+import { findInstallationConflict, selectorNamespaceOf } from './own-namespace.ts';
+import { loadPolicies } from './policies.ts';
+
+export interface LeftOverEntry {
+  readonly headline: string;
+  readonly remedy: string;
+}
+
+/** Keeps the configuration, which replicas cannot create. A leader adds the entry again if the settings need it. */
+const removeEntry = `kubectl patch validatingwebhookconfiguration lockwarden -p '{"webhooks":[{"name":"${theftWebhookName}","$patch":"delete"}]}'`;
+
+export function theftEntryOf(configuration: WebhookConfiguration | null): Webhook | undefined {
+  return configuration?.webhooks?.find(({ name }) => name === theftWebhookName);
+}
+
+/** Do not ask while lockwarden works, because its leader needs a moment to follow new settings. @throws KubeError */
+export async function findLeftOverEntry(client: KubeClient): Promise<LeftOverEntry | null> {
+  const configuration = await get(client, webhookConfigurationPlace);
+  const [entry, name] = [theftEntryOf(configuration), selectorNamespaceOf(configuration)];
+  if (entry === undefined || name === null) return null;
+  const namespace = await get(client, { ...namespaces, name });
+  const isDeleted = namespace === null || namespace.status?.phase === 'Terminating';
+  if (!isDeleted && !(await isUnwanted(client, entry, name))) return null;
+  // `uninstall` refuses what a tool manages, and would also remove a new installation in another namespace.
+  const canUninstall =
+    isDeleted && ownerOf(configuration) === null && (await findInstallationConflict(client)) === null;
+  return {
+    headline: `The webhook ${theftWebhookName} is left over${isDeleted ? '' : ' from earlier settings'}, and may still reject early takeovers.`,
+    remedy: `To remove that webhook: ${canUninstall ? 'lockwarden uninstall' : removeEntry}`,
+  };
+}
+
+/** Whether the settings need no entry, or need it only for some namespaces while it covers all. False in doubt. */
+async function isUnwanted(client: KubeClient, entry: Webhook, ownNamespace: string): Promise<boolean> {
+  const { store, errors } = await loadPolicies({ client, namespace: null, ownNamespace });
+  if (errors.length > 0) return false;
+  const scope = standInScopeOf(store, ownNamespace);
+  return (
+    certainTheftsOf(scope, store, { ownNamespace, username: null, clockSkewMs: 0 }) === null ||
+    (scope.others === null && rejectsByDefault(entry))
+  );
+}
+
+/** The last line of the condition's table has the defaults. */
+function rejectsByDefault({ matchConditions = [] }: Webhook): boolean {
+  const mildEnd = celString(`\n${rowOf(null) ?? ''}`).slice(1);
+  return !matchConditions.some(({ expression }) => expression?.includes(mildEnd));
+}
