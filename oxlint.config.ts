@@ -45,7 +45,6 @@ export default defineConfig({
   plugins: ['typescript'],
   categories: { correctness: 'error' },
   options: { typeAware: true, typeCheck: true, reportUnusedDisableDirectives: 'error' },
-  ignorePatterns: ['**/*.{js,mjs}', 'test/fixtures'],
   rules: {
     ...asErrors('', general),
     ...asErrors('typescript/', typed),
@@ -72,8 +71,13 @@ export default defineConfig({
   },
   overrides: [
     {
+      // The rule cannot read types in comments.
+      files: ['**/*.{js,mjs}'],
+      rules: { 'typescript/explicit-module-boundary-types': 'off' },
+    },
+    {
       // Tenants write much of the text that lockwarden reads, and a replica checks nothing while a pattern runs.
-      files: ['src/**/*.ts'],
+      files: ['src/**/*.{js,ts}'],
       jsPlugins: ['eslint-plugin-regexp'],
       rules: {
         'regexp/no-super-linear-backtracking': ['error', { report: 'potential' }],

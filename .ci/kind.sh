@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Sourced by .ci/run: runs the kind suite if a Docker engine or a lab is available. `kind_code` is not 0 if the suite fails or
 # the cluster does not start.
 if docker info >/dev/null 2>&1 || [ -n "$lab" ]; then

@@ -2,7 +2,7 @@
 # Tries the README's commands as a newcomer runs them: in a new copy, with npm 10, this machine's own Node and no Go.
 # It reports to reports/npm10.json in vitest's format.
 set -uo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/.." || exit
 mkdir -p reports
 report=$PWD/reports/npm10.json
 work=$(mktemp -d)
@@ -19,7 +19,7 @@ if command -v micromamba >/dev/null; then
   export LOCKWARDEN_CACHE=$work/cache
   unset KUBEBUILDER_ASSETS
 fi
-cd "$work/copy"
+cd "$work/copy" || exit
 
 installs_quietly() {
   npm ci 2>&1 | tee "$work/log" && node_modules/.bin/node --version && [ "$(grep -ci warn "$work/log")" -le 20 ]

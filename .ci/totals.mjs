@@ -4,51 +4,76 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { relative } from 'node:path';
 
+/** @typedef {Record<`num${'Passed' | 'Failed' | 'Pending'}Tests`, number> & { testResults?: import('vitest/node').JsonTestResult[] }} Report */
+/** @typedef {{ name: string, seconds: number }} Time */
+
+/** @param {string} name */
 function readReport(name) {
   const path = `reports/${name}.json`;
-  return existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : null;
+  /** @type {unknown} */
+  const report = existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : null;
+  return /** @type {Report | null} */ (report);
 }
 
-/** The runs print their failures too, but thousands of lines earlier. */
-function printFailures(files) {
+/**
+ * The runs print their failures too, but thousands of lines earlier.
+ * @param {Report['testResults']} files
+ */
+function printFailures(files = []) {
+  /** @param {string} text */
   const start = (text) => text.split('\n').slice(0, 8).join('\n').slice(0, 800).replaceAll(/^/gm, '    ');
   for (const { name, message, assertionResults } of files) {
     const title = `FAILED ${relative('.', name)}`;
     if (message) console.log(`${title}\n${start(message)}`);
     for (const { status, fullName, failureMessages } of assertionResults)
-      if (status === 'failed') console.log(`${title} > ${fullName}\n${start(failureMessages.join('\n'))}`);
+      if (status === 'failed')
+        console.log(`${title} > ${fullName}\n${start(failureMessages?.join('\n') ?? '')}`);
   }
 }
 
+/**
+ * @param {string} title
+ * @param {Time[]} rows
+ */
 function printTimes(title, rows) {
   console.log(title);
-  for (const [name, seconds] of rows) console.log(`${String(Math.round(seconds)).padStart(6)} s  ${name}`);
+  for (const { name, seconds } of rows) console.log(`${String(Math.round(seconds)).padStart(6)} s  ${name}`);
 }
 
 function printPhases() {
   const lines = readFileSync('reports/phases.tsv', 'utf8').trim().split('\n');
-  const phases = lines.map((line) => line.split('\t'));
-  const total = phases.reduce((sum, [, seconds]) => sum + Number(seconds), 0);
-  printTimes('phases:', [...phases, ['in all', total]]);
+  const phases = lines
+    .map((line) => line.split('\t'))
+    .map(([name = '', seconds]) => ({ name, seconds: Number(seconds) }));
+  const total = phases.reduce((sum, { seconds }) => sum + seconds, 0);
+  printTimes('phases:', [...phases, { name: 'in all', seconds: total }]);
 }
 
+/** @param {string[]} names */
 function printSlowest(names) {
   const files = names
     .flatMap((name) => readReport(name)?.testResults ?? [])
-    .map(({ name, startTime, endTime }) => [relative('.', name), (endTime - startTime) / 1000]);
+    .map(({ name, startTime, endTime }) => ({
+      name: relative('.', name),
+      seconds: (endTime - startTime) / 1000,
+    }));
   printTimes(
     'the 20 slowest files, from their first test to their last:',
-    files.sort((a, b) => b[1] - a[1]).slice(0, 20),
+    files.sort((a, b) => b.seconds - a.seconds).slice(0, 20),
   );
 }
 
+/**
+ * @param {string} name
+ * @param {string | undefined} code
+ */
 function totalsOf(name, code) {
   const report = readReport(name);
   if (report === null) {
     console.log(`${name}: no tests were run; see what failed before them`);
     return { passed: 0, failed: 1, skipped: 0 };
   }
-  printFailures(report.testResults ?? []);
+  printFailures(report.testResults);
   return {
     passed: report.numPassedTests,
     // A run can fail without a failed test, for example on a lint, type or import error.
@@ -59,8 +84,9 @@ function totalsOf(name, code) {
 
 const runs = process.argv.slice(2).map((argument) => argument.split('='));
 printPhases();
-printSlowest(runs.map(([name]) => name));
-const totals = runs.map(([name, code]) => totalsOf(name, code));
+printSlowest(runs.map(([name = '']) => name));
+const totals = runs.map(([name = '', code]) => totalsOf(name, code));
+/** @param {'passed' | 'failed' | 'skipped'} what */
 const sum = (what) => totals.reduce((total, each) => total + each[what], 0);
 console.log(`${sum('passed')} passed, ${sum('failed')} failed, ${sum('skipped')} skipped`);
 process.exitCode = sum('failed') > 0 || sum('passed') === 0 ? 1 : 0;

@@ -3,9 +3,12 @@
 import { existsSync, writeSync } from 'node:fs';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
+/** @param {string} name */
 const pathOf = (name) => fileURLToPath(new URL(`../${name}`, import.meta.url));
+/** @param {string} message */
 const say = (message) => writeSync(2, `lockwarden: ${message}\n`);
 
+/** @param {string} message */
 function fail(message) {
   say(message);
   process.exit(2);
@@ -36,6 +39,6 @@ if (major > 22 || (major === 22 && minor >= 19)) {
   try {
     await handOver(await newerNode(), [...process.execArgv, program, ...process.argv.slice(2)]);
   } catch (error) {
-    fail(error.message);
+    fail(/** @type {Error} */ (error).message);
   }
 }

@@ -3,6 +3,7 @@ import { isBuiltin } from 'node:module';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 import { build, type BuildOptions, type Metafile, type Plugin } from 'esbuild';
+import { refreshScript } from '../../src/commands/ui/refresh-script.ts';
 import { replacementOf, replacements, urlOf } from './replacements.ts';
 
 /** The checkout. */
@@ -63,6 +64,14 @@ const lazyBuiltIns: Plugin = {
   },
 };
 
+const browserScript: Plugin = {
+  name: 'browser script',
+  setup(builder) {
+    const contents = `export const refreshScript = ${JSON.stringify(refreshScript)};`;
+    builder.onLoad({ filter: /refresh-script\.ts$/ }, () => ({ contents }));
+  },
+};
+
 /** Writes `lockwarden.js`, its chunks and their source maps to `folder`. Resolves to esbuild's list of inputs and outputs. */
 export async function bundle(folder: string, { isOneFile = false } = {}): Promise<Metafile> {
   const { metafile } = await build({
@@ -74,7 +83,7 @@ export async function bundle(folder: string, { isOneFile = false } = {}): Promis
     target: 'node22',
     // The `main` of jsonc-parser is a UMD module, whose imports a bundler cannot follow.
     mainFields: ['module', 'main'],
-    plugins: [replacing, lazyBuiltIns],
+    plugins: [replacing, lazyBuiltIns, browserScript],
     // Comments and indentation go, but names stay for stack traces. `NODE_OPTIONS=--enable-source-maps` gives lines, too.
     minifyWhitespace: true,
     // Node prints the whole line of an uncaught error.

@@ -14,6 +14,7 @@ const isCheckout = !relative(process.cwd(), INIT_CWD).startsWith('..');
 
 const ownNode = 'node_modules/.bin/node';
 
+/** @param {string} message */
 function fail(message) {
   console.error(`lockwarden: ${message}`);
   process.exit(1);
@@ -38,11 +39,12 @@ function nodeForTheBuild() {
 linkOwnNode();
 
 // With this flag, npm installs a packed copy of a checkout.
-const isCopied = process.env.npm_config_global === 'true' && process.env.npm_config_install_links === 'true';
+const isCopied =
+  process.env['npm_config_global'] === 'true' && process.env['npm_config_install_links'] === 'true';
 // npm runs this twice for a git address, and the first time it still sets that variable.
 if ((!isCheckout || isCopied) && !isInstallingForTheBuild) {
   // Otherwise npm reports success, and leaves only a link to its temporary clone.
-  if (process.env.npm_config_global === 'true' && process.env.npm_config_install_links !== 'true')
+  if (process.env['npm_config_global'] === 'true' && process.env['npm_config_install_links'] !== 'true')
     fail('to install it globally from a git address, add --install-links');
   // With `--global`, npm does not install the packages that the build needs.
   if (!existsSync('node_modules/esbuild'))

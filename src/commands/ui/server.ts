@@ -5,7 +5,8 @@ import { messageOf } from '../../runtime/errors.ts';
 import { printable } from '../../text/print/text.ts';
 import { listenOn } from '../../webhook/https/listen.ts';
 import { printingCaveats, locateLogSources, type ReviewIo, type SourceFlags } from '../cli/review-io.ts';
-import { refreshScript, uiPageCss } from './assets.ts';
+import { uiPageCss } from './assets.ts';
+import { refreshScript } from './refresh-script.ts';
 import { LiveLocks } from './live-locks.ts';
 import { renderLockDetailPage, renderLockListPage, notFoundPage } from './page.ts';
 
