@@ -81,6 +81,22 @@ describe('the serving certificate', () => {
     expect(logger.lines).toEqual(['info serving certificate loaded', 'info serving certificate replaced']);
   });
 
+  it('is replaced if an issuer renews it with the same key', async () => {
+    nowMs = chains.nowMs;
+    const root = chains.authority('root', null);
+    const extensions = [chains.altNames(chains.calledHost, { iPAddress: '127.0.0.1' })];
+    const [old, renewed] = [30, 90].map((days) => {
+      const files = chains.filesOf([chains.leaf(root, { days: [-1, days], extensions })], [root]);
+      return parseExternalCertificate(files, { hosts: [chains.calledHost], nowMs });
+    });
+    await check(old!, [root.pem]);
+    expect(await check(renewed!, [root.pem])).toContain('reload');
+    expect(reload).toHaveBeenLastCalledWith({
+      certPem: chainPemOf(renewed!.leaf!),
+      keyPem: old!.leaf!.keyPem,
+    });
+  });
+
   it('is logged with the earliest end in its chain', async () => {
     nowMs = chains.nowMs;
     const root = chains.authority('root', null);
