@@ -115,9 +115,12 @@ export function healthOf(objects: HealthObjects, policies: LoadedPolicies): Lock
   const lastProof = proofOf(facts.heartbeat, nowMs);
   const obstacle = isCalled ? null : obstacleOf(objects, webhook, failures, lastProof);
   const suspension = facts.isSuspended ? readSuspension(foundOrNull(objects.suspension) ?? {}) : null;
+  // Under RBAC, the webhook that fails closed selects nothing once the namespace is gone.
+  const leftOver = objects.namespaceObject.kind === 'missing' &&
+    obstacle?.kind === 'NotInstalled' && { theftWebhookFor: () => null };
   return {
     state: suspension === null ? (obstacle?.kind ?? 'Running') : 'Suspended',
-    installation: { ...installationStateOf(facts), failures },
+    installation: { ...installationStateOf(facts), failures, ...leftOver },
     obstacle,
     lastProof,
     servers: isCalled ? (facts.servers ?? null) : null,
