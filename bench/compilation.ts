@@ -29,7 +29,8 @@ let teams = 0;
 /** Lasts longer than the five seconds between two changes of the configuration. */
 async function slowestRenewalMs(renew: Write): Promise<number> {
   let slowestMs = 0;
-  for (const end = Date.now() + 5_500; Date.now() < end; await sleep(20)) {
+  for (const end = Date.now() + 5_500; Date.now() < end;) {
+    await sleep(20);
     const start = performance.now();
     await renew();
     slowestMs = Math.max(slowestMs, performance.now() - start);
@@ -47,7 +48,8 @@ async function measure({ program, slowestMs }: (typeof versions)[number], renew:
     await addTeam(client, `new-${teams}`, `g${teams}`);
     slowestMs.push(await slowestRenewalMs(renew));
   }
-  await replica.stop();
+  replica.signal('SIGTERM');
+  await replica.exit;
 }
 
 try {

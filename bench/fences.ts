@@ -36,7 +36,7 @@ async function leaderWithFences(count: number): Promise<Write> {
     count === 0 ? elsewhere : {},
   );
   for (let index = 1; index < count; index += 1)
-    for (const object of fenceObjects({ ...team.fence, name: `operator-${index}` }))
+    for (const object of fenceObjects({ ...team.fence, name: `operator-${index}` }, 'lockwarden-system'))
       await install(fenced.client, object);
   return leaderOf(team);
 }

@@ -234,7 +234,7 @@ async function measureFences(writesOf: (id: number) => object[]): Promise<object
     [];
   const allowance = new FenceQuota(builtInResources);
   const kept = listed.flatMap(({ content }) =>
-    'lock' in content && allowance.add(content) === null ? [fenceObjects(content)] : [],
+    'lock' in content && allowance.add(content) === null ? [fenceObjects(content, 'lockwarden-system')] : [],
   );
   const read = Math.round(cpuMs() - startedAt);
   const heap = Math.round(heapMiB() - before);

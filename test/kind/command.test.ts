@@ -131,8 +131,10 @@ describe('the packed command', () => {
     await shell('lockwarden uninstall --yes');
     expect(await cluster.kubectl('get', 'namespaces', '-o=name')).not.toContain(ownNamespace);
     await shell(`${theft} --dry-run=server`);
-    // This time with the README's command, and then with the one that it advises.
-    const printed = await shell(readmeLine(/^lockwarden install --audit-only$/m));
+    // This time with the README's commands, and then with the one that `install` advises.
+    await shell(readmeLine(/^lockwarden install --print[^`]+/m));
+    await shell(`${theft} --dry-run=server`);
+    const printed = await shell('lockwarden install --audit-only');
     const [, enforce = ''] = /To enforce: (.*)/.exec(printed) ?? [];
     expect(enforce).toMatch(/^kubectl label /);
     await shell(`${theft} --dry-run=server`);

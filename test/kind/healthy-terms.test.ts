@@ -10,6 +10,7 @@ import { metadataNameOf } from '../../src/webhook/registration/admission-paths.t
 import { fenceObjects } from '../../src/features/fences/objects.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
+import { gapsMax } from '../../src/features/failover/rhythm.ts';
 import { Applier } from '../integration/support/manifests.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates, holderOf } from './support/electors.ts';
@@ -92,18 +93,18 @@ async function logged(message: string, since: Date): Promise<readonly JsonObject
   );
 }
 
-/** Starting pods can delay a renewal. While that is among the last 32, lockwarden rightly waits longer, or lets the lease expire. */
+/** Starting pods can delay a renewal. While that is among the last ones, lockwarden rightly waits longer, or lets the lease expire. */
 async function untilSteady(lock: string): Promise<void> {
   const renewals = new Set<number>();
   await vi.waitFor(
     async () => {
       renewals.add(Date.parse(textAt(await cluster.spec(namespace, lock), 'renewTime')));
-      const times = [...renewals].slice(-33);
+      const times = [...renewals].slice(-gapsMax - 1);
       const gapsMs = times.slice(1).map((ms, index) => ms - times[index]!);
       expect(
         gapsMs.filter((ms) => ms < steadyGapMaxMs),
         gapsMs.join(' '),
-      ).toHaveLength(32);
+      ).toHaveLength(gapsMax);
     },
     { ...polling, timeout: 180_000 },
   );
@@ -158,13 +159,17 @@ test(
     // The same set-up does release, so the terms above were not spared by a missing permission or fence.
     await untilSteady(locks[0] ?? '');
     await freeze(holder);
-    await vi.waitFor(
-      async () => {
-        const whyNot = JSON.stringify(await logged('silent holder not released', frozenAfter));
-        expect(await releases(frozenAfter), whyNot).toMatchObject([{ holder, proof: 'Silent' }]);
-      },
-      { ...polling, timeout: 30_000 },
-    );
+    await vi
+      .waitFor(async () => expect(await releases(frozenAfter)).toMatchObject([{ holder, proof: 'Silent' }]), {
+        ...polling,
+        timeout: 30_000,
+      })
+      .catch(async (cause: unknown) => {
+        throw new Error(
+          `no release: ${JSON.stringify(await logged('silent holder not released', frozenAfter))}`,
+          { cause },
+        );
+      });
     console.log(
       JSON.stringify({ terms, releasedAfterDeletion: released, frozen: await releases(frozenAfter) }),
     );

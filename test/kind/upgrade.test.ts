@@ -2,7 +2,7 @@
 import { cp, mkdir, rm, writeFile } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 
 import { helm } from '../../tools/helm.ts';
 import { buildArguments, programFolder } from '../../tools/image/program.ts';
@@ -10,6 +10,10 @@ import { root, run } from '../../tools/kind/engine.ts';
 import { images } from '../../tools/kind/images.ts';
 import { findKind } from '../../tools/kind/kind-program.ts';
 import { stateFolder } from '../../tools/kind/state.ts';
+import { apiVersion } from '../../src/policy/api.ts';
+import { messageOf } from '../../src/runtime/errors.ts';
+import { theftWebhookName } from '../../src/webhook/registration/webhook-configuration.ts';
+import { microTime, Namespace } from '../unit/kube-client/support/cluster.ts';
 import { Applier } from '../integration/support/manifests.ts';
 import { runLockwarden } from '../integration/support/serve-process.ts';
 import { buildRelease, checkOutRelease, lastRelease } from '../support/releases.ts';
@@ -21,6 +25,8 @@ import { underLoad } from './support/under-load.ts';
 
 const timeout = 1_200_000;
 const [namespace, lock] = ['upgrade', 'orders'];
+const production = 'prod-upgrade';
+const floor = join(root, 'policies/production-floor/policy.yaml');
 const [repository = '', presentTag = ''] = images.lockwarden.split(':');
 
 interface Version {
@@ -131,6 +137,38 @@ async function leaderAndAuthority(): Promise<object> {
   return { holderIdentity, acquireTime, authority };
 }
 
+/** In each namespace, only the group that is exempt there gets a live lock. */
+async function prepareTakeovers(fault: string): Promise<() => Promise<void>> {
+  const attempts = [production, namespace].flatMap((place) =>
+    ['sre', 'on-call'].map((group) => ({ place, group, name: `${fault}-${group}` })),
+  );
+  for (const { place, name } of attempts)
+    await new Namespace(cluster.client, place).post('leases', name, {
+      spec: { holderIdentity: 'a', leaseDurationSeconds: 60, renewTime: microTime() },
+    });
+  return async () => {
+    const answers = attempts.map(({ place, group, name }) => {
+      const user = ['--as=somebody', `--as-group=${group}`, '--as-group=system:masters'];
+      return cluster
+        .kubectl(
+          '-n',
+          place,
+          'patch',
+          'lease',
+          name,
+          '--type=merge',
+          '--patch={"spec":{"holderIdentity":"b"}}',
+          ...user,
+        )
+        .catch(messageOf);
+    });
+    const [stored, rejected] = ['patched', `failed calling webhook "${theftWebhookName}"`].map(
+      (text): unknown => expect.stringContaining(text),
+    );
+    expect(await Promise.all(answers)).toEqual([stored, rejected, rejected, stored]);
+  };
+}
+
 // It takes ten minutes. test/integration/upgrade.alone.test.ts covers the replicas.
 describe(`an upgrade from ${lastRelease.name} and its rollback`, { tags: 'trial' }, () => {
   beforeAll(async () => {
@@ -144,7 +182,7 @@ describe(`an upgrade from ${lastRelease.name} and its rollback`, { tags: 'trial'
 
   afterAll(async () => {
     await rm(last.checkout, { recursive: true, force: true });
-    await cluster.kubectl('delete', 'namespace', namespace, '--ignore-not-found');
+    await cluster.kubectl('delete', 'namespace', namespace, production, '--ignore-not-found');
     await uninstall(cluster);
     await cluster.kubectl('apply', '-k', join(stateFolder, 'overlay'));
     await cluster.untilRolledOut();
@@ -167,18 +205,30 @@ describe(`an upgrade from ${lastRelease.name} and its rollback`, { tags: 'trial'
   });
 
   test('and in between, frozen and killed replicas let no theft through', { timeout }, async () => {
-    const elections = new DeadWebhook(cluster, namespace);
-    const entries = () =>
-      cluster.kubectl('get', 'validatingwebhookconfiguration/lockwarden', '-o=jsonpath={.webhooks[*].name}');
+    const elections = new DeadWebhook(cluster, production);
+    const leftOut = () =>
+      cluster.kubectl(
+        'get',
+        'validatingwebhookconfiguration/lockwarden',
+        `-o=jsonpath={.webhooks[?(@.name=="${theftWebhookName}")].namespaceSelector}`,
+      );
     await Promise.all([uninstall(cluster), elections.startElections()]);
-    for (const version of [last, present]) {
-      await kustomize(version);
-      await expectProtectedBy(version);
-    }
-    await elections.expectOneLeader();
+    await kustomize(last);
+    await expectProtectedBy(last);
+    await cluster.kubectl('apply', '-f', floor);
+    onTestFinished(() => cluster.kubectl('delete', '-f', floor).then(() => undefined));
+    await new Applier(cluster.client).apply({
+      apiVersion,
+      kind: 'LockPolicy',
+      metadata: { name: 'on-call', namespace },
+      spec: { exempt: { groups: ['on-call'] } },
+    });
+    await kustomize(present);
+    await expectProtectedBy(present);
+    await elections.expectOneLeader(prepareTakeovers);
     await expectProtectedBy(present);
     await kustomize(last);
     await expectProtectedBy(last);
-    expect(await entries()).not.toContain('not-expired');
+    expect(await leftOut()).toContain(production);
   });
 });

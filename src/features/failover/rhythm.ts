@@ -20,7 +20,7 @@ export interface RenewalRhythm {
 }
 
 /** LIMIT: about a minute with client-go's defaults. After one slow renewal, lockwarden waits longer until that gap is forgotten. */
-const gapsMax = 32;
+export const gapsMax = 32;
 /**
  * LIMIT: a renewal is late after the usual gap times this factor, plus the margin. client-go renews every two seconds to within
  * milliseconds, and a busy API server adds some 100 ms. Of 56 renewals that were late by this threshold, four still arrived.
@@ -96,6 +96,11 @@ export function podWatchStartsAt(rhythm: RenewalRhythm, leaseMs: number): number
 
 function overdueMs(gapMs: number): number {
   return gapMs * lateFactor + lateMarginMs;
+}
+
+/** The least time from a renewal to `silentAt`, if one recent gap was this long. */
+export function leastSilenceMs(gapMs: number): number {
+  return overdueMs(gapMs) + gapMs;
 }
 
 /** Times are on the monotonic clock. */

@@ -18,6 +18,8 @@ const faultMs = 14_000;
 /** LIMIT: the thief writes at each attempt. If it waited for a second, it might not write at all before the stand-in wakes. */
 const impatience = '1ms';
 
+type Prepare = (name: string) => Promise<() => Promise<unknown>>;
+
 export class DeadWebhook {
   readonly #cluster: KindCluster;
   readonly #robbed: Election;
@@ -37,29 +39,31 @@ export class DeadWebhook {
     await Promise.all([this.#robbed.untilLeader(), this.#crashing.untilLeader()]);
   }
 
-  async expectOneLeader(): Promise<void> {
+  /** `prepare` runs before each fault, and what it returns in the fault's first second. */
+  async expectOneLeader(prepare: Prepare): Promise<void> {
     const { namespace, name } = this.#robbed;
     const leader = await this.#robbed.untilLeader();
     await new Applier(this.#cluster.client).apply(
       impatient(namespace, name, this.#cluster.state.images.elector, impatience),
     );
-    for (const signal of ['STOP', 'KILL'] as const) await this.#endure(signal);
+    for (const signal of ['STOP', 'KILL'] as const) await this.#endure(signal, prepare);
     expect(await this.#robbed.leaders()).toEqual([leader]);
     expect(await this.#thiefsLog()).not.toContain('started-leading');
     await this.#robbed.kubectl('delete', 'pod', 'impatient');
   }
 
-  async #endure(signal: 'STOP' | 'KILL'): Promise<void> {
+  async #endure(signal: 'STOP' | 'KILL', prepare: Prepare): Promise<void> {
     const start = (await this.#thiefsLog()).length;
     const since = async (): Promise<string> => (await this.#thiefsLog()).slice(start).replaceAll('\\', '');
     await vi.waitFor(async () => expect(await since()).toContain(`"${theftWebhookName}" denied`), polling);
     const crashed = await this.#crashing.untilLeader();
     const replicas = await this.#replicas();
+    const atOnce = await prepare(signal.toLowerCase());
     try {
       const crashedMs = await this.#withoutRestarts(signal === 'KILL' ? replicas : [], async () => {
         await Promise.all(replicas.map((each) => this.#robbed.signal(each, signal)));
-        await this.#crashing.signal(crashed, 'KILL');
-        return sleep(faultMs, Date.now());
+        const crash = this.#crashing.signal(crashed, 'KILL').then(() => sleep(faultMs, Date.now()));
+        return (await Promise.all([crash, atOnce()]))[0];
       });
       await this.#crashing.untilLeader([crashed]);
       const { acquireTime } = await this.#cluster.spec(this.#crashing.namespace, this.#crashing.name);
