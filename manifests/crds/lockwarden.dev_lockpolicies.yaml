@@ -191,8 +191,8 @@ spec:
                 failurePolicy:
                   description:
                     How the API server handles writes to these locks, except renewals, while lockwarden does not
-                    answer. Fail applies to their whole namespace. Inherited if unset; the built-in default is
-                    Ignore.
+                    answer. Ignore lets most pass, but usually no early takeover of a Lease. Fail applies to
+                    their whole namespace. Inherited if unset; the built-in default is Ignore.
                   enum:
                     - Ignore
                     - Fail
@@ -264,9 +264,9 @@ spec:
                   type: string
                 profile:
                   description:
-                    'Compatible suits clients of every language. Strict also rejects what client-go never writes: odd
-                    transition counts, acquire times that change on a renewal, renew times that go backwards
-                    or are far from the API server’s time.'
+                    'Compatible suits clients of every language. Strict also rejects what client-go never writes:
+                    early takeovers from a dead holder, odd transition counts, acquire times that change on a
+                    renewal, renew times that go backwards or are far from the API server’s time.'
                   enum:
                     - Compatible
                     - Strict
@@ -369,7 +369,8 @@ spec:
                       type:
                         description:
                           Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings.
-                          A LockFence has only Ready.
+                          Enforcing is True if each known theft of the policy’s locks is rejected now. A
+                          LockFence has only Ready.
                         maxLength: 316
                         type: string
                     required:

@@ -210,7 +210,7 @@ const settings = {
     .enum(['Compatible', 'Strict'])
     .optional()
     .describe(
-      'Compatible suits clients of every language. Strict also rejects what client-go never writes: odd transition counts, acquire times that change on a renewal, renew times that go backwards or are far from the API server’s time.',
+      'Compatible suits clients of every language. Strict also rejects what client-go never writes: early takeovers from a dead holder, odd transition counts, acquire times that change on a renewal, renew times that go backwards or are far from the API server’s time.',
     ),
   rules: ruleEnforcements.describe('Enforcement per rule. Overrides `enforcement` and `profile`.'),
   tolerance: duration(
@@ -256,7 +256,7 @@ const settings = {
     .enum(['Ignore', 'Fail'])
     .optional()
     .describe(
-      'How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Fail applies to their whole namespace. Inherited if unset; the built-in default is Ignore.',
+      'How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Ignore lets most pass, but usually no early takeover of a Lease. Fail applies to their whole namespace. Inherited if unset; the built-in default is Ignore.',
     ),
   message: z
     .string()
@@ -337,7 +337,7 @@ const status = z
             .string()
             .max(316)
             .describe(
-              'Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings. A LockFence has only Ready.',
+              'Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings. Enforcing is True if each known theft of the policy’s locks is rejected now. A LockFence has only Ready.',
             ),
           status: z.enum(['True', 'False', 'Unknown']).describe('The status of the condition.'),
           observedGeneration: count('The generation that this condition describes.'),

@@ -1,5 +1,5 @@
 /**
- * The webhook that fails closed for certain thefts, on a real API server. An error in its condition would reject a write even while
+ * The webhook that fails closed for provable thefts, on a real API server. An error in its condition would reject a write even while
  * lockwarden is healthy. `npm run test:oldest` runs this on the oldest Kubernetes.
  */
 import { once } from 'node:events';

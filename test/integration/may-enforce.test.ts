@@ -22,7 +22,7 @@ import { mergePatch, ownNamespace } from './support/requests.ts';
 import { runLockwarden } from './support/serve-process.ts';
 
 async function install({ controlPlane }: Cluster, flag: string): Promise<void> {
-  expect(read('README.md')).toContain(`lockwarden install ${flag}`);
+  expect(read('docs/install.md')).toContain(`lockwarden install ${flag}`);
   const env = { ...process.env, KUBECONFIG: controlPlane.kubeconfig };
   const running = promisify(execFile)(process.execPath, [join(root, 'bin/lockwarden.js'), 'install', flag], {
     env,

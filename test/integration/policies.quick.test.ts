@@ -139,7 +139,7 @@ describe('enforcement', () => {
       cluster.lines().filter(({ msg, name }) => msg === 'lock write audited' && name === lock.name),
     ).not.toEqual([]);
     await vi.waitFor(async () => {
-      // Until the configuration leaves the namespace out, the key has the name of the webhook for certain thefts.
+      // Until the configuration leaves the namespace out, the key has the name of the webhook for provable thefts.
       await tryTheft(lock);
       const events = (await readFile(cluster.auditLog, 'utf8'))
         .split('\n')

@@ -1,4 +1,4 @@
-/** A write that no replica answers. The API server then rejects what meets the real condition for certain thefts, and stores the rest. */
+/** A write that no replica answers. The API server then rejects what meets the real condition for provable thefts, and stores the rest. */
 import { formatMicroTime } from '../../src/core/locks/recorded-time.ts';
 import { formatRfc3339Seconds } from '../../src/text/print/words.ts';
 import { isCertainTheft } from '../support/certain-thefts.ts';

@@ -236,7 +236,7 @@ test.for(Object.keys(silences) as (keyof typeof silences)[])(
 );
 
 test.for(Object.keys(silences) as (keyof typeof silences)[])(
-  'a certain theft fails, and is no bypass, if its replica %s',
+  'a provable theft fails, and is no bypass, if its replica %s',
   (how) =>
     play(async (scenario) => {
       const { stage } = await heldLock(scenario);

@@ -47,7 +47,7 @@ export const floors = {
   'a theft passes if lockwarden says so': 5,
   'a takeover is rejected while a replica answers': 110,
   'a takeover is rejected while the stand-in is awake': 15,
-  'a certain theft is rejected without an answer': 1,
+  'a provable theft is rejected without an answer': 1,
   'a shortening is rejected while the stand-in is awake': 1,
   'no living leader is released': 7,
   'a silent leader may miss two renewals': 2,

@@ -1,4 +1,4 @@
-/** Evaluates the condition for certain thefts without an API server. */
+/** Evaluates the condition for provable thefts without an API server. */
 import type { JsonObject } from '../../src/core/locks/json.ts';
 import { certainTheftsOf } from '../../src/features/stand-in/certain-thefts.ts';
 import { standInScopeOf } from '../../src/features/stand-in/scope-of-policies.ts';

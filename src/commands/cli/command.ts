@@ -95,8 +95,8 @@ export class CliCommand extends Command {
     return this;
   }
 
-  lockArguments(): this {
-    return this.argument('<lock>', lockArgumentHelp).argument(
+  lockArguments(help = lockArgumentHelp): this {
+    return this.argument('<lock>', help).argument(
       '[name]',
       'the lock’s name, if you write the lock as two words: lease NAME',
     );

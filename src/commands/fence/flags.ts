@@ -14,7 +14,7 @@ export function addFenceCommands(program: CliCommand): void {
     .description(
       'Suggest a fence from the writes or the permissions of a lock’s holder. The fence only warns.',
     )
-    .lockArguments()
+    .lockArguments('a Lease, as NAME or lease/NAME')
     .clusterFlags()
     .option('-n, --namespace <name>', 'the lock’s namespace; by default the context’s')
     .option('--audit-log <file>', 'an API server’s audit log with the writes; `-` is standard input')
@@ -50,7 +50,7 @@ The output includes an anchor. This admission policy rejects nothing, but API se
 If the output goes into a pipe and the cluster has an anchor already, it is left out, so that \`kubectl delete -f -\` is safe. Give this
 command the same --kubeconfig and --context as kubectl.
 
-The command also looks up lockwarden’s namespace in the cluster, so that \`lockwarden suspend\` stops the fence.`;
+It takes lockwarden’s namespace from LOCKWARDEN_NAMESPACE or the cluster, so that \`lockwarden suspend\` stops the fence.`;
 
 const suggestExamples = `
 Examples:

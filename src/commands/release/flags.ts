@@ -9,7 +9,7 @@ Examples:
 
 A holder whose lease has not expired keeps the lock, unless its process is known to have ended. --force releases the lock anyway, so there may
 be two leaders until the old one notices. A holder that is named after a node needs --force until its lease has expired. The command also
-works while lockwarden is down.
+works while lockwarden is down, unless a policy fails closed.
 
 Exit codes:
   0  the lock was released, or was free already

@@ -66,7 +66,7 @@ function withSources(command: CliCommand): CliCommand {
       'read the logs of all replicas of a cluster, and the stored summary of logs that are gone',
       false,
     )
-    .option('--previous', 'also read the logs from before a container restart; --cluster implies it', false)
+    .option('--previous', 'changes nothing: --cluster always reads the logs from before a restart', false)
     .option('--since <duration>', 'only entries newer than this: 30m, 12h, 7d')
     .clusterFlags('with --cluster: ')
     .lockwardenNamespaceFlag('with --cluster: ', ({ cluster, live }) => cluster === true || live === true);

@@ -52,7 +52,7 @@ function generalFlags(): Option[] {
     booleanFlag('--fences', 'write the ValidatingAdmissionPolicies for LockFences').default(false),
     booleanFlag(
       '--canary-fails-open',
-      'register the webhook for lockwarden’s self-test (the canary) with failurePolicy Ignore, and none that fails closed for certain thefts, as Gardener requires',
+      'register the webhook for lockwarden’s self-test (the canary) with failurePolicy Ignore, and none that fails closed for provable thefts, as Gardener requires',
     ).default(false),
     withSuggestedValues(envFlag('--log-level <level>', 'lowest level that is logged'), logLevels).default(
       'info',

@@ -89,7 +89,7 @@ export function standInWaitOf(seen: SeenHeartbeat | undefined, objects: Objects)
   return 'the stand-in to leave thefts to the webhook (an API server sees an outdated heartbeat)';
 }
 
-/** A leader that has registered the webhook for certain thefts wants a stand-in too, and fills in the objects that exist. */
+/** A leader that has registered the webhook for provable thefts wants a stand-in too, and fills in the objects that exist. */
 function mayBeSetUpSoon(objects: Objects): boolean {
   const configuration = foundOrNull(objects.configuration);
   const isWanted =

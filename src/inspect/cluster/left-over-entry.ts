@@ -1,4 +1,4 @@
-/** Only a leader removes the webhook that fails closed for certain thefts, so it can outlive its installation or its settings. */
+/** Only a leader removes the webhook that fails closed for provable thefts, so it can outlive its installation or its settings. */
 import { certainTheftsOf } from '../../features/stand-in/certain-thefts.ts';
 import { standInScopeOf } from '../../features/stand-in/scope-of-policies.ts';
 import { rowOf } from '../../features/stand-in/theft-table.ts';

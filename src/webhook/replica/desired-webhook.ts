@@ -28,7 +28,7 @@ interface DesiredWebhookOptions extends PickDependencies<
 type Calls = Pick<WebhookConfigurationOptions, 'leases' | 'records' | 'notLocks' | 'certainThefts'>;
 
 /**
- * LIMIT: after each change, the next write of a Lease waits while the API server compiles all conditions. With the one for certain thefts,
+ * LIMIT: after each change, the next write of a Lease waits while the API server compiles all conditions. With the one for provable thefts,
  * that takes up to a quarter of a second, and any tenant can change its policies all the time.
  */
 const changeGapMs = 5_000;

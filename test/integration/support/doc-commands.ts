@@ -58,14 +58,10 @@ interface Ran {
   readonly code: number | null;
 }
 
-/**
- * Masks what differs between runs: times, durations, UIDs, the version, and the width of columns. So does the entry that rejects a theft
- * right after a policy was applied, because replicas follow a policy at once, and the webhook configuration within seconds.
- */
+/** Masks what differs between runs: times, durations, UIDs, the version, and the width of columns. */
 function comparable(output: string): string {
   return output
     .replaceAll(/ +/g, ' ')
-    .replaceAll(/"not-expired\.(?=.*lockpolicy\/)/g, '"')
     .replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, 'TIME')
     .replaceAll(/\b[\da-f]{8}(-[\da-f]{4,12})+/g, 'UID')
     .replaceAll(/\(\d+\.\d+\.\d[\w.-]*,/g, '(VERSION,')

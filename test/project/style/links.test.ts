@@ -9,11 +9,12 @@ const withoutBlocks = (text: string): string => text.replaceAll(/^ *```[^]*?^ *`
 
 /** SOURCE: GitHub lowers the case of a heading, drops its punctuation, and turns spaces into hyphens. */
 function anchorsOf(page: string): string[] {
-  return [...withoutBlocks(read(page)).matchAll(/^#+ (.*)$/gmu)].map(([, heading = '']) =>
-    heading
-      .toLowerCase()
-      .replaceAll(/[^\p{L}\p{N} _-]/gu, '')
-      .replaceAll(' ', '-'),
+  return [...withoutBlocks(read(page)).matchAll(/^<a id="(.*)">|^#+ (.*)$/gmu)].map(
+    ([, id = '', heading = id]) =>
+      heading
+        .toLowerCase()
+        .replaceAll(/[^\p{L}\p{N} _-]/gu, '')
+        .replaceAll(' ', '-'),
   );
 }
 

@@ -45,7 +45,7 @@ function isUnlikeElector({ actor, workload, ledger: { term } }: LockWrite, victi
   return actor.manager !== victim.actor.manager && tricksByHand.some((each) => each === actor.intent);
 }
 
-/** Whether the API server has the webhook for certain thefts, the namespace is not left out of it, and no clocks are known to differ. */
+/** Whether the API server has the webhook for provable thefts, the namespace is not left out of it, and no clocks are known to differ. */
 function failsClosed({ node, attempt }: LockWrite): boolean {
   const entry = node.configuration.webhooks.find(({ name }) => name === theftWebhookName);
   const isLeftOut = JSON.stringify(entry?.['namespaceSelector'] ?? {}).includes(`"${attempt.namespace}"`);
@@ -100,7 +100,7 @@ export class Thefts implements Check {
     }
     const excuse = this.#whyNoStandIn(write);
     if (excuse === 'a fault is recent' && failsClosed(write))
-      trace.check('a certain theft is rejected without an answer', isRejected, what);
+      trace.check('a provable theft is rejected without an answer', isRejected, what);
     else trace.check('a takeover is rejected while the stand-in is awake', isRejected, what, excuse);
   }
 

@@ -65,7 +65,7 @@ test('a namespace of a policy test does not wait, once an administrator has mark
   expect(relax('team')).toContain('inspect.leases');
 });
 
-test('a withdrawal keeps the webhook for certain thefts', () =>
+test('a withdrawal keeps the webhook for provable thefts', () =>
   expect(desired.build('ca', true).webhooks?.find(({ name }) => name === theftWebhookName)).toMatchObject({
     failurePolicy: 'Fail',
     matchConditions: [{ expression: 'true' }],
