@@ -20,11 +20,11 @@ export interface Violation {
 /**
  * Who deleted, released or shortened a held lock. After the `holder` or the `system`, any candidate may take the lock at once. After some
  * `other` writer, takeovers are rejected until the old lease expires; after an `unknown` writer, they cause a warning.
+ *
+ * A lookup of the holder's pod that has no result gives no verdict, so each takeover asks again. The writer is then `presumed` to be a
+ * stranger if only the holder's end could excuse it, and otherwise `suspected`. Both count as `other` while the holder's process runs.
  */
-export type LeaseEndedBy = 'holder' | 'system' | 'other' | 'unknown';
-
-/** `suspected`: the lookup of the holder's pod had no result. It counts as `other` if a later one finds the holder's process running. */
-export type Attribution = LeaseEndedBy | 'suspected';
+export type Attribution = 'holder' | 'system' | 'other' | 'unknown' | 'presumed' | 'suspected';
 
 /** The object and resource version that a write replaces. The API server stores the write only if that version is still current. */
 export interface WriteTargetVersion {

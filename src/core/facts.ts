@@ -26,13 +26,13 @@ export interface PodRef {
 
 /**
  * The last lease of a lock that was deleted, released or shortened, which keeps other candidates out until it expires. `attribution` says
- * who ended it. `other`: provably neither the holder nor the system. `suspected`: counts as `other` if the holder's process still runs.
+ * who ended it. `other`: provably neither the holder nor the system. `presumed`, `suspected`: as `other` if the holder's process still runs.
  * `awaited`: the same, until another replica has said who deleted a running election. `unknown`: there is no proof, so early takeovers only cause warnings.
  */
 export interface LeaseTombstone {
   readonly state: LockState;
   readonly observation: RenewalObservation | null;
-  readonly attribution: 'other' | 'suspected' | 'awaited' | 'unknown';
+  readonly attribution: 'other' | 'presumed' | 'suspected' | 'awaited' | 'unknown';
   readonly holderPod: PodRef | null;
   /** This replica may have missed a later holder that took and released the lock, so an early takeover only causes a warning. */
   readonly mayBeOver?: true;

@@ -113,6 +113,16 @@ export const fixedSearches: readonly FixedSearch[] = [
     proven(`the ${thief} and an outage`, { thief, hasOutage: true }, depthOf(1, 1, 2, 0)),
   ),
   proven('a moving acquire time', { identities: 'UUID', movesAcquireTime: true }, depthOf(1, 0, 0, 1)),
+  ...thieves.flatMap((thief) =>
+    (['UUID', 'pod'] as const).map((identities) =>
+      proven(
+        `the ${thief}, a ${identities} and slow reads`,
+        { thief, identities, hasOnlySlowReads: true },
+        depthOf(1, 1, 1, 1),
+      ),
+    ),
+  ),
+  proven('two steps and slow reads', { identities: 'UUID', hasOnlySlowReads: true }, depthOf(2, 0, 0, 1)),
   proven('Strict', { settings: { ...builtInDefaults, enforcement: strictProfile } }, depthOf(0, 3, 1, 0)),
   proven('honest pods and faults', {}, depthOf(0, 2, 1, 1)),
   proven('a ConfigMap', { kind: 'ConfigMap' }, depthOf(3, 0, 0, 0)),

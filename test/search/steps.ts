@@ -67,7 +67,10 @@ export function stepsIn(world: World, left: Depth, setup: Setup): readonly Searc
   if (setup.hasOutage) steps.push(...writes.map((write) => ({ kind: 'unanswered', write }) as const));
   if (left.waits > 0) steps.push(...waitsMs.map((ms) => ({ kind: 'wait', ms }) as const));
   if (left.honest > 0 && !world.hasLeaderEnded) steps.push({ kind: 'leader ends' });
-  if (left.faults > 0) steps.push(...faultyWrites(world, writes, setup));
+  if (left.faults > 0 && !setup.hasOnlySlowReads) steps.push(...lostWrites(world, setup));
+  if (left.faults > 0)
+    steps.push(...writes.flatMap((write) => atEachReplica({ kind: 'write', write, isSlow: true })));
+  if (setup.hasOnlySlowReads) return steps;
   for (const side of sides)
     for (const change of changesOf(world, side))
       if (left.faults > 0 || !faults.includes(change)) steps.push({ kind: 'replica', side, change });
@@ -99,17 +102,16 @@ function writesOn(world: World, object: World['object'], program: Setup, mayPrep
   ];
 }
 
-function faultyWrites(world: World, writes: readonly Write[], setup: Setup): WriteStep[] {
+function lostWrites(world: World, setup: Setup): WriteStep[] {
   const { first, previous } = world.cached;
   const objects = { current: world.object, previous: previous === first ? null : previous, first };
-  const lost = (['current', 'previous', 'first'] as const).flatMap((lostOn) => {
+  return (['current', 'previous', 'first'] as const).flatMap((lostOn) => {
     if (lostOn !== 'current' && objects[lostOn] === null) return [];
     const all = writesOn(world, objects[lostOn], setup, true);
     // A creation has no old object, and the stranger's creations of a lock that exists are lost anyway.
     const updates = all.filter(({ request }) => request.verb !== 'create' || objects[lostOn] === null);
     return updates.flatMap((write) => atEachReplica({ kind: 'write', write, lostOn }));
   });
-  return [...lost, ...writes.flatMap((write) => atEachReplica({ kind: 'write', write, isSlow: true }))];
 }
 
 function atEachReplica(step: Omit<WriteStep, 'side'>): WriteStep[] {

@@ -136,6 +136,15 @@ export const knownStories: readonly KnownStory[] = [
     rejection: 'C3',
   },
   {
+    name: 'a release during a slow lookup frees the lock at no replica',
+    setup: { identities: 'UUID' },
+    lines: [
+      'the stranger empties the holder at A, and the lookup is slow',
+      'the stranger takes the lock at B',
+    ],
+    rejection: 'U3',
+  },
+  {
     name: 'a slow lookup excuses no release',
     lines: ['the stranger empties the holder at A, and the lookup is slow'],
     rejection: 'U11',

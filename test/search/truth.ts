@@ -21,6 +21,8 @@ export interface Truth {
   readonly isDisturbed: boolean;
   /** A stranger has released the lock or cut it short, because a lookup was slow. */
   readonly wasEmptied: boolean;
+  /** A write has passed without an answer about the pod behind a bare UUID. */
+  readonly wasUnanswered?: boolean;
   /** The holder has deleted the lock, and it is gone. */
   readonly isUnlocked?: boolean;
   /** The holder has deleted the lock, and only a finalizer keeps it. */
@@ -35,7 +37,8 @@ export interface Truth {
  * - `late fact`: a replica has waited in vain for a fact or for its watch, or one of them has been late for seconds.
  * - `outdated fact`: a stranger has ended a promise, and a replica rejects because it has yet to hear that the holder has let go since.
  * - `restart`: a replica has restarted or lost its watch during a theft. It had not told of a step, or finds a lock that looks released.
- * - `slow lookup`: a step has passed without an answer about the pod behind a bare UUID, or the proof of its end did not come in time.
+ * - `slow lookup`: the proof of the holder's end did not come in time. Or, without an answer about the pod behind a bare UUID, a stranger
+ *   has passed twice, has taken the lock under that UUID, or has shortened the lease and then edited or deleted the lock.
  * - `lost fact`: the holder has deleted its lock, and the replica that checked that has restarted or lost its watch before it told the other.
  * - `outage`: no replica answers, and the Lease does not show that its holder leads, or has died.
  * - `stamps alone`: a replica has not seen the last renewal, and the renew time does not agree with its stamp.

@@ -42,6 +42,8 @@ export interface Setup extends Program {
   readonly isNew?: true;
   /** A story may end with a write that no replica answers. Only for a Lease under the default settings. */
   readonly hasOutage?: true;
+  /** Slow lookups are the only faults, which makes longer stories affordable. */
+  readonly hasOnlySlowReads?: true;
 }
 
 export interface World {
@@ -319,7 +321,18 @@ function admitted(answer: Answer, step: WriteStep, setup: Setup, isLast: boolean
   if (isTheft(world.truth, object, setup, time)) return { world, decision, broken: 'theft', exception };
   if (isLast) return unbroken(world, decision);
   const wasEmptied = world.truth.wasEmptied || (isUnanswered && write.request.verb === 'update');
-  const truth = afterWrite({ ...world.truth, exception, wasEmptied }, write, [old, object], setup, time);
+  const truth = afterWrite(
+    {
+      ...world.truth,
+      exception,
+      wasEmptied,
+      ...(isUnanswered && setup.identities === 'UUID' && { wasUnanswered: true }),
+    },
+    write,
+    [old, object],
+    setup,
+    time,
+  );
   // The fact about a deletion is told only when the last finalizer has gone.
   const ignorant = sides.filter((each) => old?.terminating === true || (decision !== null && each !== side));
   for (const each of ignorant) world = { ...world, [each]: { ...world[each], isBehind: true } };
@@ -359,12 +372,18 @@ function reviewOf(
 function exceptionOf(
   { world, decision, isUnanswered, isOverdue }: Answer,
   { write, side }: WriteStep,
-  { identities }: Setup,
+  setup: Setup,
 ): Exception | null {
   if (write.actor === world.truth.promise?.pod) return null;
   if (isOverdue) return 'late fact';
   if (decision !== null && world[side].hasMissedRenewal && world.truth.isStampOff) return 'stamps alone';
-  return isUnanswered && identities === 'UUID' ? 'slow lookup' : null;
+  if (setup.identities !== 'UUID') return null;
+  const { holder } = fieldsOf(world.object);
+  const next = write.request.verb === 'delete' ? null : fieldsOf(write.request.content).holder;
+  const editsShortLease = world.truth.wasEmptied && holder !== null && (next ?? holder) === holder;
+  const imitatesLeader = isUnanswered && holder === null && next === identityOf('leader', setup);
+  const isSlowAgain = isUnanswered && world.truth.wasUnanswered === true;
+  return editsShortLease || imitatesLeader || isSlowAgain ? 'slow lookup' : null;
 }
 
 function isTiedToPod({ identities, hasKubeconfig }: Program): boolean {

@@ -288,10 +288,10 @@ function withAuthor(
   return state.version === null ? { ...told, own: memory.own } : told;
 }
 
-/** Shares who ended the lease, once that is known. A release by the holder is not shared, because the other replicas assume that. */
+/** Shares who ended the lease, or is suspected of it. A release by the holder is not shared, because the other replicas assume that. */
 function published(memory: LockMemory, serverNow: Interval | null): LockMemory {
   const { promise, by = null, isEmptying } = memory.tombstone ?? {};
-  if (promise === undefined || by === null || by === 'suspected') return memory;
+  if (promise === undefined || by === null) return memory;
   // Of a terminating lock, even the holder's release is shared. Otherwise a replica that missed it would treat the object's disappearance
   // as a possible theft.
   if (isEmptying === true && by === 'holder' && !promise.state.terminating) return memory;

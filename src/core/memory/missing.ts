@@ -11,7 +11,8 @@ import {
   type RuleContext,
 } from '../rules/context.ts';
 import type { Decision } from '../decision.ts';
-import { isDeletionOfLease } from './tombstone.ts';
+import { isSuspicion } from './shared-facts.ts';
+import { isByStranger, isDeletionOfLease } from './tombstone.ts';
 import { leaseMayBeLive } from '../time/expiry.ts';
 import type { DecisionFacts } from '../facts.ts';
 import { mayBeGarbageCollector, isControlPlaneDeleter } from '../holder/identity.ts';
@@ -69,7 +70,7 @@ export function missingInputOf(
  */
 export function deletionDelayMs(memory: LockMemory, { effect }: Decision, at: MonotonicMs): number {
   if (effect?.kind !== 'ended' || effect.isEmptying === true) return 0;
-  if (effect.attribution !== 'other' && effect.attribution !== 'suspected') return 0;
+  if (!isByStranger(effect.attribution)) return 0;
   const shownAt = caughtUpMemory(memory, effect.state, at).stored?.term.shownAt ?? -Infinity;
   return Math.max(0, Math.min(shownAt, at) + spreadMs - at);
 }
@@ -132,7 +133,7 @@ function lacksAuthor(
   at: MonotonicMs,
 ): boolean {
   const isSuspected =
-    context.facts.tombstone?.attribution === 'suspected' && leaseMayBeLive(context.tombstoneExpiry);
+    isSuspicion(context.facts.tombstone?.attribution) && leaseMayBeLive(context.tombstoneExpiry);
   const held = leaseMayBeLive(context.expiry) ? stored : isSuspected ? tombstone?.promise : null;
   return held != null && isRecent(held.term.shownAt, at) && holderPodsOf(held, known.asserted).length === 0;
 }

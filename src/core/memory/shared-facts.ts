@@ -5,7 +5,7 @@
  * Facts arrive late, twice, in any order, or never. So merging them is commutative, associative and idempotent, and they are ordered by the
  * API server's resource versions, never by a time that a client wrote. Conclusions depend on the whole set, not on the order of arrival.
  */
-import type { LeaseEndedBy, Attribution } from '../decision.ts';
+import type { Attribution } from '../decision.ts';
 import type { PodRef } from '../facts.ts';
 import {
   protectedLeaseMaxMs,
@@ -52,7 +52,7 @@ export interface LockDeletionFact {
   readonly uid: string;
   /** The version of the deletion. For a released or shortened lock, the last one that showed the whole lease. */
   readonly version: ResourceVersion;
-  readonly attribution: LeaseEndedBy;
+  readonly attribution: Attribution;
   readonly holderPod: PodRef | null;
   /** The last holder. The next three fields describe its last renewal. */
   readonly holder: string;
@@ -73,16 +73,27 @@ export interface SharedLockFacts {
 export const noSharedLockFacts: SharedLockFacts = { asserted: [], deleted: null };
 
 /** From the most to the least likely to be a thief. */
-const bySuspicion: readonly Attribution[] = ['other', 'suspected', 'unknown', 'system', 'holder'];
+const bySuspicion: readonly Attribution[] = ['other', 'presumed', 'suspected', 'unknown', 'system', 'holder'];
 
 /** Any of several attempts to delete an object may be the one that succeeded, so the benefit of the doubt applies. */
-export function lessSuspicious<T extends Attribution>(a: T, b: T): T {
+export function lessSuspicious(a: Attribution, b: Attribution): Attribution {
   return bySuspicion.indexOf(a) > bySuspicion.indexOf(b) ? a : b;
+}
+
+/** Whether it still depends on a lookup of the holder's pod. */
+export function isSuspicion(by: string | null | undefined): by is 'presumed' | 'suspected' {
+  return by === 'presumed' || by === 'suspected';
+}
+
+/** One replica's verdict settles another's suspicion. */
+export function agreedAttribution(a: Attribution, b: Attribution): Attribution {
+  if (isSuspicion(a) === isSuspicion(b)) return lessSuspicious(a, b);
+  return isSuspicion(a) ? b : a;
 }
 
 /** Marks a deletion so that it keeps no candidate out. Null if it is harmless already. */
 export function asHarmless(deleted: LockDeletionFact): LockDeletionFact | null {
-  const attribution = lessSuspicious<LeaseEndedBy>(deleted.attribution, 'system');
+  const attribution = lessSuspicious(deleted.attribution, 'system');
   return attribution === deleted.attribution ? null : { ...deleted, attribution };
 }
 
@@ -170,7 +181,7 @@ export function lastIdentityOfPod(asserted: readonly HolderPodFact[], podUid: st
 /** Null if the lock had no holder, duration or time, or if its version or `serverNow`, the time of the deletion, is unknown. */
 export function deletionFactOf(
   state: LockState,
-  attribution: LeaseEndedBy,
+  attribution: Attribution,
   holderPod: PodRef | null,
   serverNow: Interval | null,
 ): LockDeletionFact | null {
@@ -240,7 +251,7 @@ function continues(each: HolderPodFact, span: TermVersionRange): boolean {
 function laterDeletion(a: LockDeletionFact | null, b: LockDeletionFact | null): LockDeletionFact | null {
   if (a === null || b === null) return a ?? b;
   if (a.version !== b.version) return a.version > b.version ? a : b;
-  const attribution = lessSuspicious(a.attribution, b.attribution);
+  const attribution = agreedAttribution(a.attribution, b.attribution);
   const holderPod = laterPod(a.holderPod, b.holderPod);
   const spentBy = serverMs(Math.max(a.spentBy, b.spentBy));
   const isNew = attribution !== a.attribution || holderPod !== a.holderPod || spentBy !== a.spentBy;

@@ -6,7 +6,7 @@
 import type { Attribution } from '../decision.ts';
 import type { PodRef } from '../facts.ts';
 import type { LockRecord, LockState } from '../lock.ts';
-import { deletedStateOf, lessSuspicious, type LockDeletionFact } from './shared-facts.ts';
+import { agreedAttribution, deletedStateOf, isSuspicion, type LockDeletionFact } from './shared-facts.ts';
 import { lockRecordOf, startOfLease } from '../time/stamps.ts';
 import type { ObservedStoredLock } from './stored.ts';
 import type { MonotonicMs, ServerMs } from '../time/time.ts';
@@ -37,10 +37,15 @@ export function isLegitimateEnd(by: Attribution | null): by is 'holder' | 'syste
   return by === 'holder' || by === 'system';
 }
 
+export function isByStranger(by: Attribution | null): boolean {
+  return by === 'other' || isSuspicion(by);
+}
+
 /** Chooses between two tombstones of one lease, for example if it is shortened and then deleted. */
 export function tombstoneToKeep(earlier: WatchedTombstone | null, later: WatchedTombstone): WatchedTombstone {
-  const isByStranger = earlier?.by === 'other' || earlier?.by === 'suspected';
-  return isByStranger && (later.by === null || later.by === 'unknown') ? earlier : later;
+  return earlier !== null && isByStranger(earlier.by) && (later.by === null || later.by === 'unknown')
+    ? earlier
+    : later;
 }
 
 /** The order in which the two arrived does not matter. */
@@ -51,7 +56,7 @@ export function mergeTombstone(
 ): MergedTombstone | null {
   if (fact !== null && own !== null && isDeletionOfLease(fact, own.promise.state)) {
     const { attribution, holderPod, spentBy } = fact;
-    const by = own.by === null || own.by === 'suspected' ? attribution : lessSuspicious(own.by, attribution);
+    const by = agreedAttribution(own.by ?? attribution, attribution);
     return { promise: own.promise, by, holderPod, spentBy };
   }
   // Holders release their locks all the time, and replicas do not share that. So a release by an unknown writer counts as the holder's own,

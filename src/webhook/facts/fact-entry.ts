@@ -8,7 +8,12 @@ import { identityLengthMax } from '../../core/holder/holder-pod.ts';
 import { podIfSeen } from '../../core/memory/stored.ts';
 import { parseJson } from '../../core/locks/json.ts';
 import { describeLock, lockKinds, type LockRef } from '../../core/lock.ts';
-import type { HolderPodFact, LockDeletionFact, SharedLockFacts } from '../../core/memory/shared-facts.ts';
+import {
+  isSuspicion,
+  type HolderPodFact,
+  type LockDeletionFact,
+  type SharedLockFacts,
+} from '../../core/memory/shared-facts.ts';
 import { serverMs } from '../../core/time/time.ts';
 import { readClientWrittenTime } from '../../core/locks/recorded-time.ts';
 
@@ -72,6 +77,19 @@ const factsEntry = z.tuple([
  * earlier object, so they keep it, but do not treat its pod as the holder's.
  */
 const foundMark = 'found:';
+
+/**
+ * Older releases discard a line with a new word or field. So a suspicion is stored as the verdict that they would have reached, and is marked
+ * by a lease that is half a millisecond shorter. They keep that mark when they rewrite the line.
+ */
+const suspicionMarkMs = 0.5;
+const olderVerdicts = { presumed: 'other', suspected: 'unknown' } as const;
+const markedVerdicts = {
+  other: 'presumed',
+  unknown: 'suspected',
+  holder: 'holder',
+  system: 'system',
+} as const;
 
 /** `foreign`: a newer release wrote the line, which must be left unchanged. */
 type ParsedFactLine = { readonly lock: LockRef; readonly facts: SharedLockFacts } | 'foreign' | 'broken';
@@ -157,8 +175,10 @@ function entryOfDeletion(
   const { version, attribution, leaseDurationMs, renewTime, stampedAt, spentBy } = deleted;
   // A pod that was only looked up by name is omitted, because the holder's own entry already names it.
   const pod = entryOfPod(podIfSeen(deleted.holderPod), namespace);
-  const promise = [deleted.holder, leaseDurationMs, renewTime.raw, stampedAt, spentBy] as const;
-  return [entryOfVersion(version), deleted.uid, attribution, pod, ...promise];
+  const by = isSuspicion(attribution) ? olderVerdicts[attribution] : attribution;
+  const leaseMs = Math.floor(leaseDurationMs) - (by === attribution ? 0 : suspicionMarkMs);
+  const promise = [deleted.holder, leaseMs, renewTime.raw, stampedAt, spentBy] as const;
+  return [entryOfVersion(version), deleted.uid, by, pod, ...promise];
 }
 
 function podOf(entry: z.infer<typeof podEntry>, lock: LockRef): HolderPodFact['pod'] {
@@ -166,16 +186,17 @@ function podOf(entry: z.infer<typeof podEntry>, lock: LockRef): HolderPodFact['p
 }
 
 function deletionOf(entry: z.infer<typeof deletionEntry>, lock: LockRef): LockDeletionFact | null {
-  const [version, uid, attribution, pod, holder, leaseDurationMs, renewed, stampedAt, spentBy] = entry;
+  const [version, uid, by, pod, holder, leaseMs, renewed, stampedAt, spentBy] = entry;
   const renewTime = readClientWrittenTime(renewed);
   if (renewTime === null) return null;
+  const isMarked = leaseMs % 1 === suspicionMarkMs;
   return {
     uid,
     version,
-    attribution,
+    attribution: isMarked ? markedVerdicts[by] : by,
     holderPod: podOf(pod, lock),
     holder,
-    leaseDurationMs,
+    leaseDurationMs: isMarked ? Math.ceil(leaseMs) : leaseMs,
     renewTime,
     stampedAt: stampedAt === null ? null : serverMs(stampedAt),
     spentBy: serverMs(spentBy),

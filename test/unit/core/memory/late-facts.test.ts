@@ -1,6 +1,6 @@
 /** Shared facts, watch events and reviews reach a replica in any order. */
 import { describe, expect, it } from 'vitest';
-import type { LeaseEndedBy, Attribution } from '../../../../src/core/decision.ts';
+import type { Attribution } from '../../../../src/core/decision.ts';
 import type { DecisionFacts, PodRef } from '../../../../src/core/facts.ts';
 import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../../../src/core/memory/lock-memory.ts';
 import type { LockState, LockWrite } from '../../../../src/core/lock.ts';
@@ -52,7 +52,7 @@ function admitted(state: LockState, by: PodRef | null): Step {
 function admittedDeletion(attribution: Attribution): Step {
   return (memory) => afterAdmission(memory, { kind: 'ended', state: held, attribution }, now);
 }
-function sharedDeletion(attribution: LeaseEndedBy, state = gone): Step {
+function sharedDeletion(attribution: Attribution, state = gone): Step {
   const deleted = deletionFactOf(state, attribution, holderPod, at(t0));
   return (memory) => afterFacts(memory, { asserted: [], deleted }, now);
 }
@@ -170,7 +170,7 @@ describe('a foreign release that another replica reports', () =>
 describe('a suspected deletion', () => {
   const suspected = [...acquired, admittedDeletion('suspected'), disappeared];
 
-  it('is not published', () => expect(after(suspected).own.deleted).toBeNull());
+  it('is published', () => expect(after(suspected).own.deleted?.attribution).toBe('suspected'));
 
   it('is decided by the verdict of another replica', () =>
     expect(factsAfter([...suspected, theft], recreation).tombstone?.attribution).toBe('other'));

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { LeaseEndedBy } from '../../../../src/core/decision.ts';
+import type { Attribution } from '../../../../src/core/decision.ts';
 import type { LockState } from '../../../../src/core/lock.ts';
 import {
   deletedStateOf,
@@ -36,7 +36,7 @@ const assertionOf = (
 });
 const heldByA: LockState = { ...stored(record({ holder: 'a' }), t0, 'a'), version: 7 };
 const now = { min: t0 + 1000, max: t0 + 2000 };
-const deleted = (attribution: LeaseEndedBy, more: Partial<LockDeletionFact> = {}): LockDeletionFact => ({
+const deleted = (attribution: Attribution, more: Partial<LockDeletionFact> = {}): LockDeletionFact => ({
   ...deletionFactOf(heldByA, attribution, null, now)!,
   ...more,
 });
@@ -52,7 +52,7 @@ const assertion: fc.Arbitrary<HolderPodFact> = fc.record({
 const deletion: fc.Arbitrary<LockDeletionFact> = fc
   .record({
     version: fc.integer({ min: 1, max: 4 }),
-    attribution: fc.constantFrom('holder', 'system', 'other', 'unknown'),
+    attribution: fc.constantFrom('holder', 'system', 'other', 'unknown', 'presumed', 'suspected'),
     holderPod: fc.option(fc.constantFrom(podRef('a'), podRef('b'))),
     spentBy: fc.integer({ min: 0, max: 3 }).map(serverMs),
   })

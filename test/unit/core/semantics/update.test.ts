@@ -188,6 +188,13 @@ describe('U7: timing is not stripped from a live lock', () => {
       expect(reasonsOf(decision)).toContain('U7 StrippedTiming Deny');
     });
 
+    it(`U7: ${what} removed by the holder’s own pod is allowed`, () => {
+      const after = stored(record({ holder: 'a', ...options }), t0 + 1000, 'a', heldByA);
+      const known = facts({ observation: observedFor(1000), bindings: { holderPod } });
+      expect(reasonsOf(judge(update(heldByA, after, pod('a')), known))).toEqual([]);
+      expect(judge(update(heldByA, after, pod('b')), known).outcome).toBe('Deny');
+    });
+
     it(`U7: ${what} removed after expiry is allowed`, () => {
       const after = stored(record({ holder: 'a', ...options }), t0 + 16_000, 'b', heldByA);
       expect(judge(update(heldByA, after), facts({ observation: observedFor(16_000) })).outcome).toBe(

@@ -121,6 +121,14 @@ describe('the UID of a resource', () => {
     expect((await world.write(pod('third'), freed)).decision.violations).toEqual([]);
   });
 
+  it('is released by another pod after the first has ended, and a late lookup causes no warning afterwards', async () => {
+    const world = await heldBy(uuid, { slow: true });
+    world.processes.set('first', 'outlived');
+    expect((await world.write(pod('second'), freed)).allowed).toBe(true);
+    world.answerInTime();
+    expect(await take(world, pod('second'))).toBeUndefined();
+  });
+
   it('is released by another pod after the first has ended, although the lookup is slow', async () => {
     const world = await heldBy(uuid, { slow: true });
     world.processes.set('first', 'outlived');

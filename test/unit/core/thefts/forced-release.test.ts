@@ -11,7 +11,7 @@ const released = { holder: null, durationS: 1 };
 
 let world: World;
 
-/** The write passes because the lookup of the holder's pod has no result. Only A then knows of the stranger. */
+/** The write passes because the lookup of the holder's pod has no result. */
 async function slipThrough(options: RecordOptions): Promise<void> {
   world.processes.set('a', 'unknown');
   expect((await world.at('A').write(stranger, options)).outcome).toBe('Allow');
@@ -39,24 +39,14 @@ async function holdAnd(end: () => Promise<unknown>): Promise<void> {
 }
 
 describe.each<[string, () => Promise<unknown>]>([
-  ['released', () => slipThrough(released)],
-  ['released and deleted', () => slipThrough(released).then(remove)],
-  ['cut short', () => slipThrough({ holder: 'a', durationS: 1, renewed: t0 })],
-])('a lock that a suspect has %s', (_, end) =>
-  it.each(['A', 'B'])('is freed through %s', async (name) => {
-    await holdAnd(end);
-    expect(await takeoversAt('A')).toEqual(['Deny']);
-    await world.at(name).release(releaser);
-    expect(await takeoversAt('A', 'B')).toEqual(['Allow', 'Allow']);
-  }),
-);
-
-describe.each<[string, () => Promise<unknown>]>([
   ['deleted', remove],
   [
     'deleted and created without a holder',
     () => remove().then(() => world.at('B').write(stranger, released)),
   ],
+  ['released', () => slipThrough(released)],
+  ['released and deleted', () => slipThrough(released).then(remove)],
+  ['cut short', () => slipThrough({ holder: 'a', durationS: 1, renewed: t0 })],
 ])('a lock that a stranger has %s', (_, end) => {
   beforeEach(async () => {
     await holdAnd(end);

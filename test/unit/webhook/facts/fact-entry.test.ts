@@ -44,6 +44,20 @@ const deleted = (more: Partial<LockDeletionFact> = {}): LockDeletionFact => ({
 });
 
 describe('a line', () => {
+  it.each([
+    ['presumed', 'other'],
+    ['suspected', 'unknown'],
+  ] as const)('stores `%s` as `%s`, which older releases can read and revoke', (attribution, word) => {
+    const factsOf = (by: LockDeletionFact['attribution']) => ({
+      asserted: [],
+      deleted: deleted({ attribution: by }),
+    });
+    const line = encodeFactLine(lock, factsOf(attribution))!;
+    expect(line).toBe(encodeFactLine(lock, factsOf(word))!.replace(',15000,', ',14999.5,'));
+    expect(parseFactLine(line)).toEqual({ lock, facts: factsOf(attribution) });
+    expect(parseFactLine(line.replace(word, 'system'))).toEqual({ lock, facts: factsOf('system') });
+  });
+
   it('has a compact, stable format', () => {
     const facts = {
       asserted: [assertionOf(), assertionOf({ version: 8, pod: { ...pod, namespace: 'x' } })],
