@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { describe, expect, it } from 'vitest';
 
-import { isObject, listAt, objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import { isQuick } from '../../../support/effort.ts';
 import { microTime } from '../../../unit/kube-client/support/cluster.ts';
 import type { TestCluster } from './test-cluster.ts';
@@ -132,13 +132,8 @@ export function rejectedByStamps(cluster: () => TestCluster, earlyMaxMs: number)
   describe.concurrent('evidence', () => {
     const zeroTime = '0001-01-01T00:00:00.000000Z';
     // The stand-in can only judge a write that has a stamp, and a removal by itself has none.
-    const strip = (writer: Writer, lock: TestLock, spec: JsonObject): Promise<Answer> =>
-      writer.patch(
-        lock,
-        'merge',
-        { spec, metadata: { labels: { stripped: 'yes' } } },
-        { manager: 'stripper' },
-      );
+    const strip = (writer: Writer, lock: TestLock, spec: JsonObject, manager = 'stripper'): Promise<Answer> =>
+      writer.patch(lock, 'merge', { spec, metadata: { labels: { stripped: 'yes' } } }, { manager });
 
     it.each([
       ['the renew time', { renewTime: null }],
@@ -146,9 +141,12 @@ export function rejectedByStamps(cluster: () => TestCluster, earlyMaxMs: number)
       ['the duration', { leaseDurationSeconds: null }],
     ])('case 48: somebody removes %s', async (what, spec) => {
       const lock = await heldByA(cluster(), `case-48-${what.length}`);
-      for (const writer of [cluster().b, cluster().a, cluster().admin]) {
+      for (const writer of [cluster().b, cluster().admin]) {
         await lock.rejects(() => strip(writer, lock, spec), 'U7 StrippedTiming');
       }
+      // The holder may end its own lease.
+      const manager = textAt(listAt(await lock.stored(), 'metadata', 'managedFields')[0], 'manager');
+      await lock.allows(() => strip(cluster().a, lock, spec, manager));
     });
 
     it('case 55: a JavaScript client cannot take the lock by removing its renew time first', async () => {
