@@ -131,7 +131,7 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
     const identity = { name: textAt(metadata, 'name'), namespace: textAt(metadata, 'namespace') };
     const parsed = parseFence({ apiVersion, kind, metadata: identity, spec });
     if ('faults' in parsed) throw new Error(JSON.stringify(parsed.faults));
-    const names = fenceObjects(parsed.fence).map(
+    const names = fenceObjects(parsed.fence, 'lockwarden-system').map(
       (each) => `${textAt(each, 'kind')}-${textAt(each, 'metadata', 'name')}`,
     );
     const stored = [...objects].filter(
