@@ -31,7 +31,12 @@ groups:
             permission, a quota or an admission rule. Elections go on.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardenfailing
       - alert: LockwardenBypassed
-        expr: sum by (cluster, namespace) (increase(lockwarden_bypasses_total[10m])) > 0
+        # `increase` misses what a process has counted before its first scrape, so a new one counts in full.
+        expr: |-
+          sum by (cluster, namespace) (
+            (lockwarden_bypasses_total > 0 and ignoring (kind) time() - process_start_time_seconds < 600)
+            or increase(lockwarden_bypasses_total[10m])
+          ) > 0
         labels:
           severity: warning
         annotations:
@@ -41,7 +46,12 @@ groups:
             that every API server reaches lockwarden's pods.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardenbypassed
       - alert: LockwardenLockStolen
-        expr: sum by (cluster, namespace) (increase(lockwarden_thefts_total[10m])) > 0
+        # `increase` misses what a process has counted before its first scrape, so a new one counts in full.
+        expr: |-
+          sum by (cluster, namespace) (
+            (lockwarden_thefts_total > 0 and ignoring (kind) time() - process_start_time_seconds < 600)
+            or increase(lockwarden_thefts_total[10m])
+          ) > 0
         labels:
           severity: warning
         annotations:

@@ -2,6 +2,8 @@
  * Builds the message that a client gets for a rule violation: the lock, its holder, the age of the last renewal and how that is known, the
  * time left to wait, the rule and the policy. The message of a rejection drops details until it is short enough.
  */
+import { guessPodNames } from './holder/holder-pod.ts';
+import { containsNodeName, containsPodName, workloadOf } from './holder/pod-names.ts';
 import { mayBreakRules, type RuleContext } from './rules/context.ts';
 import { wasLockNeverHeld } from './memory/tombstone.ts';
 import { isTimed, type RenewalTimeSource, type HeldLeaseExpiry } from './time/expiry.ts';
@@ -45,13 +47,17 @@ function rejects({ reason, atMost = 'Deny' }: RuleFinding, context: RuleContext)
 
 /**
  * Yields ever shorter versions; the caller takes the first that fits, or else the last. If only a release can give the lock a leader,
- * or a deployment fails, every version names the way out.
+ * or a deployment or a switchover fails, every version names the way out.
  */
 function* wordingsOf(finding: RuleFinding, context: RuleContext, isRejected: boolean): Iterable<Wording> {
   const { summary = reasonDescriptions[finding.reason], detail } = finding;
   const what = detail === '' ? summary : `${summary} (${detail})`;
   const { held, renewed, evidence, expires } = promiseOf(finding, context);
-  const wayOut = isRejected ? manifestAdvice(finding, context) || lockoutAdvice(finding, context) : '';
+  const wayOut = isRejected
+    ? emptyingAdvice(finding, context) ||
+      lockoutAdvice(finding, context) ||
+      switchoverAdvice(finding, context)
+    : '';
   const hint = wayOut === '' ? releaseAdvice(finding, context) : '';
   for (const advice of hint === '' ? [wayOut] : [hint, '']) {
     yield [what, held(), renewed + evidence, expires, advice];
@@ -86,10 +92,24 @@ function releaseAdvice({ clause }: RuleFinding, context: RuleContext): string {
 }
 
 /** A chart may bring its lock as an empty object, which `helm upgrade --force` and `kubectl replace` put in place of the live one. */
-function manifestAdvice({ clause }: RuleFinding, { write, after }: RuleContext): string {
+function emptyingAdvice(finding: RuleFinding, context: RuleContext): string {
+  const [{ clause }, { write, after }] = [finding, context];
   const isEmptied = (clause === 'U11' || clause === 'U16') && write.after?.reading.kind !== 'unreadable';
-  return isEmptied && wasLockNeverHeld(after) && write.releaseReason === undefined
-    ? 'if a manifest empties this live lock, apply it instead, without --force'
+  if (!isEmptied || !wasLockNeverHeld(after) || write.releaseReason !== undefined) return '';
+  return /^kubectl-(?:patch|edit|annotate)$/.test(write.manager ?? '')
+    ? lockoutAdvice(finding, context) || `to free it by hand: ${releaseCommandLine(write.lock)}`
+    : 'if a manifest empties this live lock, apply it instead, without --force';
+}
+
+/** An operator moves the lock between the pods of another workload. The holder goes on renewing, so waiting does not help. */
+function switchoverAdvice({ clause }: RuleFinding, { write, before, after }: RuleContext): string {
+  const [{ pod }, next] = [write.requester, after?.holder ?? ''];
+  if (clause !== 'U15' || pod === null) return '';
+  if (containsPodName(next, pod.name) || containsNodeName(next, pod.node ?? '')) return '';
+  const workloadIn = (identity: string) => workloadOf(guessPodNames(identity)[0] ?? '')?.name;
+  const to = workloadIn(next);
+  return to !== undefined && to === workloadIn(before?.holder ?? '') && to !== workloadIn(pod.name)
+    ? 'if intended, exempt it: lockwarden review --cluster'
     : '';
 }
 

@@ -3,7 +3,27 @@ import type { PodRef } from '../core/facts.ts';
 import type { Requester } from '../core/lock.ts';
 import type { KubeClient } from './client.ts';
 import type { Pod } from './objects.ts';
+import { guessPodNames } from '../core/holder/holder-pod.ts';
+import { containsPodName } from '../core/holder/pod-names.ts';
 import { readPodByName } from './pod-reports.ts';
+
+/** The user that wrote a lock's holder. */
+export interface HolderUser extends Requester {
+  /** The user of the pod that the identity names, if an operator wrote it for that pod. Absent until that was looked up. */
+  readonly named?: Requester | null;
+}
+
+/** @throws KubeError */
+export async function withNamedUser(
+  client: KubeClient,
+  writer: Requester,
+  { namespace, identity }: Record<'namespace' | 'identity', string>,
+  signal?: AbortSignal,
+): Promise<HolderUser> {
+  const [name] = containsPodName(identity, writer.pod?.name ?? '') ? [] : guessPodNames(identity);
+  const named = name === undefined ? null : await readPodUser(client, { namespace, name, uid: '' }, signal);
+  return { ...writer, named };
+}
 
 /** Null if the pod does not exist. @throws KubeError */
 export async function readPodUser(

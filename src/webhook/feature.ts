@@ -23,7 +23,7 @@ import type { WebhookWatch } from './replica/webhook-watch.ts';
 export interface Replica extends Pick<ReplicaComponents, 'add' | 'lead'> {
   readonly context: ReplicaDependencies;
   readonly store: PolicyStore;
-  readonly locks: Pick<LockWatches, 'onEvent'>;
+  readonly locks: Pick<LockWatches, 'onEvent' | 'onListed'>;
   readonly holders: Pick<HolderPodResolver, 'holdingOf'>;
   readonly tested: Pick<TestedLocks, 'has'>;
   readonly recent: RecentRejectionsStore;

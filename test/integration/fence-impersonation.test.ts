@@ -170,6 +170,7 @@ test('`Ready` follows the permission, and with the role of an earlier release sa
   // Each pass takes ten minutes by the keeper's clock, so no answer is kept.
   let nowMs = 0;
   const keeper = new FenceReconciler({
+    stops: { namespace: 'lockwarden-system', current: () => null },
     client: own,
     clock: { monotonicMs: () => monotonicMs(nowMs) },
     nowMs: Date.now,

@@ -11,7 +11,7 @@ import { runFenceSuggestCommand } from '../../src/commands/fence/suggest.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import { findFenceGaps } from '../../src/features/fences/gaps.ts';
 import { FenceReconciler } from '../../src/features/fences/reconciler.ts';
-import { fenceObjects, fenceObjectsWithExpiry } from '../../src/features/fences/objects.ts';
+import { fenceObjects } from '../../src/features/fences/objects.ts';
 import { builtInResources } from '../../src/features/fences/resources.ts';
 import { readServedResources } from '../../src/features/fences/served.ts';
 import type { ControlPlane } from '../../src/commands/start/sandbox/control-plane.ts';
@@ -182,7 +182,7 @@ describe('when the lock changes', () => {
       async () => expect(await deletion()).toContain(`last renewed at ${renewTime}; `),
       patience,
     );
-    await new Applier(client).apply(fenceObjectsWithExpiry(own.fence, renewTime)[0] ?? {});
+    await new Applier(client).apply(fenceObjects(own.fence, 'lockwarden-system', renewTime)[0] ?? {});
     await vi.waitFor(async () => expect(await deletion()).toBe('passes'), patience);
     await own.hold(first);
     await vi.waitFor(async () => expect(await deletion()).toContain('NotTheHolder'), patience);
@@ -300,7 +300,7 @@ test('with the component, the leader maintains the policies of LockFences, and l
   const { name, namespace, ...spec } = { ...team.fence, name: 'kept' };
   const metadata = { name, namespace };
   const lockFence = { apiVersion: 'lockwarden.dev/v1alpha1', kind: 'LockFence', metadata, spec };
-  const [policy = {}, binding = {}] = fenceObjects({ ...team.fence, name });
+  const [policy = {}, binding = {}] = fenceObjects({ ...team.fence, name }, 'lockwarden-system');
   const needed = /^(Namespace|ServiceAccount|CustomResourceDefinition|ClusterRole(Binding)?)$/;
   for (const object of await objectsWith(['fences']))
     if (needed.test(String(object['kind']))) await applier.apply(object);
@@ -312,6 +312,7 @@ test('with the component, the leader maintains the policies of LockFences, and l
   // It has the permissions of the manifests, and no others.
   const own = clientFor(await kubeconfigOfServiceAccount(controlPlane, client));
   const keeper = new FenceReconciler({
+    stops: { namespace: 'lockwarden-system', current: () => null },
     client: own,
     clock: systemClock(),
     nowMs: Date.now,
@@ -347,7 +348,8 @@ test('with the component, the leader maintains the policies of LockFences, and l
         async () => expect((await failureOf(applier.get(each)))?.kind).toBe('not-found'),
         patience,
       );
-    for (const each of fenceObjects(team.fence)) expect((await applier.get(each)).status).toBe(200);
+    for (const each of fenceObjects(team.fence, 'lockwarden-system'))
+      expect((await applier.get(each)).status).toBe(200);
   } finally {
     stopping.abort();
     await running;
@@ -420,7 +422,8 @@ describe.concurrent('with real clients and clocks', () => {
 async function protect({ admin, fence }: FencedTeam, lock: string): Promise<void> {
   await admin.post('configmaps', lock, { metadata: { labels: { lock } }, data: { at: '0' } });
   const writes = [{ resources: ['configmaps'], objects: { lock } }];
-  for (const object of fenceObjects({ ...fence, name: lock, lock, writes })) await install(client, object);
+  for (const object of fenceObjects({ ...fence, name: lock, lock, writes }, 'lockwarden-system'))
+    await install(client, object);
 }
 
 /** Freezes a leader that hands out numbers, until another one does. An `Audit` fence rejects nothing, as if there were none. */

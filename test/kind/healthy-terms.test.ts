@@ -26,13 +26,16 @@ const steadyGapMaxMs = 3_000;
 const polling = { timeout: 120_000, interval: 500 };
 
 const fences = locks.flatMap((lock) =>
-  fenceObjects({
-    name: lock,
-    namespace,
-    lock,
-    candidates: { serviceAccount: lock },
-    writes: [{ resources: ['configmaps'], namespaces: [namespace] }],
-  }),
+  fenceObjects(
+    {
+      name: lock,
+      namespace,
+      lock,
+      candidates: { serviceAccount: lock },
+      writes: [{ resources: ['configmaps'], namespaces: [namespace] }],
+    },
+    'lockwarden-system',
+  ),
 );
 
 let cluster: KindCluster;

@@ -1,6 +1,6 @@
 /** A theft that a policy lets pass is reported once it is stored, and nothing else is. */
 import { expect, test } from 'vitest';
-import { theftMessage } from '../../src/features/thefts/reporter.ts';
+import { theftMessage } from '../../src/features/thefts/theft.ts';
 import { Stage, type Writer } from './habits/stage.ts';
 import { play } from './scenario.ts';
 

@@ -1,5 +1,4 @@
 /** A controller with a few pods that elect a leader, with its policy and its fence. */
-import { withSuspensionCheck } from '../../src/webhook/registration/suspension.ts';
 import type { LockRef } from '../../src/core/lock.ts';
 import type { LockFence } from '../../src/features/fences/api.ts';
 import { fenceObjects } from '../../src/features/fences/objects.ts';
@@ -258,8 +257,8 @@ export class Workload {
       writes: [{ resources: ['secrets'] }],
       enforcement: flaw === 'warns' ? 'Warn' : 'Deny',
     };
-    for (const object of fenceObjects(fence)) {
-      const stored = api.store(withSuspensionCheck(object, ownNamespace));
+    for (const object of fenceObjects(fence, ownNamespace)) {
+      const stored = api.store(object);
       if (!isBound && textAt(object, 'kind').endsWith('Binding')) api.etcd.delete(stored);
     }
     this.isFenced = isFenced && isBound;

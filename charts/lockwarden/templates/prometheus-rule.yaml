@@ -41,7 +41,11 @@ spec:
             description: An API server stored the write without an answer from lockwarden, so thefts may pass. `lockwarden status` names the lock. Check that every API server reaches lockwarden's pods.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenbypassed
             summary: A live lease was ended by a write that lockwarden had not allowed.
-          expr: sum by (cluster, namespace) (increase(lockwarden_bypasses_total[10m])) > 0
+          expr: |-
+            sum by (cluster, namespace) (
+              (lockwarden_bypasses_total > 0 and ignoring (kind) time() - process_start_time_seconds < 600)
+              or increase(lockwarden_bypasses_total[10m])
+            ) > 0
           labels:
             severity: warning
         - alert: LockwardenLockStolen
@@ -49,7 +53,11 @@ spec:
             description: "Two processes may have led at once. The log names the lock and the writer: `kubectl logs -n {{ "{{" }} or $labels.namespace \"NAMESPACE\" }} -l app.kubernetes.io/name=lockwarden --tail=-1 | grep 'lock stolen'`."
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockstolen
             summary: A live lock was stolen, because its policy does not reject thefts.
-          expr: sum by (cluster, namespace) (increase(lockwarden_thefts_total[10m])) > 0
+          expr: |-
+            sum by (cluster, namespace) (
+              (lockwarden_thefts_total > 0 and ignoring (kind) time() - process_start_time_seconds < 600)
+              or increase(lockwarden_thefts_total[10m])
+            ) > 0
           labels:
             severity: warning
         - alert: LockwardenServerNotCalling

@@ -5,7 +5,7 @@ import { LockLoader } from '../../inspect/cluster/lock-loader.ts';
 import { lookUpHolderProcess } from '../../inspect/cluster/one-lock.ts';
 import { demandUnknownMessage } from '../../inspect/cluster/pods/workload-facts.ts';
 import { requirePolicies } from '../../inspect/cluster/policies.ts';
-import { completeSnapshot, readLockDetails } from '../../inspect/cluster/read-cluster.ts';
+import { completeSnapshot, readLockDetails, withPodFailure } from '../../inspect/cluster/read-cluster.ts';
 import { isNamespaceMissing, type ReadScope } from '../../inspect/cluster/read.ts';
 import { ClusterReader } from '../../inspect/cluster/reading.ts';
 import { hasLeaderlessLock } from '../../inspect/cluster/rows/read-findings.ts';
@@ -41,6 +41,9 @@ export async function readLockExplanation(scope: ReadScope, lock: LockRef): Prom
     holderDetails: new Map([[describeLock(lock), details]]),
     limits: [...parts.context.limits, ...reading.takeLimits()],
   };
-  const snapshot = await completeSnapshot(reading, loader, { ...parts, context });
+  const snapshot = await withPodFailure(
+    reading,
+    await completeSnapshot(reading, loader, { ...parts, context }),
+  );
   return lockExplanationOf(explanationInputsIn(snapshot, lock, found, fenceFaults ?? []));
 }

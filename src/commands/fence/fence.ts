@@ -6,9 +6,9 @@ import { fstatSync } from 'node:fs';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { KubeError } from '../../kube-client/errors.ts';
 import { anchorObjects, hasAnchor, fenceAnchorName } from '../../webhook/registration/anchors.ts';
-import { withSuspensionCheck } from '../../webhook/registration/suspension.ts';
+import { isValidName } from '../../policy/names.ts';
 import { fenceObjects } from '../../features/fences/objects.ts';
-import { LockwardenError } from '../../runtime/errors.ts';
+import { LockwardenError, usageError } from '../../runtime/errors.ts';
 import { printable } from '../../text/print/text.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { readAdmissionPolicies } from '../../inspect/cluster/fences.ts';
@@ -39,23 +39,32 @@ export async function runFenceCommand(
   isPiped = isPipe(io.stdout),
 ): Promise<number> {
   const print = manifestFormatters[parseFlagChoice('--output', options.output, ['yaml', 'json'])];
+  const named = namespaceInVariable(io);
   const fences = await readFencesFromFiles(options.files, io.stdin);
-  const { anchored, ownNamespace } = await askCluster(options, isPiped);
+  const { anchored, found } = await askCluster(options, isPiped);
+  const ownNamespace = named ?? found ?? defaultOwnNamespace;
   const anchor = anchored === null ? anchorObjects('Validating', fenceAnchorName) : [];
   const aboutAnchor =
     anchored === null ? keepAnchor : `the anchor is left out, because ${printable(anchored)} has one`;
-  for (const note of [withoutClock, aboutAnchor, aboutSuspension(ownNamespace)])
+  for (const note of [withoutClock, aboutAnchor, aboutSuspension(ownNamespace, found)])
     io.stderr.write(`lockwarden: ${note}\n`);
-  const objects = fences
-    .flatMap(fenceObjects)
-    .map((object) => withSuspensionCheck(object, ownNamespace ?? defaultOwnNamespace));
+  const objects = fences.flatMap((fence) => fenceObjects(fence, ownNamespace));
   io.stdout.write(print([...anchor, ...objects]));
   return 0;
 }
 
-function aboutSuspension(ownNamespace: string | null): string {
-  const stops = `\`lockwarden suspend\` stops the fence if lockwarden is installed in \`${printable(ownNamespace ?? defaultOwnNamespace)}\``;
-  return ownNamespace === null ? `no installation was found. ${stops}` : `${stops}, as in this cluster`;
+function namespaceInVariable({ env }: CommandIo): string | null {
+  const name = env['LOCKWARDEN_NAMESPACE'] ?? '';
+  if (name === '' || isValidName(name, 'namespace')) return name || null;
+  throw usageError(`LOCKWARDEN_NAMESPACE does not take \`${printable(name)}\`: give the name of a namespace`);
+}
+
+function aboutSuspension(ownNamespace: string, found: string | null): string {
+  const stops = `\`lockwarden suspend\` stops the fence if lockwarden is installed in \`${printable(ownNamespace)}\``;
+  if (found === null) return `no installation was found. ${stops}`;
+  return found === ownNamespace
+    ? `${stops}, as in this cluster`
+    : `${stops}, but this cluster has it in \`${printable(found)}\``;
 }
 
 /** A socket counts too, because programs that start lockwarden often connect its output to one. */
@@ -68,7 +77,8 @@ function isPipe(stream: object): boolean {
 interface ClusterFacts {
   /** The URL of the API server whose anchor makes another one needless. */
   readonly anchored: string | null;
-  readonly ownNamespace: string | null;
+  /** lockwarden's namespace. */
+  readonly found: string | null;
 }
 
 async function askCluster(flags: KubeconfigFlags, isPiped: boolean): Promise<ClusterFacts> {
@@ -87,7 +97,7 @@ async function askCluster(flags: KubeconfigFlags, isPiped: boolean): Promise<Clu
   return {
     // A pipe may end in `kubectl delete`, so it gets no needless anchor. A file always gets one, because it may be applied to any cluster.
     anchored: isPiped ? await ask(serverWithAnchor) : null,
-    ownNamespace: await ask(findOwnNamespace),
+    found: await ask(findOwnNamespace),
   };
 }
 

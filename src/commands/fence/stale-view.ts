@@ -34,7 +34,9 @@ export function fencedLeaseOf({ spec }: Lease, dateMs: number | null): FencedLea
 /** Whether `installed` would reject or warn about all writes of `fence`. */
 export function coversFence(installed: LockFence, fence: LockFence): boolean {
   const entriesOf = (of: LockFence): readonly string[] =>
-    of.writes.map((entry) => JSON.stringify(fenceObjects({ ...of, enforcement: 'Deny', writes: [entry] })));
+    of.writes.map((entry) =>
+      JSON.stringify(fenceObjects({ ...of, enforcement: 'Deny', writes: [entry] }, '')),
+    );
   const entries = entriesOf(installed);
   return installed.enforcement !== 'Audit' && entriesOf(fence).every((entry) => entries.includes(entry));
 }

@@ -3,10 +3,11 @@ import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
 import { loadPolicies } from '../../inspect/cluster/policies.ts';
 import { readClosedPort } from '../../inspect/cluster/read-fit.ts';
 import { nullOnKubeError } from '../../inspect/cluster/read.ts';
+import { deploymentPlace } from '../../inspect/cluster/rollout.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import type { KubeObject } from '../../kube-client/objects.ts';
 import { nullOnErrorKind } from '../../kube-client/errors.ts';
-import { patch, remove } from '../../kube-client/requests.ts';
+import { get, patch, remove } from '../../kube-client/requests.ts';
 import { labelsOf } from '../../kube-client/resource.ts';
 import { namespaces } from '../../kube-client/resources.ts';
 import { addOnNamespace } from '../../policy/add-ons.ts';
@@ -92,6 +93,7 @@ export function install(request: InstallRequest, io: CommandIo): Promise<number>
     if (closedPort !== null) say(`Warning: ${closedPort}`);
     await retryFailedPods(client, namespace);
     await untilRolledOut(run);
+    await refitBudget(changes, run);
     // The old pods needed these until now.
     for (const { place } of changes.obsolete) await remove(client, place).catch(nullOnErrorKind('not-found'));
     await removeUnusedPrograms(client, namespace);
@@ -102,6 +104,8 @@ export function install(request: InstallRequest, io: CommandIo): Promise<number>
 
 interface Changes {
   readonly plan: Plan;
+  /** Before they were fitted to the cluster. */
+  readonly placed: readonly Placed[];
   readonly applied: readonly Placed[];
   readonly obsolete: readonly Placed[];
   readonly former: Former;
@@ -137,6 +141,7 @@ async function prepare(request: InstallRequest, run: Run): Promise<Changes> {
   const former = formerOf(installed, run);
   return {
     plan,
+    placed,
     applied: await fitAll(run, placed, former, apiServerPorts),
     obsolete: await placeKnown(client, await obsoleteObjects(plan, removed)),
     former,
@@ -157,6 +162,19 @@ async function fitAll(
     return object.kind === 'NetworkPolicy' ? fitNetworkPolicy(run, object, deployment, ports) : object;
   };
   return Promise.all(all.map(async ({ object, place }) => ({ object: await fit(object), place })));
+}
+
+/** An autoscaler may have added nodes for the replicas during the rollout. */
+async function refitBudget({ placed, applied }: Changes, run: Run): Promise<void> {
+  const [shipped, first] = [placed, applied].map(
+    (all) => all.find(({ object }) => object.kind === 'PodDisruptionBudget')?.object,
+  );
+  const deployment = await get(run.client, deploymentPlace(run.namespace));
+  if (shipped === undefined || deployment === null) return;
+  const budget = await fitBudget({ ...run, say: () => undefined }, shipped, deployment);
+  if (JSON.stringify(budget) === JSON.stringify(first)) return;
+  run.say('Disruption budget: fitted again, because the number of nodes has changed');
+  for (const warning of kubectl(run.cluster, ['apply'], [budget])) run.say(warning);
 }
 
 function formerOf({ record, deployment, components }: Installed, { client, namespace }: Run): Former {

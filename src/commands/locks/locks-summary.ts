@@ -67,6 +67,9 @@ export function locksHeadline(listing: LockListing): string {
   const ofPolicy = first && `${first.policy} may not do what it seems to say.`;
   if (cause !== null)
     return `${cause.headline ?? `${cause.why}.`} ${problems ?? locksOut ?? ofPolicy ?? ''}`.trimEnd();
+  const unchecked = limits.length === 0 ? '' : ', but not everything could be checked';
+  if (rows.length === 0)
+    return locksOut ?? ofPolicy ?? `No problem was found${unchecked}. All locks are excluded on purpose.`;
   const leaseless = rows.filter(({ hasLease }) => !hasLease);
   const abandoned = ofLocks(rows.filter(isAbandonedLock), 'seems to be abandoned', 'seem to be abandoned');
   const worst =
@@ -76,7 +79,7 @@ export function locksHeadline(listing: LockListing): string {
     ofPolicy ??
     ofLocks(leaseless, 'cannot be protected') ??
     abandoned ??
-    `No problem was found in ${locks}${limits.length === 0 ? '' : ', but not everything could be checked'}.`;
+    `No problem was found in ${locks}${unchecked}.`;
   const counts = emptyProtectionCounts();
   for (const row of rows)
     if (row.protection !== null && row.hasLease && !isExcludedByDesign(row)) counts[row.protection] += 1;

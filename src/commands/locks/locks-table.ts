@@ -192,9 +192,10 @@ export class LocksPrinter {
       watch || needWatch.length === 0 ? '' : `Not checked without --watch: ${needWatch.join(', ')}.`,
       ...blindSpots.map((each) => `Not checked: ${each}.`),
     ];
+    const listed = isFolded ? rows.filter((row) => !isQuiet(row)) : rows;
     return joinParagraphs([
-      printable(locksHeadline(listing)),
-      this.#table.print(isFolded ? rows.filter((row) => !isQuiet(row)) : rows),
+      printable(locksHeadline({ ...listing, rows: listed })),
+      this.#table.print(listed),
       [...formatLockFindings(named, this.#paint), ...releasable, ...gaps].join('\n'),
       state === 'Running' ? addOnAdvice(rows, addOnPolicy, namespace).join('\n') : '',
       notes.filter((note) => note !== '').join('\n'),

@@ -107,7 +107,8 @@ async function list(options: ListOptions, isMatch: Filter, limit: number, io: Re
   const found = new Set<string>();
   const ofSeveral = new Set<string>();
   const holder = nonEmpty('--holder', options.holder);
-  const note = ({ record }: LoggedViolation): void => {
+  const note = ({ record, mayBeWarned }: LoggedViolation): void => {
+    if (mayBeWarned) found.add('Warn');
     if (!record.dryRun) (namesHolder(record, holder) ? found : ofSeveral).add(record.enforcement);
   };
   const sources = await locateLogSources(options);

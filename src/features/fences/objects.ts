@@ -15,6 +15,7 @@ import {
   admissionMetadataOf,
   selectNamespaces,
 } from '../../webhook/registration/admission-objects.ts';
+import { withSuspensionCheck } from '../../webhook/registration/suspension.ts';
 import type { Enforcement } from '../../core/reasons.ts';
 import { describeFence, fenceWorkloadOf, type FenceEntry, type LockFence } from './api.ts';
 import { isStandbyWriteCel, fenceVariables } from './expressions.ts';
@@ -40,17 +41,16 @@ export function isFencePolicy(policy: AdmissionPolicy): boolean {
   return (policy.spec?.matchConditions ?? []).some((each) => each.name === conditionName);
 }
 
-/** The policy comes first. Equal fences give equal objects. */
-export function fenceObjects(fence: LockFence): readonly AdmissionObject[] {
-  return fenceObjectsWithExpiry(fence, undefined);
-}
-
-/** They reject nobody while the lock has the renew time `expiredRenewal`, whose lease is known to have expired. */
-export function fenceObjectsWithExpiry(
+/**
+ * The policy comes first. Equal fences give equal objects. They reject nobody while the installation in `ownNamespace` is suspended, or
+ * while the lock has the renew time `expiredRenewal`, whose lease is known to have expired.
+ */
+export function fenceObjects(
   fence: LockFence,
-  expiredRenewal: string | undefined,
+  ownNamespace: string,
+  expiredRenewal?: string,
 ): readonly AdmissionObject[] {
-  return [policyOf(fence, expiredRenewal), ...bindingsOf(fence)];
+  return [withSuspensionCheck(policyOf(fence, expiredRenewal), ownNamespace), ...bindingsOf(fence)];
 }
 
 const validation: AdmissionPolicyValidation = {

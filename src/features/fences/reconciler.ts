@@ -7,7 +7,6 @@ import { get, patch } from '../../kube-client/requests.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
 import { isTransientError, isKubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
 import { ObjectReconciler, yieldingLabels } from '../../kube-client/object-reconciler.ts';
-import { withSuspensionCheck } from '../../webhook/registration/suspension.ts';
 import { list } from '../../kube-client/list.ts';
 import { Loop } from '../../runtime/loop.ts';
 import { untilAborted, type Logger, type MonotonicClock, type Sleep } from '../../runtime/ports.ts';
@@ -30,7 +29,7 @@ import { installedFences, type InstalledFence } from './installed.ts';
 import type { FenceLeases } from './lease-facts.ts';
 import { FenceQuota } from './limits.ts';
 import { listFences, type ListedFence } from './listed.ts';
-import { fenceObjectsWithExpiry, fencePolicyName } from './objects.ts';
+import { fenceObjects, fencePolicyName } from './objects.ts';
 import { readServedResources, type ServedResources } from './served.ts';
 import {
   notReadyCondition,
@@ -61,8 +60,8 @@ interface FenceReconcilerOptions {
   readonly isUnlimited?: (namespace: string) => boolean;
   /** Whether a namespace is known not to exist. Default: every namespace may exist. */
   readonly lacksNamespace?: (name: string) => boolean;
-  /** lockwarden's namespace, and whether lockwarden is suspended or turned off. If absent, fences ignore both. */
-  readonly stops?: { readonly namespace: string; readonly current: () => FencesDisabledReason | null };
+  /** lockwarden's namespace, and whether lockwarden is suspended or turned off. */
+  readonly stops: { readonly namespace: string; readonly current: () => FencesDisabledReason | null };
   /** Resolves once the replica has listed all locks and namespaces. */
   readonly synced?: Promise<unknown>;
 }
@@ -108,7 +107,7 @@ export class FenceReconciler implements LeaderTask {
 
   wake(): void {
     // Only a suspension, turning off, or the end of either affects fences.
-    if ((this.#options.stops?.current() ?? null) !== this.#stop) this.#loop?.wake();
+    if (this.#options.stops.current() !== this.#stop) this.#loop?.wake();
   }
 
   async run(term: Term): Promise<void> {
@@ -127,7 +126,7 @@ export class FenceReconciler implements LeaderTask {
 
   async #check(term: Term): Promise<number> {
     const { client, clock, isUnlimited = () => false } = this.#options;
-    this.#stop = this.#options.stops?.current() ?? null;
+    this.#stop = this.#options.stops.current();
     const startedAt = clock.monotonicMs();
     const byNamespace = await listFences(client, isUnlimited, term.signal);
     const listMs = clock.monotonicMs() - startedAt;
@@ -221,10 +220,7 @@ export class FenceReconciler implements LeaderTask {
   #desired(fence: LockFence, expiredRenewal: string | undefined): readonly AdmissionObject[] {
     const { stops } = this.#options;
     const enforced: LockFence = this.#stop === 'TurnedOff' ? { ...fence, enforcement: 'Audit' } : fence;
-    const objects = fenceObjectsWithExpiry(enforced, expiredRenewal).map(withLabel);
-    return stops === undefined
-      ? objects
-      : objects.map((object) => withSuspensionCheck(object, stops.namespace));
+    return fenceObjects(enforced, stops.namespace, expiredRenewal).map(withLabel);
   }
 
   async #isAppliedByHand(object: AdmissionObject, { signal }: Term): Promise<boolean> {

@@ -17,6 +17,7 @@ import { isRunningElection } from '../../core/holder/running-election.ts';
 import { termMarksOf } from '../../core/memory/shared-facts.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import { holderPodsOf, type ObservedStoredLock } from '../../core/memory/stored.ts';
+import { wasLockNeverHeld } from '../../core/memory/tombstone.ts';
 import { monotonicMs, serverMs } from '../../core/time/time.ts';
 import { isTheftTargetHeld, lacksManagedFields, timeAt, type TheftTarget } from './thefts.ts';
 
@@ -46,6 +47,12 @@ export function lastHolderOf(memory: LockMemory): Holder | null {
   return last === undefined ? null : { identity: last.holder, pods: last.pod === null ? [] : [last.pod] };
 }
 
+/** Nothing shows that it will ever have a lease. Some programs lock by creating such an object, and unlock by deleting it. */
+export function isBlankLock({ memory }: TheftTarget): boolean {
+  const record = lockRecordOf(memory.stored?.state ?? null);
+  return record?.leaseDurationMs === null && wasLockNeverHeld(record) && lastHolderOf(memory) === null;
+}
+
 /** What the holder writes, or the last holder wrote. */
 export function victimRecordOf(target: TheftTarget): LockRecord {
   const { memory } = target;
@@ -60,9 +67,9 @@ export function victimRecordOf(target: TheftTarget): LockRecord {
   return { ...held, leaseDurationMs: usualLeaseMs, renewTime: timeAt(0) };
 }
 
-/** The lock as it would be if its last holder had just renewed it. A held lock is returned as it is. */
+/** The lock as it would be if its last holder had just renewed it. A held or blank lock is returned as it is. */
 export function withLastHolder(target: TheftTarget): TheftTarget {
-  if (isTheftTargetHeld(target)) return target;
+  if (isTheftTargetHeld(target) || isBlankLock(target)) return target;
   const { identity: holder, pods } = lastHolderOf(target.memory) ?? flawless;
   const [victim, atMs] = [victimRecordOf(target), target.now?.max ?? 0];
   const last = lastHeldOf(target.memory)?.state ?? null;

@@ -102,7 +102,7 @@ export class ProtectionReporter implements LeaderTask {
     const settings = store.effectiveFor(lock)?.settings ?? null;
     const needsHolder =
       settings !== null && [settings, installation.standInFor(lock) ?? settings].some(exemptsAnyAccount);
-    const holder = needsHolder ? (holders.holdingOf(lock)?.requester ?? null) : null;
+    const holder = needsHolder ? (holders.holdingOf(lock, { withNamed: true })?.requester ?? null) : null;
     const now = memories.serverTimeAt(clock.monotonicMs());
     return [
       { lock, memory: memories.memoryOf(lock), now, holder, holderProcess: rounds.processOf(lock) },

@@ -18,7 +18,7 @@ import {
 } from '../../webhook/replica/tasks.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import { whyTheftPassed, type ProtectionGapCause, type ProtectionGap } from './gaps.ts';
-import { lastHeldOf, lastHolderOf, withLastHolder, withoutLeftover } from './last-holder.ts';
+import { isBlankLock, lastHeldOf, lastHolderOf, withLastHolder, withoutLeftover } from './last-holder.ts';
 import { likenessOf } from './likeness.ts';
 import {
   anonymousAccount,
@@ -79,7 +79,7 @@ export interface InstallationState {
   readonly failurePolicyFor: (lock: LockRef) => EffectivePolicy['failurePolicy'] | null;
   /** Null if the stand-in does not cover the lock. */
   readonly standInFor: (lock: LockRef) => Pick<Settings, 'toleranceMs' | 'exempt'> | null;
-  /** The same for the webhook that fails closed for certain thefts. Absent if the configuration could not be read. */
+  /** The same for the webhook that fails closed for provable thefts. Absent if the configuration could not be read. */
   readonly theftWebhookFor?: InstallationState['standInFor'];
   readonly isStandInAwake: boolean;
   /** A lower bound for the clocks of the API servers. Absent if they agree. */
@@ -113,6 +113,7 @@ export function protectionOf(
     if (installation.failurePolicyFor(target.lock) === null) return open('Nothing', 'NotSent');
     if ((target.memory.stored?.state.reading.kind ?? 'record') !== 'record')
       return open('Nothing', 'NoRecord');
+    if (isBlankLock(target)) return open('Nothing', 'Untimed');
     const isInDoubt = (installation.clockSkewMs ?? 0) > settings.toleranceMs;
     if (isInDoubt && settings.enforcement.PrematureTakeover === 'Deny')
       return open('WarningOnly', 'ClocksDiffer');
@@ -272,7 +273,8 @@ export function likeliestThiefOf(
   target: TheftTarget,
   { exempt, candidates }: Pick<Settings, 'exempt' | 'candidates'>,
 ): Requester {
-  const { holder = null } = target;
+  // An operator that has named the holder is no candidate itself.
+  const holder = target.holder?.named ?? target.holder ?? null;
   const pod = lastHolderOf(target.memory)?.pods.at(-1) ?? null;
   const { namespace } = pod ?? target.lock;
   // The pods of a workload differ only in the end of their names.

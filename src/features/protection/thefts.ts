@@ -31,6 +31,7 @@ import type { Settings } from '../../core/settings.ts';
 import { noSharedLockFacts } from '../../core/memory/shared-facts.ts';
 import { lastRenewalStamp, lockRecordOf } from '../../core/time/stamps.ts';
 import { monotonicMs, serverMs, stampResolutionMs, type Interval } from '../../core/time/time.ts';
+import type { HolderUser } from '../../kube-client/holder-requester.ts';
 
 export interface TheftTarget {
   readonly lock: LockRef;
@@ -38,7 +39,7 @@ export interface TheftTarget {
   /** The API server's time; null if unknown. */
   readonly now: Interval | null;
   /** The holder's user, if known. The thief uses the same one, because the other pods of the holder's program are the likeliest thieves. */
-  readonly holder?: Requester | null;
+  readonly holder?: HolderUser | null;
   /** From a lookup of its pod. Default: it runs. */
   readonly holderProcess?: HolderProcessState;
 }

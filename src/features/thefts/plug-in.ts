@@ -7,4 +7,5 @@ export function addThefts(replica: Replica): void {
   replica.locks.onEvent((lock, before, state, isDeleted) =>
     thefts.stored(lock, before, isDeleted ? null : state),
   );
+  replica.locks.onListed((lock, state) => thefts.listed(lock, state));
 }

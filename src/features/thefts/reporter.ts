@@ -4,36 +4,45 @@ import { describeLock, lockKinds, type LockRef, type LockState, type LockWrite }
 import type { ObservedStoredLock } from '../../core/memory/stored.ts';
 import { isTimed } from '../../core/time/expiry.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
-import { setInLruMap } from '../../runtime/lru.ts';
 import { KeyedBuckets, type RateLimit } from '../../runtime/token-bucket.ts';
 import { printable } from '../../text/print/text.ts';
 import { recordTextLengthMax } from '../../webhook/log/record-schema.ts';
 import { initAtZero } from '../../webhook/metrics/registry.ts';
 import type { PickDependencies } from '../../webhook/replica/context.ts';
 import { lockWriteHashOf } from '../bypasses/bypasses.ts';
-import { fateOf, theftIn, type Suspect } from './theft.ts';
+import { fateInList, fateOf, theftIn, theftMessage, type Claim, type Fate, type Suspect } from './theft.ts';
 
-export const theftMessage = 'lock stolen';
-
-/** LIMIT: a watch shows a write within moments, so only races and open locks are waiting here. */
-const [locksMax, suspectsMax] = [10_000, 4];
+/** LIMIT: a watch shows a write within moments, so only races and open locks are waiting here. All pods of a DaemonSet may race. */
+const [suspectsMax, suspectsPerLockMax] = [20_000, 1_000];
 /** LIMIT: two programs that rob each other must not fill the log. The metric counts every theft. */
 const linesPerLock: RateLimit = { burst: 5, perSecond: 1 / 60 };
 const lines: RateLimit = { burst: 1_000, perSecond: 2 };
 
 interface NamedSuspect extends Suspect {
   readonly fields: object;
+  readonly written: Claim;
+  /** The version that its write replaces. Null for a creation. */
+  readonly replaces: LockState['version'] | null;
+  /** Of the robbed holder's term. */
+  readonly acquiredMs: number | null;
 }
 
 type Options = PickDependencies<'clock' | 'logger' | 'metrics'>;
 
 const short = (text: string): string => printable(text, recordTextLengthMax);
 
+function claimIn(state: LockState | null): Claim {
+  const { holder = null, transitions = null, acquireTime, renewTime } = lockRecordOf(state) ?? {};
+  const [acquiredMs, renewedMs] = [acquireTime?.at ?? null, renewTime?.at ?? null];
+  return { holder: holder && short(holder), transitions, acquiredMs, renewedMs };
+}
+
 export class TheftReporter {
   readonly #options: Options;
   readonly #count;
   readonly #suspects = new Map<string, readonly NamedSuspect[]>();
   readonly #lines = new KeyedBuckets(linesPerLock, lines);
+  #suspectCount = 0;
 
   constructor(options: Options) {
     this.#options = options;
@@ -50,45 +59,77 @@ export class TheftReporter {
     if (violation === null || !isTimed(expiry)) return;
     const { username, pod } = write.requester;
     const writer = { requester: short(username), pod: pod && short(pod.name), reviewUid: short(reviewUid) };
+    const [old, written] = [claimIn(write.before), claimIn(write.after)];
+    const isCounted = (written.transitions ?? 0) > (old.transitions ?? 0);
     const suspect = {
       key: lockWriteHashOf(write.lock, write.before, write.after),
       holder: short(expiry.holder),
       liveUntil: this.#options.clock.monotonicMs() + expiry.leaseDurationMs - expiry.ageMs.max,
       isStored: false,
+      written: isCounted ? written : { ...written, transitions: null },
+      replaces: write.before?.version ?? null,
+      acquiredMs: old.acquiredMs,
       fields: { detail: violation.message, reason: violation.reason, ...writer },
     };
     const lock = describeLock(write.lock);
-    setInLruMap(
-      this.#suspects,
-      lock,
-      [...(this.#suspects.get(lock) ?? []), suspect].slice(-suspectsMax),
-      locksMax,
-    );
+    this.#keep(lock, [...(this.#suspects.get(lock) ?? []), suspect].slice(-suspectsPerLockMax));
+    for (const oldest of this.#suspects.keys()) {
+      if (this.#suspectCount <= suspectsMax) break;
+      this.#keep(oldest, []);
+    }
   }
 
   /** `after` is null for a deletion. */
   stored(ref: LockRef, before: ObservedStoredLock | null, after: LockState | null): void {
-    if (this.#suspects.size === 0) return;
-    const lock = describeLock(ref);
-    const suspects = this.#suspects.get(lock);
-    if (suspects === undefined) return;
-    const { holder = null, renewTime } = lockRecordOf(after) ?? {};
+    if (!this.#hasSuspects(ref)) return;
     const write = {
       key: lockWriteHashOf(ref, before?.state ?? null, after),
-      holder: holder && short(holder),
-      hasNewRenewTime: (renewTime?.raw ?? null) !== before?.renewTime,
+      holder: claimIn(after).holder,
+      hasNewRenewTime: (lockRecordOf(after)?.renewTime?.raw ?? null) !== before?.renewTime,
       at: this.#options.clock.monotonicMs(),
     };
+    this.#settle(ref, write.holder, (suspect) => {
+      const fate = fateOf(suspect, write);
+      if (fate === 'stolen' || fate === 'open' || suspect.isStored || suspect.replaces === null) return fate;
+      // However late the watch is, a write has lost its race only once another one has replaced its version.
+      return (after?.version ?? 0) > suspect.replaces ? 'harmless' : 'pending';
+    });
+  }
+
+  listed(ref: LockRef, state: LockState): void {
+    if (!this.#hasSuspects(ref)) return;
+    const [{ clock }, listed] = [this.#options, claimIn(state)];
+    const heldMs = Math.max(0, clock.wallMs() - (listed.acquiredMs ?? Infinity));
+    this.#settle(ref, listed.holder, (suspect) => {
+      // A list may be older than the write.
+      if ((state.version ?? 0) <= (suspect.replaces ?? 0)) return 'pending';
+      const takenAt = clock.monotonicMs() - (listed.acquiredMs === suspect.acquiredMs ? 0 : heldMs);
+      const fate = fateInList(suspect, suspect.written, listed, takenAt);
+      return fate === 'harmless' && suspect.replaces === null ? 'pending' : fate;
+    });
+  }
+
+  #hasSuspects(ref: LockRef): boolean {
+    return this.#suspects.size > 0 && this.#suspects.has(describeLock(ref));
+  }
+
+  #settle(ref: LockRef, holder: string | null, judge: (suspect: NamedSuspect) => Fate): void {
+    const lock = describeLock(ref);
     const {
       stolen: [thief] = [],
       open = [],
       pending = [],
-    } = Object.groupBy(suspects, (each) => fateOf(each, write));
-    const left =
-      thief === undefined ? [...open.map((each) => ({ ...each, isStored: true })), ...pending] : pending;
-    if (left.length === 0) this.#suspects.delete(lock);
-    else this.#suspects.set(lock, left);
-    if (thief !== undefined) this.#report(ref, thief, write.holder);
+    } = Object.groupBy(this.#suspects.get(lock) ?? [], judge);
+    this.#keep(lock, thief ? pending : [...open.map((each) => ({ ...each, isStored: true })), ...pending]);
+    if (thief === undefined) return;
+    const claimed = thief.written.holder ?? thief.holder;
+    this.#report(ref, thief, claimed === thief.holder ? holder : claimed);
+  }
+
+  #keep(lock: string, suspects: readonly NamedSuspect[]): void {
+    this.#suspectCount += suspects.length - (this.#suspects.get(lock)?.length ?? 0);
+    this.#suspects.delete(lock);
+    if (suspects.length > 0) this.#suspects.set(lock, suspects);
   }
 
   #report(ref: LockRef, { holder, fields }: NamedSuspect, newHolder: string | null): void {

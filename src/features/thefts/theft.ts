@@ -1,9 +1,11 @@
 /** Tells a theft that a policy lets pass from a takeover that is early by design, and follows it until it is stored. Pure. */
 import type { Decision, Violation } from '../../core/decision.ts';
-import type { LockWrite } from '../../core/lock.ts';
+import type { LockRecord, LockWrite } from '../../core/lock.ts';
 import { matchesAnyName } from '../../core/names/known-programs.ts';
 import type { ViolationReason } from '../../core/reasons.ts';
 import { isIstioLock, unenforcedLockNames } from '../../policy/built-in.ts';
+
+export const theftMessage = 'lock stolen';
 
 /** Each takes a live lock, or opens it to the next candidate. A deletion does not, because the lease outlives the object. */
 const theftReasons: readonly ViolationReason[] = [
@@ -45,7 +47,9 @@ export interface StoredWrite {
 }
 
 /** `open`: the suspect's write is stored, and nobody has taken the lock yet. `pending`: it may still be stored. */
-export function fateOf(suspect: Suspect, write: StoredWrite): 'stolen' | 'open' | 'pending' | 'harmless' {
+export type Fate = 'stolen' | 'open' | 'pending' | 'harmless';
+
+export function fateOf(suspect: Suspect, write: StoredWrite): Fate {
   const { holder } = write;
   const isTaken = holder !== null && holder !== suspect.holder;
   if (!suspect.isStored && write.key === suspect.key) return isTaken ? 'stolen' : 'open';
@@ -53,4 +57,25 @@ export function fateOf(suspect: Suspect, write: StoredWrite): 'stolen' | 'open' 
   if (!suspect.isStored) return 'pending';
   if (isTaken) return 'stolen';
   return holder !== null && write.hasNewRenewTime ? 'harmless' : 'open';
+}
+
+/** The part of a record by which a list can show that it was stored. */
+export type Claim = Pick<LockRecord, 'holder' | 'transitions'> &
+  Record<'acquiredMs' | 'renewedMs', number | null>;
+
+/**
+ * A list hides the writes since the last event, so the suspect's own write is judged by its traces.
+ * @param takenAt when the listed holder got the lock, at the latest
+ */
+export function fateInList(suspect: Suspect, written: Claim, listed: Claim, takenAt: number): Fate {
+  const isOther = ({ holder }: Claim): boolean => holder !== null && holder !== suspect.holder;
+  if (isOther(written)) {
+    const isSameTerm = listed.holder === written.holder && listed.acquiredMs === written.acquiredMs;
+    // The thief may have lost or released the lock since. A rival that won the race has the same count.
+    const endedTerms = (listed.transitions ?? 0) + Number(listed.holder === null);
+    return isSameTerm || endedTerms > (written.transitions ?? Infinity) ? 'stolen' : 'harmless';
+  }
+  if (takenAt > suspect.liveUntil) return 'harmless';
+  if (isOther(listed)) return 'stolen';
+  return listed.holder === null || listed.renewedMs === written.renewedMs ? 'open' : 'harmless';
 }

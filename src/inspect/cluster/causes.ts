@@ -120,7 +120,7 @@ function limiting(
 const failureRemedy =
   'Remove the cause that `lockwarden status` shows under "Failing". lockwarden then recovers by itself.';
 
-const podsRemedy = `Remove the cause that is shown under "Pods", and ${reinstallAdvice()}.`;
+const podsRemedy = `Remove the cause that \`lockwarden status\` shows under "Pods", and ${reinstallAdvice()}.`;
 
 const firewallRemedy =
   'Check that firewalls and NetworkPolicies let the API servers reach the webhook’s port (docs/install.md#managed-clusters). Protection then returns by itself.';

@@ -2,7 +2,7 @@
  * Reads everything that a command needs from a cluster into one snapshot, in this order: the locks; their policies, fences and holders; the
  * evidence of problems; and lockwarden's own objects.
  */
-import { readPodUser } from '../../kube-client/holder-requester.ts';
+import { readPodUser, withNamedUser } from '../../kube-client/holder-requester.ts';
 import { resolveHolderPod } from '../../core/holder/holder-pod.ts';
 import { describeLock, type LockRef, type Requester } from '../../core/lock.ts';
 import { readReleaseStop } from '../../features/failover/stop.ts';
@@ -19,9 +19,10 @@ import { podsGuessedMessage, LockLoader } from './lock-loader.ts';
 import type { HolderPodClues } from './pods/holder.ts';
 import { isGuessedElsewhere } from './pods/pod-index.ts';
 import { policiesUnreadMessage, loadPolicies, requirePolicies } from './policies.ts';
-import { isNamespaceMissing, type ReadScope } from './read.ts';
+import { isNamespaceMissing, nullOnKubeError, type ReadScope } from './read.ts';
 import { ClusterReader } from './reading.ts';
 import { releasesEarly } from './rows/claims.ts';
+import { readPodFailure } from './rollout.ts';
 import { readFindingEvidence } from './rows/read-findings.ts';
 import {
   emptyLockContext,
@@ -56,7 +57,17 @@ export async function readClusterSnapshot(scope: ReadScope): Promise<LoadedSnaps
     reading.note(`the namespace ${namespace} does not exist: check its name`);
   const parts = await readLockDetails(reading, loader, { isThorough: true });
   requirePolicies(parts.context.policies);
-  return { snapshot: await completeSnapshot(reading, loader, parts), loader };
+  return { snapshot: await withPodFailure(reading, await completeSnapshot(reading, loader, parts)), loader };
+}
+
+/** An installation whose pods cannot start looks like one that is starting. */
+export async function withPodFailure(
+  { client }: ReadScope,
+  snapshot: ClusterSnapshot,
+): Promise<ClusterSnapshot> {
+  if (snapshot.own.state !== 'Starting') return snapshot;
+  const podFailure = await nullOnKubeError(readPodFailure(client, snapshot.ownNamespace));
+  return podFailure === null ? snapshot : withHealth(snapshot, { ...snapshot.objects, podFailure });
 }
 
 /** Set `only` if the command is about one lock. */
@@ -147,14 +158,14 @@ async function readAccounts(
   store: PolicyStore,
   only: LockRef | undefined,
 ): Promise<ReadonlyMap<string, Requester>> {
-  const matters = ({ lock }: HolderPodClues): boolean => {
-    if (only !== undefined) return describeLock(lock) === describeLock(only);
+  const hasExemption = (lock: LockRef): boolean => {
     const settings = store.effectiveFor(lock)?.settings;
-    return (
-      hasCamelLabel(loader.locks.get(lock)?.last?.object) ||
-      (settings !== undefined && exemptsAnyAccount(settings))
-    );
+    return settings !== undefined && exemptsAnyAccount(settings);
   };
+  const matters = ({ lock }: HolderPodClues): boolean =>
+    only === undefined
+      ? hasCamelLabel(loader.locks.get(lock)?.last?.object) || hasExemption(lock)
+      : describeLock(lock) === describeLock(only);
   const accounts = new Map<string, Requester>();
   for (const holder of loader.holders().filter(matters).slice(0, accountsMax)) {
     const listed = loader.pods.index.resolve(holder);
@@ -164,7 +175,10 @@ async function readAccounts(
     // A user who may not list pods may still get one by its guessed name.
     const pod = resolveHolderPod(holder.lock, holder.identity, known);
     const account = pod && (await readPodUser(client, pod));
-    if (account !== null) accounts.set(describeLock(holder.lock), account);
+    if (account === null) continue;
+    const { lock, identity } = holder;
+    const user = hasExemption(lock) ? await withNamedUser(client, account, { ...lock, identity }) : account;
+    accounts.set(describeLock(lock), user);
   }
   return accounts;
 }

@@ -61,6 +61,13 @@ export async function readBudgetNote(client: KubeClient, namespace: string): Pro
     `lockwarden’s PodDisruptionBudget ${text} (docs/operations.md#nodes-meshes-and-restores)`;
   if (budget.spec?.maxUnavailable === allReplicas && count !== null && count > 1)
     return note('lets a drain stop all replicas at once, although several nodes can run them');
+  const [mayStop, replicas] = [Number(budget.spec?.maxUnavailable), deployment.spec?.replicas ?? 1];
+  const stricter = { spec: { maxUnavailable: mayStop - 1 } };
+  const isLoose = mayStop > 1 && replicas > 1 && replicas - mayStop < 2;
+  if (isLoose && count !== null && findBlockedDrain(stricter, deployment, count) === null)
+    return note(
+      `lets a drain stop ${mayStop} replicas at once, although there are enough nodes for a stricter one`,
+    );
   const blocked = findBlockedDrain(budget, deployment, count);
   return blocked && note(`would block a drain, because ${blocked.why}`);
 }

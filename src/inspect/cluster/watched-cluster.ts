@@ -11,7 +11,7 @@ import { markHealthUnread } from './health-objects.ts';
 import type { UnreadData } from './limits.ts';
 import type { LockLoader } from './lock-loader.ts';
 import { LockStoreWatches, silentLogger } from './lock-watches.ts';
-import { completeSnapshot, readLockContext, type LoadedSnapshot } from './read-cluster.ts';
+import { completeSnapshot, readLockContext, withPodFailure, type LoadedSnapshot } from './read-cluster.ts';
 import { resultOrKubeError, type ReadScope } from './read.ts';
 import { ClusterReader } from './reading.ts';
 import { readFindingEvidence } from './rows/read-findings.ts';
@@ -123,7 +123,10 @@ export class WatchedCluster {
       ? await readFindingEvidence(reading, loader, context.policies, true)
       : last.findings;
     return this.#takeTurn('objects', at, this.#objectsEveryMs)
-      ? completeSnapshot(reading, loader, { lockLimits: [], context, findings })
+      ? withPodFailure(
+          reading,
+          await completeSnapshot(reading, loader, { lockLimits: [], context, findings }),
+        )
       : withHealth({ ...last, context, findings }, last.objects);
   }
 

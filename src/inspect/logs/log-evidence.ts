@@ -90,7 +90,7 @@ export function addStoredChanges(
 
 /** Returns whether the record is about a lock. It leaves changes of holder to `addStoredChanges`. */
 export function addToEvidence(evidence: DiagnosisEvidence, record: ParsedLogRecord): boolean {
-  if (typeof record === 'string' || 'fromMs' in record) return false;
+  if (typeof record === 'string' || 'fromMs' in record || record.kind === 'theft') return false;
   if (record.kind === 'incident') addLossEvidence(evidence, record.observed);
   else if (record.kind === 'bypass') evidence.facts.push({ kind: 'bypass', ...record.bypass });
   else if (record.kind === 'rejection') addViolationEvidence(evidence, record.record);

@@ -90,6 +90,7 @@ async function readFiles(session: LogSession, collector: LogCollector, signal: A
     else if (why === emptyInputMessage) io.onCaveat(`${name} is empty`);
     else skipped.push(`\`${name}\` holds nothing that lockwarden has logged: ${why}`);
   }
+  collector.addUnexplainedThefts();
   if (skipped.length > 0 && !hasLog) throw new LockwardenError('StorageFailed', skipped.join('; '));
   for (const message of skipped) io.onCaveat(`left out: ${message}`);
 }

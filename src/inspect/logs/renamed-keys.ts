@@ -2,6 +2,7 @@
 import type { JsonObject } from '../../core/locks/json.ts';
 import { bypassMessage } from '../../features/bypasses/bypass.ts';
 import { leaderLostLogMessage, leaderRegainedLogMessage } from '../../features/diagnosis/incident-record.ts';
+import { theftMessage } from '../../features/thefts/theft.ts';
 import {
   holderChangedLogMessage,
   outageLogMessage,
@@ -17,6 +18,7 @@ const ownMessages = [
   leaderLostLogMessage,
   leaderRegainedLogMessage,
   bypassMessage,
+  theftMessage,
 ];
 
 const timeName = /^[@_]*(?:ts?|date|(?:date|event|log)?_?time(?:stamp|generated)?)$/i;

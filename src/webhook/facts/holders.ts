@@ -5,7 +5,7 @@
  */
 import { Backoff } from '../../runtime/backoff.ts';
 import { isKubeError } from '../../kube-client/errors.ts';
-import { podUserOf } from '../../kube-client/holder-requester.ts';
+import { podUserOf, withNamedUser, type HolderUser } from '../../kube-client/holder-requester.ts';
 import { Loop, retryAfterOf } from '../../runtime/loop.ts';
 import { podProcessesOf, readPodByName } from '../../kube-client/pod-reports.ts';
 import { TokenBucket } from '../../runtime/token-bucket.ts';
@@ -13,13 +13,7 @@ import type { Decision } from '../../core/decision.ts';
 import { expiryOf } from '../../core/time/expiry.ts';
 import { matchPodToHolder } from '../../core/holder/found-pod.ts';
 import { identityLengthMax, guessPodNames, resolveHolderPod } from '../../core/holder/holder-pod.ts';
-import {
-  describeLock,
-  type RecordWithRequester,
-  type LockRef,
-  type LockWrite,
-  type Requester,
-} from '../../core/lock.ts';
+import { describeLock, type RecordWithRequester, type LockRef, type LockWrite } from '../../core/lock.ts';
 import { tenancyOf } from '../../core/holder/process.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import type { ObservedStoredLock } from '../../core/memory/stored.ts';
@@ -31,7 +25,7 @@ import type { CommonDependencyKeys, PickDependencies } from '../replica/context.
 interface Known {
   readonly holder: string;
   /** Null if the holder's pod was not found. */
-  readonly requester: Requester | null;
+  readonly requester: HolderUser | null;
   /** The holder's pod when the user was cached. Empty if it was not known. */
   readonly podUid: string;
 }
@@ -49,6 +43,10 @@ const settleMs = 1_000;
 const taking: readonly Decision['transition'][] = ['create-held', 'acquire', 'takeover'];
 
 type Options = PickDependencies<CommonDependencyKeys | 'memories' | 'ownNamespace' | 'sync'>;
+
+function lacksNamed({ requester }: Known): boolean {
+  return requester !== null && requester.named === undefined;
+}
 
 export class HolderPodResolver extends Loop {
   readonly #options: Options;
@@ -84,11 +82,12 @@ export class HolderPodResolver extends Loop {
   }
 
   /** Null if the lock has no holder. An unknown user is looked up in the background, for a later call. */
-  holdingOf(lock: LockRef): RecordWithRequester | null {
+  holdingOf(lock: LockRef, { withNamed = false } = {}): RecordWithRequester | null {
     const record = lockRecordOf(this.#options.memories.memoryOf(lock).stored?.state ?? null);
     if (record?.holder == null) return null;
     const known = this.#knownOf(lock, record.holder);
-    if (known === null && !this.#queue.has(describeLock(lock))) this.#enqueue(lock, false);
+    const isMissing = known === null || (withNamed && lacksNamed(known));
+    if (isMissing && !this.#queue.has(describeLock(lock))) this.#enqueue(lock, false);
     return { record, requester: known?.requester ?? null };
   }
 
@@ -155,7 +154,13 @@ export class HolderPodResolver extends Loop {
       this.#dormant.add(describeLock(lock));
     }
     const isWanted = !isNew || (this.#known.size < inAdvanceMax && (pod.uid !== '' || unknown !== null));
-    if (!isWanted || this.#knownOf(lock, holder) !== null || !this.#userLookups.take(at)) return null;
+    const known = this.#knownOf(lock, holder);
+    const isMissing = known === null || (!isNew && lacksNamed(known));
+    if (!isWanted || !isMissing || !this.#userLookups.take(at)) return null;
+    if (known?.requester)
+      return withNamedUser(client, known.requester, { ...lock, identity: holder }, signal).then((requester) =>
+        this.#remember(lock, { ...known, requester }),
+      );
     return readPodByName(client, pod, signal).then((object) =>
       this.#remember(lock, { holder, requester: podUserOf(object, pod), podUid: pod.uid }),
     );

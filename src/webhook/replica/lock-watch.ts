@@ -55,6 +55,7 @@ export class LockWatches {
   readonly #problems = new Map<WatchName, string>();
   readonly #neighbours = new Set<string>();
   readonly #listeners: LockEventListener[] = [];
+  readonly #listListeners: ((lock: LockRef, state: LockState) => void)[] = [];
   #hasWarnedOfLimit = false;
   #isStopped = false;
 
@@ -65,6 +66,11 @@ export class LockWatches {
   /** The listener gets each event before the lock's memory does, and no items of a list. */
   onEvent(listener: LockEventListener): void {
     this.#listeners.push(listener);
+  }
+
+  /** The listener gets each item of a list. Any number of writes may lie between it and the last event. */
+  onListed(listener: (lock: LockRef, state: LockState) => void): void {
+    this.#listListeners.push(listener);
   }
 
   #onEvent(...event: Parameters<LockEventListener>): void {
@@ -112,6 +118,7 @@ export class LockWatches {
       const before = memories.memoryOf(lock).stored;
       const state = readLock(kind, object, before?.state);
       if (isEvent) this.#onEvent(lock, before, state, false);
+      else for (const listener of this.#listListeners) listener(lock, state);
       memories.stored(lock, state, clock.monotonicMs(), isEvent);
       if (kind === 'Lease' && lockRecordOf(state)?.holder === null) this.#noteProgram(lock, object);
       this.#warnOfNeighbour(lock);

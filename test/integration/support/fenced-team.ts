@@ -46,7 +46,7 @@ export async function createFencedTeam(
   };
   const admin = new Namespace(client, namespace.name);
   await createWork(admin);
-  for (const object of [...anchorObjects('Validating'), ...fenceObjects(fence)])
+  for (const object of [...anchorObjects('Validating'), ...fenceObjects(fence, 'lockwarden-system')])
     await install(client, object);
   return {
     namespace,

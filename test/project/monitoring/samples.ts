@@ -53,6 +53,7 @@ export const healthy: Samples = {
   'lockwarden_api_server_frozen_view{instance="a"}': steady(0),
   'lockwarden_watch_stale{kind="Lease", instance="a"}': steady(0),
   'lockwarden_failing{task="PodLookups", instance="b"}': steady(0),
+  'process_start_time_seconds{instance="a"}': steady(0),
   'lockwarden_ready{instance="a"}': steady(1),
   'lockwarden_ready{instance="b"}': steady(1),
   [expiry('leaf')]: steady(20 * day),
@@ -153,6 +154,37 @@ export const cases: readonly Case[] = [
       { at: 45, fires: [] },
     ],
   },
+  ...[
+    {
+      title: 'a theft and a bypass before a new pod’s first scrape',
+      count: '_x60 1x200',
+      start: '_x60 1790x200',
+      isNew: true,
+    },
+    {
+      title: 'the same counts after a container’s restart',
+      count: steady(1),
+      start: then(0, 60, 1_790),
+      isNew: true,
+    },
+    {
+      title: 'old counts in the first scrape of a new Prometheus',
+      count: '_x60 1x200',
+      start: '_x60 0x200',
+      isNew: false,
+    },
+  ].map(({ title, count, start, isNew }) => ({
+    title,
+    changed: {
+      'lockwarden_thefts_total{kind="Lease", instance="c"}': count,
+      'lockwarden_bypasses_total{kind="Lease", instance="c"}': count,
+      'process_start_time_seconds{instance="c"}': start,
+    },
+    moments: [
+      { at: 31, fires: isNew ? ['LockwardenBypassed', 'LockwardenLockStolen'] : [] },
+      { at: 41, fires: [] },
+    ],
+  })),
   {
     title: 'one rejected write to a free lock',
     // The gauge counts it for 20 s, so at most one scrape sees it.

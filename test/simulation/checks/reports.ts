@@ -1,5 +1,5 @@
 /** lockwarden's reports about itself are true: the canary, readiness, the gauges and the log. Without a fault it is quiet. */
-import { theftMessage } from '../../../src/features/thefts/reporter.ts';
+import { theftMessage } from '../../../src/features/thefts/theft.ts';
 import type { KubeRequest } from '../../../src/kube-client/client.ts';
 import { textAt } from '../../../src/core/locks/json.ts';
 import { writeRejectedLogMessage } from '../../../src/webhook/log/record.ts';

@@ -149,6 +149,36 @@ describe('the message of a violation', () => {
     expect(replacedBy({ kind: 'record', record: record({ holder: null }) })).not.toContain(advice);
   });
 
+  it.each([
+    ['kubectl-patch', 'lockwarden release'],
+    ['kubectl-edit', 'lockwarden release'],
+    ['kubectl-replace', 'a manifest'],
+    ['helm', 'a manifest'],
+  ])('points %s, which empties a first holder’s lock, to %s', (manager, advice) => {
+    const known = facts({
+      observation: observedFor(1000),
+      bindings: { holderPod, holderProcess: 'running' },
+    });
+    const emptied = stored({ ...emptyLockRecord, transitions: 0 }, t0 + 1000, manager, heldByA);
+    expect(messageOf({ ...update(heldByA, emptied, user()), manager }, known)).toContain(advice);
+  });
+
+  it.each([
+    ['operator-7d4b9c8f6d-x2b4k', 'db-0', 'db-1', true],
+    ['db-1', 'db-0', 'db-1', false],
+    ['db-2', 'db-0', 'db-1', false],
+    ['agent-x2b4k', 'node-1', 'node-2', false],
+  ])('to %s, which replaces %s by %s, names the exemption: %s', (name, holder, next, isNamed) => {
+    const before = stored(record({ holder }), t0, 'a');
+    const write = update(
+      before,
+      stored(record({ holder: next, renewed: t0 + 1000, transitions: 1 }), t0 + 1000, 'b', before),
+    );
+    const requester = { ...write.requester, pod: { name, uid: 'u', node: 'node-2' } };
+    const message = messageOf({ ...write, requester }, facts({ observation: observedFor(1000) }));
+    expect([message.includes('exempt'), secondsLeftIn(message)]).toEqual([isNamed, 14]);
+  });
+
   it('leaves advice out if there is no room for it', () => {
     const before = stored(record({ holder: 'a', durationS: 600 }), t0, 'a');
     const taken = record({ holder: 'b', durationS: 600, renewed: t0 + 1000, transitions: 1 });

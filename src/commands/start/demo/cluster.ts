@@ -14,7 +14,6 @@ import type { JsonObject } from '../../../core/locks/json.ts';
 import { pollUntil } from '../../../runtime/until.ts';
 import { fenceObjects } from '../../../features/fences/objects.ts';
 import { apiVersion, lockPolicyDefinition, policyResources } from '../../../policy/api.ts';
-import { withSuspensionCheck } from '../../../webhook/registration/suspension.ts';
 import type { ControlPlane } from '../sandbox/control-plane.ts';
 import { credentialValiditySeconds } from '../sandbox/credentials.ts';
 import { formatKubeconfig } from '../sandbox/kubeconfig.ts';
@@ -63,8 +62,7 @@ export async function createDemoObjects(admin: KubeClient, signal: AbortSignal):
     candidates: { serviceAccount: lockName },
     writes,
   };
-  for (const object of fenceObjects(fence))
-    await createFromManifest(admin, withSuspensionCheck(object, lockwardenNamespace));
+  for (const object of fenceObjects(fence, lockwardenNamespace)) await createFromManifest(admin, object);
 }
 
 /** Guesses the resource from the kind, which works for all kinds in the demo. */

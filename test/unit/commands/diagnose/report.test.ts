@@ -150,7 +150,7 @@ it('gives the same advice with and without a fence, as `review timeline` knows o
   cluster.lists.set(pods, [podObject('a', { ended: { at: -108, exitCode: 1 } })]);
   const advice = (await report()).incidents[0]?.advice;
   expect(advice).toContain('renew deadline');
-  for (const object of fenceObjects({ ...fence, lock: 'orders', enforcement: 'Deny' }))
+  for (const object of fenceObjects({ ...fence, lock: 'orders', enforcement: 'Deny' }, 'lockwarden-system'))
     cluster.lists.set(admissionCollectionPathOf(object), [object]);
   setImpersonation(cluster, 'may not');
   expect((await report()).incidents[0]?.advice).toBe(advice);

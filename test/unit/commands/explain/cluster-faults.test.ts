@@ -31,7 +31,7 @@ function hold(holderIdentity: string): void {
 }
 
 function install(changes: Partial<LockFence> = {}): void {
-  for (const object of fenceObjects({ ...fence, ...changes }))
+  for (const object of fenceObjects({ ...fence, ...changes }, 'lockwarden-system'))
     cluster.lists.set(admissionCollectionPathOf(object), [object]);
 }
 

@@ -9,7 +9,7 @@ import { celRejectionOf } from '../../../../src/inspect/admission/admission-poli
 import { jsonValueAt, objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import { anchorObjects } from '../../../../src/webhook/registration/anchors.ts';
 import type { LockFence } from '../../../../src/features/fences/api.ts';
-import { fenceObjects, fenceObjectsWithExpiry } from '../../../../src/features/fences/objects.ts';
+import { fenceObjects } from '../../../../src/features/fences/objects.ts';
 import { failure, kubeconfigText, type Asked } from '../../kube-client/support/fake-api-server.ts';
 import { startCluster, type Cluster } from '../../features/fences/support/cluster.ts';
 import { fence, manifestWith } from '../../features/fences/support/fence.ts';
@@ -42,7 +42,7 @@ beforeEach(async () => {
   cluster.objects.set('/api/v1', {
     resources: [{ name: 'configmaps', namespaced: true, verbs: ['list', 'patch'] }],
   });
-  apply([...anchorObjects('Validating'), ...fenceObjects(fence)]);
+  apply([...anchorObjects('Validating'), ...fenceObjects(fence, 'lockwarden-system')]);
   cluster.intercept = judge;
 });
 
@@ -70,7 +70,7 @@ function apply(objects: readonly JsonObject[]): void {
 function judge(asked: Asked): boolean {
   const { method, url, headers } = asked;
   if (method !== 'PATCH' || !url.pathname.endsWith('/orders')) return false;
-  const [policy = {}, binding] = fenceObjects(fence).map((each) =>
+  const [policy = {}, binding] = fenceObjects(fence, 'lockwarden-system').map((each) =>
     cluster.objects.get(admissionObjectPathOf(each)),
   );
   const pod = headers['impersonate-extra-authentication.kubernetes.io%2fpod-name'];
@@ -133,7 +133,7 @@ it.each<[string, string, () => void]>([
     'it rejects nobody, because lease/operator has expired',
     () => {
       hold('operator', leader, longAgoMs);
-      apply(fenceObjectsWithExpiry(fence, microTimeOf(longAgoMs)));
+      apply(fenceObjects(fence, 'lockwarden-system', microTimeOf(longAgoMs)));
     },
   ],
   [
@@ -162,7 +162,7 @@ it('a Lease that the workload has left behind is no second lock', async () => {
 });
 
 it('`prove` says where the warnings of a fence are', async () => {
-  apply(fenceObjects({ ...fence, enforcement: 'Warn' }));
+  apply(fenceObjects({ ...fence, enforcement: 'Warn' }, 'lockwarden-system'));
   const { text, exitCode } = await prove(undefined, { enforcement: 'Warn' });
   expect(text).toContain('--field-selector spec.serviceAccountName=operator');
   expect(text).toMatch(/kubectl logs -n team \$pod .*--previous/);
@@ -171,7 +171,7 @@ it('`prove` says where the warnings of a fence are', async () => {
 });
 
 it('`prove` does not advise Deny for a file that has it', async () => {
-  apply(fenceObjects({ ...fence, enforcement: 'Warn' }));
+  apply(fenceObjects({ ...fence, enforcement: 'Warn' }, 'lockwarden-system'));
   const { text } = await prove();
   expect(text).toContain('the file says Deny, but the fence in the cluster still warns');
   expect(text).toMatch(/no +warned +no\n.*Next: apply the file.*wait ten seconds/s);
@@ -180,8 +180,9 @@ it('`prove` does not advise Deny for a file that has it', async () => {
 it('`prove` and `explain` report a namespace until it exists', async () => {
   const changes = { writes: [{ resources: ['configmaps'], namespaces: ['team', 'shop'] }] };
   const gap = 'the namespace `shop`, which does not exist at present';
-  for (const object of fenceObjects(fence)) cluster.objects.delete(admissionObjectPathOf(object));
-  apply(fenceObjects({ ...fence, ...changes }));
+  for (const object of fenceObjects(fence, 'lockwarden-system'))
+    cluster.objects.delete(admissionObjectPathOf(object));
+  apply(fenceObjects({ ...fence, ...changes }, 'lockwarden-system'));
   expect((await prove(undefined, changes)).text).toMatch(new RegExp(`is not proven:.*${gap}`, 's'));
   expect(await explained()).toContain(gap);
   cluster.objects.set('/api/v1/namespaces/shop', {});
@@ -215,7 +216,7 @@ describe('a frozen view of Leases', () => {
   ])('is found if it shows %s', async (_, frozen) => {
     view = frozen;
     for (const enforcement of ['Deny', 'Warn'] as const) {
-      apply(fenceObjects({ ...fence, enforcement }));
+      apply(fenceObjects({ ...fence, enforcement }, 'lockwarden-system'));
       expect(await prove()).toMatchObject({ exitCode: 3, text: expect.stringContaining(repair) as string });
     }
   });
@@ -243,7 +244,7 @@ describe('a frozen view of Leases', () => {
     ['has another lock', { lock: 'other' }],
   ])('is not blamed if the fence in the cluster %s', async (_, changes) => {
     view = null;
-    apply(fenceObjects({ ...fence, ...changes }));
+    apply(fenceObjects({ ...fence, ...changes }, 'lockwarden-system'));
     expect((await prove()).text).toContain('Next: no write was rejected');
   });
 });

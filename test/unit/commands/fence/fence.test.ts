@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { anchorName, anchorObjects, fenceAnchorName } from '../../../../src/webhook/registration/anchors.ts';
-import { isSuspendedCel, withSuspensionCheck } from '../../../../src/webhook/registration/suspension.ts';
+import { isSuspendedCel } from '../../../../src/webhook/registration/suspension.ts';
 import { runFenceCommand } from '../../../../src/commands/fence/fence.ts';
 import { fenceObjects } from '../../../../src/features/fences/objects.ts';
 import { fence as operator, manifestWith } from '../../features/fences/support/fence.ts';
@@ -30,7 +30,7 @@ async function run(standardInput: string, output = 'yaml'): Promise<string> {
 
 describe('lockwarden fence', () => {
   it('prints the objects for kubectl, the anchor first', async () => {
-    const objects = fenceObjects(operator).map((each) => withSuspensionCheck(each, 'lockwarden-system'));
+    const objects = fenceObjects(operator, 'lockwarden-system');
     const expected = [...anchorObjects('Validating', fenceAnchorName), ...objects];
     const documents = parseAllDocuments(await run(file('operator')));
     expect(documents.map((document) => document.toJS() as unknown)).toEqual(expected);
@@ -67,6 +67,19 @@ describe('the namespace whose suspension stops the fence', () => {
     await runFenceCommand({ files: ['-'], output: 'json', kubeconfig }, io, isPiped);
     expect(io.text).toContain(isSuspendedCel('guards'));
     expect(io.errors).toContain('`guards`, as in this cluster');
+  });
+
+  it.each(['', '.missing'])('is that of LOCKWARDEN_NAMESPACE, with kubeconfig%s', async (suffix) => {
+    const io = testIo({ input: file('operator') });
+    const runIn = (name: string) =>
+      runFenceCommand(
+        { files: ['-'], output: 'json', kubeconfig: kubeconfig + suffix },
+        { ...io, env: { LOCKWARDEN_NAMESPACE: name } },
+        false,
+      );
+    await runIn('platform');
+    expect(io.text).toContain(isSuspendedCel('platform'));
+    await expect(runIn('A')).rejects.toThrow('LOCKWARDEN_NAMESPACE does not take `A`');
   });
 
   it.each(['', '.missing'])('is the default one if kubeconfig%s leads to no installation', async (suffix) => {

@@ -9,9 +9,10 @@ import {
 } from '../../../../src/commands/install/fit.ts';
 import { nothingInstalled, type Installed } from '../../../../src/commands/install/installed.ts';
 import { recordIn, withRecord, type InstallRecord } from '../../../../src/commands/install/record.ts';
+import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
 import { runStatusCommand } from '../../../../src/commands/status/status.ts';
 import { closedPorts } from '../../../../src/inspect/cluster/fit.ts';
-import { flowControlApi } from '../../../../src/inspect/cluster/read-fit.ts';
+import { flowControlApi, readBudgetNote } from '../../../../src/inspect/cluster/read-fit.ts';
 import type { Deployment, NetworkPolicy } from '../../../../src/kube-client/objects.ts';
 import { read } from '../../../project/style/tree.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
@@ -162,6 +163,22 @@ describe('the disruption budget', () => {
     expect(await fitBudget(target, { spec: ha }, deploymentOf(replicas, haPod))).toEqual(only(fitted));
   });
 
+  it.each([
+    [3, 3, true],
+    [3, 2, false],
+    [5, 5, false],
+  ])('that lets two of %i replicas on %i nodes stop gets a note: %s', async (replicas, length, isNoted) => {
+    const { client } = targetWith({
+      '/api/v1/nodes': { items: Array.from({ length }, () => node) },
+      [budgetPath]: { spec: { maxUnavailable: 2 } },
+      [`/apis/apps/v1/namespaces/${namespace}/deployments/lockwarden`]: {
+        ...deploymentOf(replicas, haPod),
+        status: { replicas },
+      },
+    });
+    expect((await readBudgetNote(client, namespace)) !== null).toBe(isNoted);
+  });
+
   it.each([usual, single])('stays %j if the user may not list nodes', async (spec) =>
     expect(await fitBudget(targetWith({ [budgetPath]: { spec } }), { spec: usual }, base)).toEqual(
       only(spec),
@@ -204,6 +221,12 @@ describe('`status`', () => {
       { metadata, involvedObject: { kind: 'Pod', uid: 'u' }, type: 'Warning', reason },
     ]);
     expect((await status()).text.includes(`pod a: ${reason}`)).toBe(isNamed);
+    cluster.leases('team', { orders: {} });
+    const options = { kubeconfig, lockwardenNamespace: namespace, allNamespaces: true, watch: false };
+    const locks = await resultOf((io) =>
+      runLocksCommand({ ...options, output: 'table', sortBy: 'name' }, io),
+    );
+    expect(locks.text).toContain(isNamed ? 'pods cannot start' : 'is starting');
   });
 
   it.each([

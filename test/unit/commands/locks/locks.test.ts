@@ -88,7 +88,7 @@ describe('lockwarden locks', () => {
     const [name, namespace] = ['orders', 'team'];
     const fence = { name, namespace, lock: name, candidates: { serviceAccount: name } };
     const writes = [{ resources: ['pods'], namespaces: ['a'] }, { resources: ['secrets'] }];
-    const bindings = fenceObjects({ ...fence, writes }).slice(1);
+    const bindings = fenceObjects({ ...fence, writes }, 'lockwarden-system').slice(1);
     cluster.lists.set('/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings', bindings);
     const { text } = await run({ output: 'wide' });
     expect(text).toMatch(/STATE +EVIDENCE +EVERY +CLOCK +CLIENT +IF HOLDER DIES +FENCES +FINDINGS/);

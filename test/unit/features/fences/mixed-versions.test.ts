@@ -16,13 +16,13 @@ function writeOf(pod: string, kind: string) {
   return { kind, namespace: 'shop', name: 'x', object: { metadata: {} }, oldObject: null, userInfo };
 }
 
-const old = fenceObjects(fence);
+const old = fenceObjects(fence, 'lockwarden-system');
 
 test.each<[string, Partial<LockFence>]>([
   ['in one namespace', { writes: [...fence.writes, { resources: ['secrets'], namespaces: ['team'] }] }],
   ['for auditing', { writes: [...fence.writes, { resources: ['secrets'] }], enforcement: 'Audit' }],
 ])('if Secrets are added or removed %s, no mix rejects what both versions allow', (_, change) => {
-  const versions = { old, new: fenceObjects({ ...fence, ...change }) };
+  const versions = { old, new: fenceObjects({ ...fence, ...change }, 'lockwarden-system') };
   expect(rejectingPairs(versions, writeOf(standby, 'Secret'), lock)).toEqual([]);
   expect(rejectingPairs(versions, writeOf(leader, 'ConfigMap'), lock)).toEqual([]);
   expect(rejectingPairs(versions, writeOf(standby, 'ConfigMap'), lock)).toContain('new policy, old binding');

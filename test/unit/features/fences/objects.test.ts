@@ -17,8 +17,8 @@ const narrow = fenceOf(
 );
 
 it.each([
-  ['a fence', fenceObjects(plain)],
-  ['a fence with selectors', fenceObjects(narrow)],
+  ['a fence', fenceObjects(plain, 'lockwarden-system')],
+  ['a fence with selectors', fenceObjects(narrow, 'lockwarden-system')],
   ['the validating anchor', anchorObjects('Validating')],
   ['the mutating anchor', anchorObjects('Mutating')],
 ])('%s is bound to a Lease, and fails open', (_, [policy = {}, ...bindings]) => {
@@ -39,7 +39,7 @@ it.each(['Validating', 'Mutating'] as const)('the %s anchor has two objects', (t
 describe('a fence', () => {
   it('protects resources with their subresources, and never Leases and Events', () => {
     const { resourceRules, excludeResourceRules } = objectAt(
-      specOf(fenceObjects(plain)[0]),
+      specOf(fenceObjects(plain, 'lockwarden-system')[0]),
       'matchConstraints',
     );
     expect(resourceRules).toMatchObject([
@@ -54,8 +54,8 @@ describe('a fence', () => {
   });
 
   it('has one binding, or one for each entry if any has selectors', () => {
-    expect(fenceObjects(plain)).toHaveLength(2);
-    const [, first, second] = fenceObjects(narrow);
+    expect(fenceObjects(plain, 'lockwarden-system')).toHaveLength(2);
+    const [, first, second] = fenceObjects(narrow, 'lockwarden-system');
     expect(specOf(first)['matchResources']).toMatchObject({
       resourceRules: [{ resources: ['configmaps', 'configmaps/*'] }],
       namespaceSelector: {
@@ -72,10 +72,13 @@ describe('a fence', () => {
     ['Warn', ['Warn', 'Audit']],
     ['Audit', ['Audit']],
   ] as const)('with enforcement %s has the actions %j', (enforcement, actions) => {
-    const [, binding] = fenceObjects({
-      ...plain,
-      ...(enforcement !== undefined && { enforcement }),
-    });
+    const [, binding] = fenceObjects(
+      {
+        ...plain,
+        ...(enforcement !== undefined && { enforcement }),
+      },
+      'lockwarden-system',
+    );
     expect(listAt(specOf(binding), 'validationActions')).toEqual(actions);
   });
 });
@@ -87,7 +90,7 @@ it.each([
     ['pods', 'pods/*'],
   ],
 ])('the resources %j become a rule that the API server accepts', (resources, expected) =>
-  expect(specOf(fenceObjects(fenceOf({ resources }))[0])).toMatchObject({
+  expect(specOf(fenceObjects(fenceOf({ resources }), 'lockwarden-system')[0])).toMatchObject({
     matchConstraints: { resourceRules: [{ resources: expected }] },
   }),
 );

@@ -21,6 +21,7 @@ async function pausesAfter(listsMs: readonly number[]): Promise<readonly number[
     close: () => undefined,
   };
   const keeper = new FenceReconciler({
+    stops: { namespace: 'lockwarden-system', current: () => null },
     client,
     clock: { monotonicMs: () => monotonicMs(nowMs) },
     nowMs: () => nowMs,

@@ -16,7 +16,7 @@ import { admissionObjectPathOf } from '../../../support/paths.ts';
 
 const fence = { ...plain, writes: [...plain.writes, { resources: ['secrets'], namespaces: ['team'] }] };
 const path = '/apis/lockwarden.dev/v1alpha1/namespaces/team/lockfences/operator';
-const paths = fenceObjects(fence).map(admissionObjectPathOf);
+const paths = fenceObjects(fence, 'lockwarden-system').map(admissionObjectPathOf);
 
 let cluster: Cluster;
 let logger: RecordingLogger;
@@ -37,6 +37,7 @@ beforeEach(async () => {
   let nowMs = 0;
   const { client } = cluster.server;
   const keeper = new FenceReconciler({
+    stops: { namespace: 'lockwarden-system', current: () => null },
     client,
     clock: { monotonicMs: () => monotonicMs(nowMs) },
     nowMs: () => nowMs,
@@ -143,7 +144,7 @@ it('says which fence the API server rejects, and writes the others', async () =>
 });
 
 it('removes the bindings before the policy, and nothing that users have applied', async () => {
-  const byHand = fenceObjects({ ...fence, name: 'by-hand' });
+  const byHand = fenceObjects({ ...fence, name: 'by-hand' }, 'lockwarden-system');
   for (const each of byHand) cluster.objects.set(admissionObjectPathOf(each), each);
   cluster.objects.delete(path);
   await pass();
@@ -156,10 +157,10 @@ it('removes the bindings before the policy, and nothing that users have applied'
 const hasReason = (name: string, reason: string): boolean =>
   JSON.stringify(conditionsOf(cluster.objects.get(path.replace('operator', name)))).includes(`"${reason}"`);
 const isStored = (of: LockFence): boolean =>
-  fenceObjects(of).some((each) => cluster.objects.has(admissionObjectPathOf(each)));
+  fenceObjects(of, 'lockwarden-system').some((each) => cluster.objects.has(admissionObjectPathOf(each)));
 
 it('neither changes nor deletes a fence of the same name that was applied by hand', async () => {
-  const byHand = fenceObjects({ ...fence, name: 'by-hand' });
+  const byHand = fenceObjects({ ...fence, name: 'by-hand' }, 'lockwarden-system');
   for (const each of byHand) cluster.objects.set(admissionObjectPathOf(each), each);
   put({ ...fence, name: 'by-hand', enforcement: 'Audit' });
   await pass();

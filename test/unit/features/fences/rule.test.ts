@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { isAdmissionPolicy } from '../../../../src/webhook/registration/admission-paths.ts';
 import type { LockFence } from '../../../../src/features/fences/api.ts';
 import { quotedRenewTime } from '../../../../src/features/fences/expressions.ts';
-import { fenceObjectsWithExpiry } from '../../../../src/features/fences/objects.ts';
+import { fenceObjects } from '../../../../src/features/fences/objects.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { celRejectionOf } from '../../../../src/inspect/admission/admission-policy.ts';
 import { fence } from './support/fence.ts';
@@ -47,7 +47,7 @@ function rejection({
   const extra = pod === null ? {} : { 'authentication.kubernetes.io/pod-name': [pod] };
   const { object = written(1, 12), oldObject = written(1) } = objects;
   const userInfo = { username: `system:serviceaccount:team:${username}`, extra };
-  return celRejectionOf(fenceObjectsWithExpiry(of, expiredRenewal).find(isAdmissionPolicy) ?? {}, {
+  return celRejectionOf(fenceObjects(of, 'lockwarden-system', expiredRenewal).find(isAdmissionPolicy) ?? {}, {
     request: { userInfo },
     object,
     oldObject,

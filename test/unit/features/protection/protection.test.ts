@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { KubeError } from '../../../../src/kube-client/errors.ts';
 import { LockHistoryStore } from '../../../../src/inspect/locks/lock-store.ts';
 import { assessCluster, type ProtectionVerdict } from '../../../../src/inspect/cluster/assessment.ts';
-import type { LockRecord, LockRef, LockState } from '../../../../src/core/lock.ts';
+import { emptyLockRecord, type LockRecord, type LockRef, type LockState } from '../../../../src/core/lock.ts';
 import type { ViolationReason } from '../../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { monotonicMs, oneSecondIntervalFrom, serverMs } from '../../../../src/core/time/time.ts';
@@ -73,6 +73,12 @@ const oldLeader = (changes: Partial<LockRecord> = {}, manager = 'a'): Situation 
 });
 const byKubectl = 'Partial HolderPodGuessed DeleteAndCreate';
 const exempting = { exempt: { users: [account] } };
+const blank: Situation = { record: emptyLockRecord, isPodKnown: false };
+const namedByOperator = (ofNamed: string): Situation => ({
+  spec: exempting,
+  record: { holder: 'db-1' },
+  holder: { ...simulatedPodRequester(account, 'a'), named: simulatedPodRequester(ofNamed, 'db-1') },
+});
 
 describe('a theft now', () => {
   it.each<[string, string, Situation]>([
@@ -141,6 +147,19 @@ describe('a theft now', () => {
       'if the holder’s peers are',
       'WarningOnly Exempt',
       { spec: exempting, holder: simulatedPodRequester(account, 'a') },
+    ],
+    [
+      'if only the operator that named the holder is',
+      `Partial SharedIdentity ${twoSteps}`,
+      namedByOperator(`${account}-db`),
+    ],
+    ['if the named pod has the operator’s account', 'WarningOnly Exempt', namedByOperator(account)],
+    ['of a Lease that locks by existing', 'Nothing Untimed', blank],
+    ['of such a Lease under Strict', 'Nothing Untimed', { ...blank, spec: { profile: 'Strict' } }],
+    [
+      'of a new Lease with a duration',
+      'Enforcing',
+      { ...blank, record: { ...emptyLockRecord, leaseDurationMs: 15_000 } },
     ],
     ['if they may be', 'WarningOnly Exempt', { spec: exempting }],
     [
@@ -243,7 +262,7 @@ describe('a theft now', () => {
     ],
     ['before the stand-in wakes', 'Nothing NotCalled', { installation: { ...down, isStandInAwake: false } }],
     [
-      'before it wakes, if certain thefts fail closed',
+      'before it wakes, if provable thefts fail closed',
       `StandInOnly NotCalled ${twoSteps} StripTimesAndTake`,
       { installation: { ...down, isStandInAwake: false, theftWebhookFor: down.standInFor } },
     ],
@@ -253,7 +272,7 @@ describe('a theft now', () => {
       { installation: { ...down, isStandInAwake: false, theftWebhookFor: () => null } },
     ],
     [
-      'without a stand-in, if certain thefts fail closed',
+      'without a stand-in, if provable thefts fail closed',
       `StandInOnly NotCalled ${twoSteps} StripTimesAndTake`,
       { installation: { ...down, standInFor: () => null, theftWebhookFor: down.standInFor } },
     ],
@@ -319,6 +338,7 @@ describe('an early takeover while lockwarden is down', () => {
 
   it.each<[string, string, Situation]>([
     ['by default', 'Switch', {}],
+    ['of a Lease that locks by existing', 'Nothing Untimed', blank],
     ['of a ConfigMap', 'Nothing NoStandIn', { lock: { ...lock, kind: 'ConfigMap' } }],
     ['of a lock without stamps', 'Nothing NoStamps', { state: untracked }],
     ['of a record without a duration', 'Nothing Untimed', { record: { leaseDurationMs: null } }],

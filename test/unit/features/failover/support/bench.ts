@@ -196,7 +196,8 @@ export class Bench {
 
   fence(lock = orders, more: Partial<LockFence> = {}): void {
     const fence = { candidates: { serviceAccount: 'op' }, writes: [{ resources: ['configmaps'] }], ...more };
-    for (const object of fenceObjects({ ...lock, lock: lock.name, ...fence })) this.#api.etcd.put(object);
+    for (const object of fenceObjects({ ...lock, lock: lock.name, ...fence }, 'lockwarden-system'))
+      this.#api.etcd.put(object);
   }
 
   deleteFences(): void {

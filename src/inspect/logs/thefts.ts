@@ -1,0 +1,41 @@
+/** Finds the thefts whose violations a saved log lacks. A theft has the level `warn`, but its violation only `info`. */
+import { setInLruMap } from '../../runtime/lru.ts';
+import { loggedLockKey, type LoggedViolation } from './entry.ts';
+import { concurrentMs } from './outcomes.ts';
+
+/** LIMIT: bounds the memory. A theft whose violation is forgotten is listed twice. */
+const keptMax = 50_000;
+
+export class LoggedThefts {
+  readonly #thefts = new Map<string, LoggedViolation>();
+  readonly #reviews = new Map<string, true>();
+  /** When each series of repeats last had a write. Its line has only the uid of the first. */
+  readonly #repeatedMs = new Map<string, number>();
+
+  addTheft(theft: LoggedViolation): void {
+    const { reviewUid } = theft.record;
+    if (!this.#reviews.has(reviewUid))
+      setInLruMap(this.#thefts, reviewUid || seriesOf(theft), theft, keptMax);
+  }
+
+  addViolation(violation: LoggedViolation): void {
+    const { enforcement, dryRun, reviewUid } = violation.record;
+    if (enforcement === 'Deny' || dryRun) return;
+    const series = seriesOf(violation);
+    const lastMs = Math.max(violation.lastMs, this.#repeatedMs.get(series) ?? 0);
+    if (this.#reviews.has(reviewUid) || violation.record.count > 1)
+      setInLruMap(this.#repeatedMs, series, lastMs, keptMax);
+    if (reviewUid !== '') setInLruMap(this.#reviews, reviewUid, true, keptMax);
+    this.#thefts.delete(reviewUid);
+  }
+
+  withoutViolation(): readonly LoggedViolation[] {
+    return [...this.#thefts.values()].filter(
+      (theft) => (this.#repeatedMs.get(seriesOf(theft)) ?? 0) < theft.atMs - concurrentMs,
+    );
+  }
+}
+
+function seriesOf({ record }: LoggedViolation): string {
+  return `${loggedLockKey(record)} ${record.requester}`;
+}
