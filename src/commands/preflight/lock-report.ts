@@ -120,7 +120,7 @@ function remarksAbout(history: LockHistory, settings: Settings, needsPolicy: boo
     untimedWarning(record),
     leaseTooShortWarning(record, settings.toleranceMs),
     leaseTooLongWarning(record),
-    lateRenewalWarning(history.renewals, leaseMsOf(history)),
+    lateRenewalWarning(history, leaseMsOf(history)),
     clock && withConsequence(clock, history, settings),
     asked > 0 &&
       `${asked} of the first ${renewals} renewals would be sent to lockwarden, because they are not plain`,

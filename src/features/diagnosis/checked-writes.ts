@@ -7,6 +7,7 @@ import { serviceAccountOf } from '../../core/holder/identity.ts';
 import { containsPodName, workloadOf } from '../../core/holder/pod-names.ts';
 import { printable } from '../../text/print/text.ts';
 import { isSecondPodViolation } from './shared-identity.ts';
+import { namesCandidate } from '../history/election.ts';
 import { leaseExpiryToleranceMs } from '../history/term.ts';
 import {
   newLoss,
@@ -155,7 +156,10 @@ export function addChangeEvidence(
           releaserPod: change.pod,
           ...releaseNoteOf(change),
         }
-      : { isElection: true, next: { holder: winner, atMs: changedMs } };
+      : {
+          isElection: change.pod === null || namesCandidate(newHolder, change.pod),
+          next: { holder: winner, atMs: changedMs },
+        };
   evidence.losses.push(
     newLoss({ lock, ending, holder, leaseMs, atMs, isLastRenewal, ...end, ...ownPodOf(change) }),
   );

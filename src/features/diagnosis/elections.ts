@@ -1,5 +1,6 @@
 /** Tells elections from Leases with another purpose, and reads what a lock object reveals about its past holders. */
 import { describeLock, type LockRef, type LockState } from '../../core/lock.ts';
+import { showsRenewal } from '../../core/holder/running-election.ts';
 import { lastRenewalStamp, lockRecordOf } from '../../core/time/stamps.ts';
 import { builtInSettings, isExcludedNamespace, nodeLeaseNamespace } from '../../policy/built-in.ts';
 import { isKubectlOrLockwarden } from '../history/event.ts';
@@ -49,8 +50,7 @@ export function addLockEvidence(
     return;
   }
   if (leaseMs === null) return;
-  // Some clients write both times anew with each write, so they must be a second apart to show a renewal.
-  const isElection = acquiredMs !== null && renewedMs !== null && renewedMs - acquiredMs >= roundingMs;
+  const isElection = acquiredMs !== null && showsRenewal(record);
   const pod = guessHolderPod(lock, holder);
   if (isElection && !isClockOff) {
     evidence.acquisitions.push({

@@ -1,4 +1,5 @@
 /** Describes the evidence about a loss in sentences for the user. Pure. */
+import { quoteReleaseReason } from '../../text/print/advice.ts';
 import { formatSeconds } from '../../core/message.ts';
 import { formatTimeSpan } from '../../core/time/span.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
@@ -118,7 +119,8 @@ function freedOf(loss: LockLoss): string {
   const when = at(loss.releasedMs ?? loss.atMs);
   // This does not say "somebody else", because the holder itself may have deleted it.
   if (loss.releaser === 'deleter') return `It was deleted${when}.`;
-  if (loss.releaseNote !== undefined) return `It was released${when}. ${loss.releaseNote}.`;
+  if (loss.releaseNote !== undefined)
+    return `It was released${when}. ${quoteReleaseReason(loss.releaseNote)}.`;
   if (loss.releaser === 'lockwarden')
     return `It was released${when}, with \`lockwarden release\` or by fast failover; lockwarden’s log says by whom and why.`;
   return `Somebody else released it${when}.`;

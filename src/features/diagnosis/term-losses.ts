@@ -1,6 +1,7 @@
 /** Turns the ends of terms into the losses that replicas store and the CLI diagnoses. Pure. */
 import { printable } from '../../text/print/text.ts';
 import { releaseEndingOf, type TermChange } from '../history/change.ts';
+import { isElection } from '../history/election.ts';
 import type { AuditedClient } from '../history/event.ts';
 import {
   hasTermExpired,
@@ -54,7 +55,6 @@ const releasers = {
 
 export function lossFromTerm(lock: string, term: LeadershipTerm, ending: LockLoss['ending']): LockLoss {
   const { record, pod, renewedMs, isClockOff, release } = term;
-  const everyMs = steadyRenewalIntervalMs(term);
   const termMs = (record?.renewTime?.at ?? NaN) - (record?.acquireTime?.at ?? NaN);
   return newLoss({
     lock,
@@ -69,9 +69,8 @@ export function lossFromTerm(lock: string, term: LeadershipTerm, ending: LockLos
     atMs: renewedMs,
     heldMs: renewedMs,
     isLastRenewal: ending !== 'replaced' && release?.isNext !== false,
-    everyMs,
-    // Without request bodies, an election needs a steady interval, because the two writes that take and release a mutex look like a renewal.
-    isElection: record === null ? everyMs !== null : term.renewals > 0,
+    everyMs: steadyRenewalIntervalMs(term),
+    isElection: isElection(term),
     isClockOff,
     releasedMs: release && term.endedMs,
     ...(ending === 'released' && termMs >= 0 && { termMs }),

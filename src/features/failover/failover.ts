@@ -89,7 +89,7 @@ export class FailoverController implements LeaderTask {
 
   /** Whether the lock would be released early if its holder died now, and why; null if nobody holds it. */
   outlook(lock: LockRef): FailoverForecast | null {
-    const renewed = this.#covered.get(lock)?.pace?.renewed;
+    const { renewed, rhythm } = this.#covered.get(lock)?.pace ?? {};
     if (renewed?.holder == null) return null;
     const [pod, deadHolder] = [this.#options.holderPodOf(lock), this.#options.deadHolderFor(lock)];
     const survey =
@@ -100,6 +100,7 @@ export class FailoverController implements LeaderTask {
       state: renewed.state,
       pod,
       deadHolder,
+      gapMs: Math.max(0, ...(rhythm?.gapsMs ?? [])),
       ...hindrances,
       ...survey,
     });

@@ -8,9 +8,11 @@ import {
   whyCrashUnprovable,
   type PodProcessStatus,
 } from '../../core/holder/process.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
 import type { DeadHolderSettings } from '../../policy/policy.ts';
 import { dualLockMessage } from './dual-lock.ts';
-import type { FenceCheckResult } from './plan.ts';
+import { slowRhythm, type FenceCheckResult } from './plan.ts';
+import { leastSilenceMs } from './rhythm.ts';
 
 export interface FailoverForecastInput {
   readonly kind: LockKind;
@@ -25,6 +27,8 @@ export interface FailoverForecastInput {
   /** The holder's pod, if it was read. */
   readonly report?: PodProcessStatus | null;
   readonly fencing?: FenceCheckResult | null;
+  /** One of the holder's recent gaps between renewals was at least this long. */
+  readonly gapMs?: number;
 }
 
 export interface FailoverForecast {
@@ -40,7 +44,7 @@ const clockOffMs = 5_000;
 
 /** Null if nobody holds the lock. */
 export function forecastFailover(held: FailoverForecastInput): FailoverForecast | null {
-  const { kind, state, deadHolder, obstacle, olderKind = null, fencing = null } = held;
+  const { kind, state, deadHolder, obstacle, olderKind = null } = held;
   const { action, container } = deadHolder;
   const tenancy = tenancyOf(state);
   if (tenancy === null) return null;
@@ -59,12 +63,21 @@ export function forecastFailover(held: FailoverForecastInput): FailoverForecast 
   const reported = `the kubelet reports within seconds that ${ended} ended${restart}${clockRemark(state)}`;
   const unproven = noProof === null ? null : `no proof of a crash will come, because ${noProof}`;
   if (action !== 'ReleaseSilent') return unproven === null ? { action, why: reported } : waits(unproven);
-  if (fencing?.rejects === false)
+  const noSilence = whySilenceFails(held);
+  if (noSilence !== null)
     return unproven === null
-      ? { action: 'Release', why: `${reported}; silence is not enough, because ${fencing.why}` }
-      : waits(`${unproven}; and ${fencing.why}`);
+      ? { action: 'Release', why: `${reported}; silence is not enough, because ${noSilence}` }
+      : waits(`${unproven}; and ${noSilence}`);
   const otherwise = unproven === null ? `else once ${reported}` : `else not at all: ${unproven}`;
-  return { action, why: `after two missed renewals if a fence rejects its late writes, ${otherwise}` };
+  return {
+    action,
+    why: `after two missed renewals if a fence rejects its late writes and its recent renewals were frequent and regular, ${otherwise}`,
+  };
+}
+
+function whySilenceFails({ fencing, state, gapMs = 0 }: FailoverForecastInput): string | null {
+  if (fencing?.rejects === false) return fencing.why;
+  return leastSilenceMs(gapMs) >= (lockRecordOf(state)?.leaseDurationMs ?? Infinity) ? slowRhythm : null;
 }
 
 export type NeededTermination = 'container' | 'pod';

@@ -99,7 +99,8 @@ export function planRelease(situation: ReleasePlanInput, now: number): ReleaseSt
   const deadlines = renewalDeadlinesOf(rhythm, leaseMs);
   const dead = byProof(situation, deadlines, now);
   if (dead.kind === 'release') return dead;
-  const silent = deadHolder.action === 'ReleaseSilent' ? bySilence(situation, deadlines, now) : wait(soon);
+  const silent =
+    deadHolder.action === 'ReleaseSilent' ? bySilence(situation, deadlines, endsAt, now) : wait(soon);
   if (silent.kind === 'release') return silent;
   const why = [...new Set([dead.why, silent.why])].filter((each) => each !== null).join('; ');
   return wait(Math.min(soon, dead.until, silent.until), [...dead.inquiries, ...silent.inquiries], why);
@@ -107,6 +108,7 @@ export function planRelease(situation: ReleasePlanInput, now: number): ReleaseSt
 
 type Verdict = Exclude<ReleaseStep, { kind: 'expired' }>;
 
+export const slowRhythm = 'its recent renewals were too far apart to tell before the lease expires';
 const unknownRhythm = 'it has not renewed often enough to tell when it is late';
 
 function byProof(situation: ReleasePlanInput, deadlines: RenewalDeadlines | null, now: number): Verdict {
@@ -136,8 +138,9 @@ function isOnlyPodOf(holder: string, { name, isFound }: PodRef): boolean {
 }
 
 function bySilence(
-  { fencing, reads, isInCrowd, rhythm, leaseMs }: ReleasePlanInput,
+  { fencing, reads, isInCrowd }: ReleasePlanInput,
   deadlines: RenewalDeadlines | null,
+  endsAt: number,
   now: number,
 ): Verdict {
   if (deadlines === null) return wait(Infinity, [], unknownRhythm);
@@ -146,8 +149,7 @@ function bySilence(
   if (isInCrowd) return wait(Infinity, [], 'several locks fell silent together');
   if (fencing === null) return wait(Infinity, ['fence'], 'its fences are not known');
   if (!fencing.rejects) return wait(Infinity, [], fencing.why);
-  if (silentAt >= rhythm.last.shownAt + leaseMs)
-    return wait(Infinity, [], 'its recent renewals were too far apart to tell before the lease expires');
+  if (silentAt >= endsAt) return wait(Infinity, [], slowRhythm);
   // The reads must prove one whole period without a renewal. To leave a margin, they start two periods before the earliest release.
   const readFrom = silentAt - 2 * periodMs;
   if (now < readFrom) return wait(readFrom);

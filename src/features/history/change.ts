@@ -1,5 +1,6 @@
 /** The ways in which a term ends or is interrupted. Pure. */
 import { releasedLeaseDurationMs } from '../../core/lock.ts';
+import { mayBeElection } from './election.ts';
 import { isSameClient, type LockWriteEvent } from './event.ts';
 import {
   hasTermExpired,
@@ -42,6 +43,7 @@ const losing: readonly TermEnding[] = ['expired', 'taken', 'freed', 'replaced'];
 
 /** Whether a change counts towards flapping: the lock has another holder, although the former one did not release it. */
 export function isLostToOther({ how, from, to }: TermChange): boolean {
+  if (how !== 'taken' && !mayBeElection(from)) return false;
   return losing.includes(how) && from.record?.holder !== to.record?.holder;
 }
 

@@ -40,6 +40,8 @@ export const leaderWritesMin = 3;
 const rivalsMax = 7;
 /** LIMIT: a holder has missed a renewal after this multiple of its usual renewal interval. */
 const missedGaps = 1.5;
+/** LIMIT: without content, a pod that returns this often in a row may just have had short terms. */
+const handoverTurnsMax = 2;
 
 export function nextContest(
   holder: LeadershipTerm,
@@ -62,16 +64,16 @@ export function nextContest(
 
 /** Another write by a client that already has a term. `between` has the terms of those who wrote since its last write. */
 function returned(known: LeadershipTerm, between: readonly LeadershipTerm[], event: LockWriteEvent): Return {
-  const renewed = renewTerm(event, known);
+  const hasCandidate = between.some((each) => isSameUser(each.client, known.client));
+  const renewed = { ...renewTerm(event, known), turns: hasCandidate ? known.turns + 1 : 0 };
   const partner = between.findLast((each) => takesTurn(known, each, event));
   if (partner !== undefined) {
     const own = asShared(renewed);
     return { own, partner, changes: [{ how: 'shared', from: partner, to: own, atMs: event.atMs }] };
   }
-  const hasCandidate = between.some((each) => isSameUser(each.client, known.client));
   if (!hasCandidate) return { own: renewed, changes: lateRenewalChanges(known, renewed, event) };
   // A candidate that wrote in between may have held the lock. This gap is then no renewal interval, so the intervals are measured anew.
-  return { own: known.isShared ? renewed : { ...renewed, renewals: 0, gapsMs: [] }, changes: [] };
+  return { own: { ...renewed, renewals: 0, gapsMs: [] }, changes: [] };
 }
 
 function asShared(term: LeadershipTerm): LeadershipTerm {
@@ -91,8 +93,7 @@ export function mayRivalLead(rival: LeadershipTerm, holder: LeadershipTerm): boo
 function takesTurn(own: LeadershipTerm, other: LeadershipTerm, { record, atMs }: LockWriteEvent): boolean {
   if (atMs - own.renewedMs >= own.leaseMs) return false;
   if (record !== null) return other.record !== null && hasAllElectionFields(record);
-  // The first write that interrupts steady renewals may be a short term of its own.
-  if (!own.isShared && steadyRenewalIntervalMs(own) !== null) return false;
+  if (own.turns < handoverTurnsMax) return false;
   return (
     mayRivalLead(own, other) && mayRivalLead(other, own) && writeTimesSince(other, own.renewedMs).length === 1
   );

@@ -20,6 +20,10 @@ export interface LeadershipTerm {
   readonly writes: number;
   /** The renewals in time since the lease last expired. A Lease that is never renewed is a mutex or a timer, not an election. */
   readonly renewals: number;
+  /** What the lock's holders last showed: a leader renews its lease, and a task shortens it without a renewal. Later terms inherit it. */
+  readonly use: 'election' | 'task' | null;
+  /** How many of the holder's writes in a row have each followed another candidate's. */
+  readonly turns: number;
   /** The latest intervals between the holder's writes, oldest first. */
   readonly gapsMs: readonly number[];
   readonly isClockOff: boolean;
@@ -103,6 +107,8 @@ export function beginTerm(event: LockWriteEvent, before: LeadershipTerm | null):
     leaseMs: record === null ? guessMs : (record.leaseDurationMs ?? Infinity),
     writes: 1,
     renewals: 0,
+    use: before?.use ?? null,
+    turns: 0,
     gapsMs: [],
     isClockOff: event.watched?.isClockOff ?? false,
     isPatched: event.isPatch ?? false,
@@ -124,7 +130,8 @@ export function renewTerm(event: LockWriteEvent, term: LeadershipTerm): Leadersh
   const gapsMs = isGap ? withGap(knownMs, gapMs) : knownMs;
   // A write after the expiry restarts the count: it may be a stalled request of a process that has ended since.
   const earlier = isAfterExpiry ? 0 : term.renewals;
-  const isInTime = isGap && gapMs <= term.leaseMs && term.leaseMs !== Infinity;
+  const isShortened = term.record !== null && (record?.leaseDurationMs ?? Infinity) < term.leaseMs;
+  const renewals = earlier + Number(isGap && !isShortened && isInTime(term, event));
   return {
     ...term,
     record,
@@ -133,13 +140,22 @@ export function renewTerm(event: LockWriteEvent, term: LeadershipTerm): Leadersh
     renewedMs: atMs,
     leaseMs: record === null ? guessedLeaseMs(term, gapsMs) : (record.leaseDurationMs ?? Infinity),
     writes: term.writes + 1,
-    renewals: earlier + Number(isInTime),
+    renewals,
+    use: renewals > 0 ? 'election' : isShortened ? 'task' : term.use,
+    turns: 0,
     gapsMs,
     isClockOff: event.watched?.isClockOff ?? false,
     isPatched: event.isPatch ?? false,
     wasAskedToLeave: false,
     hasIgnoredRequest: term.hasIgnoredRequest || term.wasAskedToLeave,
   };
+}
+
+/** A write just after the expiry counts too, unless it takes the lock anew, as the user of a timer does. */
+function isInTime(term: LeadershipTerm, { record, atMs }: LockWriteEvent): boolean {
+  if (atMs - term.renewedMs <= term.leaseMs) return term.leaseMs !== Infinity;
+  const goesOn = record !== null && record.acquireTime?.raw === term.record?.acquireTime?.raw;
+  return goesOn && term.use !== 'task' && !hasTermExpired(term, atMs);
 }
 
 /** Copies, because a replica keeps the array for every lock, and `push` would reserve twenty more slots. */

@@ -88,6 +88,10 @@ export class LockHistory {
     return this.last && lockRecordOf(this.last.state);
   }
 
+  get term(): LeadershipTerm | null {
+    return this.#terms?.term ?? null;
+  }
+
   /** Records a state whose predecessor is unknown, because it was listed or follows missed writes. */
   found(listed: KnownLockState, at: MonotonicMs, request: AuditedRequest | null = null): void {
     const { state } = listed;

@@ -3,8 +3,8 @@ import { protectedLeaseMaxMs, type LockRecord } from '../../core/lock.ts';
 import { formatSeconds } from '../../core/message.ts';
 import { formatTimeSpan } from '../../core/time/span.ts';
 import { stampResolutionMs } from '../../core/time/time.ts';
+import { mayBeElection } from '../../features/history/election.ts';
 import type { LockHistory } from './lock-history.ts';
-import type { RenewalStatistics } from './lock-renewals.ts';
 
 /** LIMIT: the estimate already allows for a second of uncertainty, and latency cannot explain a further second. */
 const clockOffMs = 1_000;
@@ -36,10 +36,11 @@ export function leaseTooLongWarning(held: LockRecord | null): string | null {
 }
 
 export function lateRenewalWarning(
-  { longestMs, everyMs }: RenewalStatistics,
+  { renewals: { longestMs, everyMs }, term }: LockHistory,
   leaseMs: number | null,
 ): string | null {
   if (longestMs === null || everyMs === null || leaseMs === null || longestMs < leaseMs) return null;
+  if (term !== null && !mayBeElection(term)) return null;
   return everyMs >= leaseMs
     ? `its holder renews every ${formatSeconds(everyMs)}, later than its lease of ${formatSeconds(leaseMs)} expires: anybody may take it in between`
     : `once its holder did not renew for ${formatSeconds(longestMs)}, longer than its lease of ${formatSeconds(leaseMs)}: anybody might have taken it`;

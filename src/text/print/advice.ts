@@ -63,6 +63,14 @@ const dataOrCommand = new RegExp(
   'gmu',
 );
 
+/** Marks the user's words in the note about a release as data. */
+export function quoteReleaseReason(note: string): string {
+  return note.replace(
+    /(?<= freed it by hand: ).+?(?= \(it was held by [^ ]*$|$)/,
+    (reason) => `\`${reason.replaceAll('`', "'")}\``,
+  );
+}
+
 /** Applying it twice changes nothing more. */
 export function addressAdvice(text: string): string {
   return text.replace(dataOrCommand, (found, ...groups: readonly (string | undefined)[]) => {

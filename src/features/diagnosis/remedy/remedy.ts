@@ -2,6 +2,7 @@
  * Builds the remedy: the advice on how to keep a leader from losing its lock again. It seldom depends on the cause: longer durations
  * outlast a fault, and an early release of a dead holder's lock keeps failover fast despite them. Pure.
  */
+import { slowRenewalsAdvice } from '../../history/election.ts';
 import { formatSeconds } from '../../../core/message.ts';
 import { mayHaveReleased, type Circumstances } from '../circumstances.ts';
 import type { LockLossCause } from '../evidence.ts';
@@ -82,7 +83,7 @@ function planFor(
   subject: RemedyInputs,
 ): Omit<LockLossRemedy, 'steps'> & { readonly steps: Steps } {
   const { program, present } = subject;
-  const harmful = splitBrainWarning(cause, subject);
+  const harmful = slowRenewalsAdvice(subject.around.loss) ?? splitBrainWarning(cause, subject);
   if (harmful !== null) return { durations: null, summary: harmful, steps: [] };
   const prospect = predictRelease(subject);
   const outlasting = (kept: Partial<ElectionDurations>): ElectionDurations => {

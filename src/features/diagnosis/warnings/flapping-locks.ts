@@ -1,5 +1,4 @@
 /** Reports the locks whose holders keep losing them, in a gauge and in Events. A release and a replaced pod are no losses. */
-import { createHash } from 'node:crypto';
 import {
   flappingChangesMin,
   flappingSentence,
@@ -7,7 +6,7 @@ import {
   isFlapping,
 } from '../../../core/memory/flapping.ts';
 import { describeLock, lockKinds, type LockKind, type LockRef } from '../../../core/lock.ts';
-import { apiVersionOf } from '../../../core/locks/lock-object.ts';
+import { lockWarning } from '../../history/lock-warning.ts';
 import type { MonotonicMs } from '../../../core/time/time.ts';
 import { isLockSharedByDesign } from '../rivals.ts';
 import { isLostToOther } from '../../history/change.ts';
@@ -88,12 +87,10 @@ export class FlappingLockReporter {
   /** The Event's name derives from the lock's UID and the period, so that all replicas write the same Event. */
   #report(lock: LockRef, uid: string, period: number): void {
     this.#options.events.record({
-      regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },
-      type: 'Warning',
+      ...lockWarning(lock, uid, `${uid} ${period} flapping`),
       reason: flappingReason,
       action: 'Acquire',
       note: `${flappingSentence}; \`lockwarden diagnose -n ${lock.namespace}\` says why`,
-      id: createHash('sha256').update(`${uid} ${period} flapping`).digest('hex').slice(0, 16),
     });
   }
 }

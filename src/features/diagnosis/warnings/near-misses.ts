@@ -1,10 +1,10 @@
 /** Reports near misses (see ../near-miss.ts) in a metric, in the log and in Events. */
 import type { Counter } from 'prom-client';
-import { createHash } from 'node:crypto';
 import { describeLock, lockKinds, type LockRef } from '../../../core/lock.ts';
 import { isSameRenewal } from '../../../core/memory/stored.ts';
 import { mayBeElectionLock } from '../elections.ts';
-import { apiVersionOf } from '../../../core/locks/lock-object.ts';
+import { dueRenewalWarning } from '../../history/election.ts';
+import { lockWarning } from '../../history/lock-warning.ts';
 import {
   describeNearMiss,
   measureRenewalGap,
@@ -48,6 +48,13 @@ export class NearMissReporter {
     const { suspect } = tracked;
     tracked.suspect = null;
     if (gap === null || after === null) return;
+    const habit = dueRenewalWarning(tracked.term);
+    if (habit && this.#reports.take(this.#options.clock.monotonicMs()))
+      this.#options.events.record({
+        ...lockWarning(lock, after.state.uid, `${after.version} slow renewals`),
+        ...habit,
+        reason: nearMissReason,
+      });
     if (suspect !== null && isUnusualGap(suspect.gap, gap.gapMs)) {
       const next = { ...suspect, laterGapsMs: [...suspect.laterGapsMs, gap.gapMs] };
       if (next.laterGapsMs.length < usualGapSamplesMin) tracked.suspect = next;
@@ -62,12 +69,10 @@ export class NearMissReporter {
     if (!this.#reports.take(clock.monotonicMs())) return;
     logger.info({ lock: describeLock(lock), ...gap }, 'lock nearly lost');
     this.#options.events.record({
-      regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },
-      type: 'Warning',
+      ...lockWarning(lock, uid, `${uid} ${version} near miss`),
       reason: nearMissReason,
       action: 'Renew',
       note: describeNearMiss(gap, Math.max(...laterGapsMs)),
-      id: createHash('sha256').update(`${uid} ${version} near miss`).digest('hex').slice(0, 16),
     });
   }
 }

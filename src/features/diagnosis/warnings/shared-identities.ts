@@ -2,12 +2,11 @@
  * Reports a shared identity with a log line, and with an Event that is updated for as long as the evidence continues. The CLI reads that
  * Event, so a user needs no permission outside the lock's namespace to see the problem.
  */
-import { createHash } from 'node:crypto';
 import type { EventContent } from '../../../kube-client/event.ts';
 import type { Decision } from '../../../core/decision.ts';
 import { requesterPodOf } from '../../../core/holder/identity.ts';
 import { describeLock, type LockRef, type LockState, type LockWrite } from '../../../core/lock.ts';
-import { apiVersionOf } from '../../../core/locks/lock-object.ts';
+import { lockWarning } from '../../history/lock-warning.ts';
 import { lockRecordOf } from '../../../core/time/stamps.ts';
 import type { ObservedStoredLock } from '../../../core/memory/stored.ts';
 import type { LockWriteEvent } from '../../history/event.ts';
@@ -123,12 +122,10 @@ function eventAbout(
   const { holder, transitions } = lockRecordOf(state) ?? {};
   const key = JSON.stringify([sharedIdentityReason, state.uid, holder, transitions, sign.isProven]);
   return {
-    regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid: state.uid },
-    type: 'Warning',
+    ...lockWarning(lock, state.uid, key),
     reason: sharedIdentityReason,
     action: 'Renew',
     note: `${sign.message}. ${remedy}`,
     annotations: { [sharingAnnotation]: sign.message },
-    id: createHash('sha256').update(key).digest('hex').slice(0, 16),
   };
 }

@@ -2,11 +2,10 @@
  * Records an Event if a lock moves to another workload while the former one keeps running, because only one can lead. Reinstalling a Helm
  * release under a new name is a move too, so the pods are read only after the old ones have had time to terminate.
  */
-import { createHash } from 'node:crypto';
 import type { Pod } from '../../../kube-client/objects.ts';
 import { readPodByName } from '../../../kube-client/pod-reports.ts';
 import { describeLock } from '../../../core/lock.ts';
-import { apiVersionOf } from '../../../core/locks/lock-object.ts';
+import { lockWarning } from '../../history/lock-warning.ts';
 import { holdsFactFromState, guessWorkloadKey } from '../abandoned.ts';
 import { findCandidatesByLock, listedPodOf } from '../candidates.ts';
 import type { LockAcquisition, DiagnosisFact, LockLoss } from '../evidence.ts';
@@ -138,13 +137,11 @@ export class RivalWorkloadReporter extends Loop {
     if (latest === null) return;
     const { uid } = latest.state;
     this.#options.events.record({
-      regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },
-      type: 'Warning',
+      ...lockWarning(lock, uid, `${uid} ${version} two workloads`),
       reason: twoWorkloadsReason,
       action: 'Acquire',
       note: `${rivals}. ${twoWorkloadsAdvice}`,
       annotations: { [formerPodAnnotation]: formerPod },
-      id: createHash('sha256').update(`${uid} ${version} two workloads`).digest('hex').slice(0, 16),
     });
   }
 }

@@ -2,6 +2,7 @@
  * Finds risks to elections that show in the candidates' pods, such as a rollout that is stuck waiting for the lock. It reads no logs, and
  * fetches only the pods that look suspect.
  */
+import { showsRenewal } from '../../../core/holder/running-election.ts';
 import { readPodByName } from '../../../kube-client/pod-reports.ts';
 import { coreEvents } from '../../../kube-client/resources.ts';
 import { describeLock, releasedLeaseDurationMs } from '../../../core/lock.ts';
@@ -15,7 +16,7 @@ import {
   type DiagnosisEvidence,
 } from '../../../features/diagnosis/evidence.ts';
 import { describeRivals, isLockSharedByDesign } from '../../../features/diagnosis/rivals.ts';
-import { roundingMs, usualLeaseMs } from '../../../features/diagnosis/timing.ts';
+import { usualLeaseMs } from '../../../features/diagnosis/timing.ts';
 import type { CandidatePod } from '../../../features/history/candidates.ts';
 import { countWithNoun } from '../../../text/print/words.ts';
 import type { LockFinding, LockProblem } from '../../locks/finding-codes.ts';
@@ -113,17 +114,12 @@ function lastHolderOf(
   return (found && candidates.find(({ pod }) => pod === `${found.namespace}/${found.name}`)) ?? null;
 }
 
-/** A program that uses a lock as a mutex or timer writes only once. */
-function isRenewed({ record }: LockHistory): boolean {
-  return (record?.renewTime?.at ?? 0) - (record?.acquireTime?.at ?? Infinity) >= roundingMs;
-}
-
 /** Null unless an election's lock has been free or expired for longer than a candidate needs to take it. */
 function vacancyOf(history: LockHistory, loader: LockLoader) {
   const { last, record, lastHeld } = history;
   const sinceMs = last && lastRenewalStamp(last.state);
   const isReleased = record?.holder == null;
-  const isElection = isReleased ? record?.leaseDurationMs === releasedLeaseDurationMs : isRenewed(history);
+  const isElection = isReleased ? record?.leaseDurationMs === releasedLeaseDurationMs : showsRenewal(record);
   const leaseMs = lastHeld?.record.leaseDurationMs ?? usualLeaseMs;
   // Without a release, a newly started candidate waits a whole lease before it takes over.
   const waitMs = isReleased ? leaderlessMaxMs(leaseMs) : leaseMs + leaderlessMaxMs(0);
@@ -203,7 +199,8 @@ class CandidateReader {
     const lock = describeLock(history.lock);
     const leader = holder && this.#workloads.get(holder.pod);
     const isLive = currentHolderOf(history, this.#loader.now())?.isLive === true;
-    if (leader === null || !isLive || !isRenewed(history) || isLockSharedByDesign(lock)) return null;
+    if (leader === null || !isLive || !showsRenewal(history.record) || isLockSharedByDesign(lock))
+      return null;
     const earlierPods = candidates.flatMap(({ pod, workload, did }) =>
       did === 'held' && workload === leader.workload && pod !== leader.pod ? pod : [],
     );

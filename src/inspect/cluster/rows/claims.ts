@@ -9,6 +9,8 @@ import { describeLock, hasRecordInAnnotation, type LockRef, type LockState } fro
 import { oneSecondIntervalFrom, serverMs, type Interval } from '../../../core/time/time.ts';
 import { dualLockKindOf } from '../../../features/failover/dual-lock.ts';
 import { mayNotPatchMessage } from '../../../features/failover/blockers.ts';
+import { lastRenewalStamp } from '../../../core/time/stamps.ts';
+import { stampResolutionMs } from '../../../core/time/time.ts';
 import { forecastFailover, type FailoverForecast } from '../../../features/failover/outlook.ts';
 import {
   protectionOf,
@@ -85,12 +87,15 @@ export function failoverIn(snapshot: ClusterSnapshot, lock: LockRef): FailoverFo
   const obstacle = releasesEarly(effective) ? releaseObstacleIn(snapshot, lock.namespace) : null;
   const needsFacts = (effective?.deadHolder.action ?? 'Wait') !== 'Wait' && obstacle === null;
   if (obstacle === undefined || (needsFacts && !context.hasFacts)) return null;
+  // If the holder is alive, the gap until its next renewal is at least the age of its last one.
+  const ageMs = snapshot.objects.nowMs - (lastRenewalStamp(state) ?? Infinity) - stampResolutionMs;
   return forecastFailover({
     kind: lock.kind,
     state,
     pod: locks.holderPod(lock),
     deadHolder: effective?.deadHolder ?? defaultDeadHolder,
     obstacle,
+    gapMs: Math.max(0, ageMs, ...(locks.get(lock)?.term?.gapsMs ?? [])),
     olderKind: dualLockKindOf(lock, stateOf),
     ...context.holderDetails?.get(describeLock(lock)),
   });

@@ -6,6 +6,7 @@ import type { CoreEvent } from '../../../kube-client/objects.ts';
 import { coreEvents } from '../../../kube-client/resources.ts';
 import { flappingWindowMs } from '../../../core/memory/flapping.ts';
 import type { LockAcquisition } from '../../../features/diagnosis/evidence.ts';
+import { slowRenewalsAnnotation } from '../../../features/history/election.ts';
 import { printable } from '../../../text/print/text.ts';
 import { formatRfc3339Seconds } from '../../../text/print/words.ts';
 import {
@@ -39,7 +40,7 @@ export async function readLockEvents(
   );
   return {
     problems: [
-      ...nearMisses.map(dated('near-miss')),
+      ...nearMisses.map((each) => dated(each.isHabit ? 'durations' : 'near-miss')(each)),
       ...flapping.filter(({ atMs }) => nowMs - atMs < flappingWindowMs).map(dated('flapping')),
     ].toReversed(),
     formerTerms: moves.map(({ lock, atMs, note: pod }) => ({
@@ -73,6 +74,8 @@ interface Note {
   readonly firstMs: number;
   readonly atMs: number;
   readonly note: string;
+  /** The holder always renews late. */
+  readonly isHabit: boolean;
 }
 
 /** Oldest first. */
@@ -90,7 +93,8 @@ async function readNotes(
     // A user of one namespace must not be able to fake problems in another.
     if (object.reason !== reason || ofLock !== namespace || Number.isNaN(firstMs)) return;
     const lock = `${kind.toLowerCase()}/${namespace}/${name}`;
-    notes.push({ lock, firstMs, atMs, note: noteOf(object) });
+    const isHabit = object.metadata?.annotations?.[slowRenewalsAnnotation] !== undefined;
+    notes.push({ lock, firstMs, atMs, isHabit, note: noteOf(object) });
   });
   return notes.sort((a, b) => a.atMs - b.atMs);
 }

@@ -9,6 +9,7 @@ import { formatTimeSpan } from '../../../core/time/span.ts';
 import type { MonotonicMs } from '../../../core/time/time.ts';
 import type { LockDisplayState } from '../../../webhook/judge/lock-view.ts';
 import { mayBeElectionLock } from '../../../features/diagnosis/elections.ts';
+import { mayBeElection } from '../../../features/history/election.ts';
 import { printable } from '../../../text/print/text.ts';
 import { formatRfc3339Seconds } from '../../../text/print/words.ts';
 import { camelExplanation } from '../../locks/exception.ts';
@@ -94,6 +95,7 @@ export function rowFindingsOf(inputs: FindingInputs): readonly LockFinding[] {
     unreadable: unreadableLockWarning(history),
     'own-namespace': isNeighbourLock(view, inputs.ownNamespace) ? neighbourLockAdvice : null,
     unguarded,
+    ...(isExpiredTimer(inputs) && { expired: null, 'no-candidate': null, 'pod-gone': null }),
   };
   return findingsOf(messages, foreseen).map((each) => withPolicy(each, inputs));
 }
@@ -107,6 +109,13 @@ function electsNobody({ view, history: { record }, settings, ownNamespace }: Fin
   if (!mayBeElectionLock(view, ownNamespace)) return settings === null;
   if (record?.holder == null || record.acquireTime !== null || record.leaseDurationMs === null) return false;
   return view.lease === 'expired' && `-${view.name}`.endsWith(`-${record.holder}`);
+}
+
+/** An incident shows that a replica has seen renewals, or that the holder has failed. */
+function isExpiredTimer({ view, history: { term }, pod, diagnosed, ownNamespace }: FindingInputs): boolean {
+  if (view.lease !== 'expired' || term === null || isOwnLock(view, ownNamespace)) return false;
+  if (term.use === null && diagnosed !== undefined) return false;
+  return !mayBeElection({ ...term, pod: pod === null || pod.state === 'runs' ? null : pod.name });
 }
 
 const onePodInForce =
@@ -175,7 +184,7 @@ function flapping({ history, at, pods }: FindingInputs): string | null {
   return isFlapping(losses, at) ? flappingSentence : null;
 }
 
-function durations(held: LockRecord, settings: Settings, { renewals }: LockHistory): string | null {
+function durations(held: LockRecord, settings: Settings, history: LockHistory): string | null {
   const leaseMs = held.leaseDurationMs;
   if (leaseMs === null) return null;
   for (const each of floorAndOwnSettings(settings)) {
@@ -186,7 +195,7 @@ function durations(held: LockRecord, settings: Settings, { renewals }: LockHisto
     if (max !== null && leaseMs > max)
       return `its lease of ${formatSeconds(leaseMs)} is longer than the ${formatSeconds(max)} that ${policy} allows`;
   }
-  return leaseTooShortWarning(held, settings.toleranceMs) ?? lateRenewalWarning(renewals, leaseMs);
+  return leaseTooShortWarning(held, settings.toleranceMs) ?? lateRenewalWarning(history, leaseMs);
 }
 
 /** Commands report the outage instead of such a problem. */

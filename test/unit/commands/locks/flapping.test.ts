@@ -1,4 +1,4 @@
-/** What `locks` makes of the Event that replicas record on a lock that flaps. */
+/** What `locks` makes of the Events that replicas record on a lock that flaps or is renewed too slowly. */
 import { expect, it } from 'vitest';
 import { runLocksCommand } from '../../../../src/commands/locks/locks.ts';
 import { formatMicroTime } from '../../../../src/core/locks/recorded-time.ts';
@@ -34,4 +34,21 @@ it.each([
   const { exitCode, text } = await resultOf((io) => runLocksCommand(options, io), { clock });
   expect([exitCode, text.includes('flapping: it changed')]).toEqual([expected, expected === 3]);
   expect(text).not.toContain('\u001B hands');
+});
+
+async function exitCodeFor(failOn: string): Promise<unknown> {
+  const options = { ...listing, kubeconfig, lockwardenNamespace: ownNamespace, failOn };
+  return (await resultOf((io) => runLocksCommand(options, io), { clock })).exitCode;
+}
+
+it('an Event about slow renewals is a finding about the durations', async () => {
+  const annotations = { 'lockwarden.dev/slow-renewals': 'true' };
+  const event = {
+    metadata: { ...metadataOf('orders.1'), namespace: 'team', annotations },
+    reason: 'LockNearlyLost',
+    involvedObject: { kind: 'Lease', namespace: 'team', name: 'orders' },
+    eventTime: formatMicroTime(t0),
+  };
+  cluster.lists.set('/api/v1/namespaces/team/events', [event]);
+  expect([await exitCodeFor('durations'), await exitCodeFor('near-miss')]).toEqual([3, 0]);
 });

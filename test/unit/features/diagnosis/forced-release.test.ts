@@ -60,7 +60,7 @@ function incidentsAfter(second: number, source: Source) {
   source(evidence, second);
   return diagnoseLockLosses(evidence).incidents.map(({ cause, evidence: sentences }) => ({
     cause,
-    isNamed: sentences.join(' ').includes(note),
+    isNamed: sentences.join(' ').includes('jane freed it by hand: `ticket 7`.'),
   }));
 }
 

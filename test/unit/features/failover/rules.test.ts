@@ -132,7 +132,11 @@ describe('if the holder died now', () => {
     ],
     [
       policy('ReleaseSilent'),
-      `the lock is released: after two missed renewals if a fence rejects its late writes, else once ${podEnded}.`,
+      `the lock is released: after two missed renewals if a fence rejects its late writes and its recent renewals were frequent and regular, else once ${podEnded}.`,
+    ],
+    [
+      { ...policy('ReleaseSilent'), gapMs: 7_000 },
+      `the lock is released: ${podEnded}; silence is not enough, because its recent renewals were too far apart to tell before the lease expires.`,
     ],
     [{ ...policy('Release', 'manger'), report }, `${never} its pod has no container manger.`],
     [

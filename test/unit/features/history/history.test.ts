@@ -2,6 +2,12 @@
 import { describe, expect, it } from 'vitest';
 import type { LockRecord } from '../../../../src/core/lock.ts';
 import type { ServerMs } from '../../../../src/core/time/time.ts';
+import { isLostToOther } from '../../../../src/features/history/change.ts';
+import {
+  dueRenewalWarning,
+  isElection,
+  slowRenewalsAdvice,
+} from '../../../../src/features/history/election.ts';
 import type { LockWriteEvent } from '../../../../src/features/history/event.ts';
 import { nextHistory, emptyHistory, type TermHistory } from '../../../../src/features/history/history.ts';
 
@@ -106,3 +112,37 @@ describe('a request to step down', () => {
     expect(wasAsked(askedAt(5, 'a'))).toBe(false));
   it('is forgotten with the next renewal', () => expect(wasAsked(askedAt(5), stored('a', 6))).toBe(false));
 });
+
+describe('a lock that expires', () => {
+  const takes = (name: string, second: number) => stored(name, second, { acquireTime: time(second) });
+  const ownTerm = { ...takes('a', 0), pod: 'team/a' };
+  const shortens = stored('a', 3, { leaseDurationMs: 5_000 });
+
+  it.each([
+    ['a timer', [takes('a', 0)], false],
+    ['a task’s lock that was shortened', [ownTerm, shortens], false],
+    ['an election', leads('a', [0, 2]), true],
+    ['an election whose leader died at once', [ownTerm], true],
+    ['an election in which only a former leader renewed', [...leads('a', [0, 2]), takes('b', 20)], true],
+  ])('counts towards flapping only if it had a leader: %s', (_, events, expected) =>
+    expect(historiesOf(events, takes('c', 60)).at(-1)?.changes.some(isLostToOther)).toBe(expected),
+  );
+
+  it.each([
+    ['shortens it', [ownTerm, shortens]],
+    ['takes it anew each time', [0, 15.1, 30.2].map((second) => takes('a', second))],
+  ])('is no election if its holder %s', (_, events) => {
+    const term = historiesOf(events).at(-1)?.term ?? null;
+    expect([term && isElection(term), dueRenewalWarning(term)]).toEqual([false, null]);
+  });
+
+  it('needs more renewals only if they use up the lease', () => {
+    expect(slowRenewalsAdvice({ everyMs: 10_020, leaseMs: 10_000 })).toContain('three times');
+    expect(slowRenewalsAdvice({ everyMs: 7_000, leaseMs: 10_000 })).toBeNull();
+  });
+});
+
+it('four quick handovers without content are no shared identity', () =>
+  expect(changesOf(writes('a', [0, 2, 2.7, 8.2, 12.4]), writes('b', [4.1, 6.1, 10.3])).join()).not.toContain(
+    'shared',
+  ));

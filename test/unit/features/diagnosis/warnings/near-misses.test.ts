@@ -60,3 +60,13 @@ test('a pause that hits every lock is counted in full, but gives few Events', as
   expect(watch([2, 10, 2, 2, 2], names)).toHaveLength(20);
   expect(await count()).toBe(100);
 });
+
+test.each([14.5, 15, 15.05])('a lease of 15 s that is renewed every %d s gets an Event', async (gap) => {
+  expect(watch([gap, gap, gap, gap])).toMatchObject([
+    { reason: 'LockNearlyLost', annotations: { 'lockwarden.dev/slow-renewals': 'true' } },
+  ]);
+  expect(await count()).toBe(0);
+});
+
+test('that Event is repeated every half hour', () =>
+  expect(watch(Array.from({ length: 250 }, () => 15))).toHaveLength(3));

@@ -1,0 +1,12 @@
+import { createHash } from 'node:crypto';
+import type { LockRef } from '../../core/lock.ts';
+import { apiVersionOf } from '../../core/locks/lock-object.ts';
+
+/** What all Events that warn of a lock's history have in common. Replicas that pass the same `key` write only one Event. */
+export function lockWarning(lock: LockRef, uid: string, key: string) {
+  return {
+    regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },
+    type: 'Warning',
+    id: createHash('sha256').update(key).digest('hex').slice(0, 16),
+  } as const;
+}
