@@ -212,7 +212,8 @@ spec:
                 type: object
               failurePolicy:
                 description: How the API server handles writes to these locks, except
-                  renewals, while lockwarden does not answer. Fail applies to their
+                  renewals, while lockwarden does not answer. Ignore lets most pass,
+                  but usually no early takeover of a Lease. Fail applies to their
                   whole namespace. Inherited if unset; the built-in default is Ignore.
                 enum:
                 - Ignore
@@ -440,9 +441,9 @@ spec:
                 type: string
               profile:
                 description: 'Compatible suits clients of every language. Strict also
-                  rejects what client-go never writes: odd transition counts, acquire
-                  times that change on a renewal, renew times that go backwards or
-                  are far from the API server’s time.'
+                  rejects what client-go never writes: early takeovers from a dead
+                  holder, odd transition counts, acquire times that change on a renewal,
+                  renew times that go backwards or are far from the API server’s time.'
                 enum:
                 - Compatible
                 - Strict
@@ -553,8 +554,9 @@ spec:
                       type: string
                     type:
                       description: Ready, Conflicted, Invalid, StandIn, EarlyRelease,
-                        Enforcing, LocksOut, Mistaken or HasWarnings. A LockFence
-                        has only Ready.
+                        Enforcing, LocksOut, Mistaken or HasWarnings. Enforcing is
+                        True if each known theft of the policy’s locks is rejected
+                        now. A LockFence has only Ready.
                       maxLength: 316
                       type: string
                   required:
@@ -813,7 +815,8 @@ spec:
                 type: object
               failurePolicy:
                 description: How the API server handles writes to these locks, except
-                  renewals, while lockwarden does not answer. Fail applies to their
+                  renewals, while lockwarden does not answer. Ignore lets most pass,
+                  but usually no early takeover of a Lease. Fail applies to their
                   whole namespace. Inherited if unset; the built-in default is Ignore.
                 enum:
                 - Ignore
@@ -891,9 +894,9 @@ spec:
                 type: string
               profile:
                 description: 'Compatible suits clients of every language. Strict also
-                  rejects what client-go never writes: odd transition counts, acquire
-                  times that change on a renewal, renew times that go backwards or
-                  are far from the API server’s time.'
+                  rejects what client-go never writes: early takeovers from a dead
+                  holder, odd transition counts, acquire times that change on a renewal,
+                  renew times that go backwards or are far from the API server’s time.'
                 enum:
                 - Compatible
                 - Strict
@@ -995,8 +998,9 @@ spec:
                       type: string
                     type:
                       description: Ready, Conflicted, Invalid, StandIn, EarlyRelease,
-                        Enforcing, LocksOut, Mistaken or HasWarnings. A LockFence
-                        has only Ready.
+                        Enforcing, LocksOut, Mistaken or HasWarnings. Enforcing is
+                        True if each known theft of the policy’s locks is rejected
+                        now. A LockFence has only Ready.
                       maxLength: 316
                       type: string
                   required:

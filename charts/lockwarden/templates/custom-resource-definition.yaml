@@ -1,6 +1,6 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
 {{- $namespace := include "lockwarden.namespace" . }}
-{{- if $form := include "lockwarden.crdForm" (list . "clusterlockpolicies.lockwarden.dev" "1008245371097883") }}
+{{- if $form := include "lockwarden.crdForm" (list . "clusterlockpolicies.lockwarden.dev" "e82557426461bc81") }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -178,7 +178,7 @@ spec:
                       type: array
                   type: object
                 failurePolicy:
-                  description: How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Fail applies to their whole namespace. Inherited if unset; the built-in default is Ignore.
+                  description: How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Ignore lets most pass, but usually no early takeover of a Lease. Fail applies to their whole namespace. Inherited if unset; the built-in default is Ignore.
                   enum:
                     - Ignore
                     - Fail
@@ -386,7 +386,7 @@ spec:
                   minLength: 1
                   type: string
                 profile:
-                  description: "Compatible suits clients of every language. Strict also rejects what client-go never writes: odd transition counts, acquire times that change on a renewal, renew times that go backwards or are far from the API server’s time."
+                  description: "Compatible suits clients of every language. Strict also rejects what client-go never writes: early takeovers from a dead holder, odd transition counts, acquire times that change on a renewal, renew times that go backwards or are far from the API server’s time."
                   enum:
                     - Compatible
                     - Strict
@@ -490,7 +490,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings. A LockFence has only Ready.
+                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings. Enforcing is True if each known theft of the policy’s locks is rejected now. A LockFence has only Ready.
                         maxLength: 316
                         type: string
                     required:
@@ -551,7 +551,7 @@ spec:
         status: {}
 {{- end }}
 {{- end }}
-{{- if $form := include "lockwarden.crdForm" (list . "lockpolicies.lockwarden.dev" "1008245371097883") }}
+{{- if $form := include "lockwarden.crdForm" (list . "lockpolicies.lockwarden.dev" "e82557426461bc81") }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -729,7 +729,7 @@ spec:
                       type: array
                   type: object
                 failurePolicy:
-                  description: How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Fail applies to their whole namespace. Inherited if unset; the built-in default is Ignore.
+                  description: How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Ignore lets most pass, but usually no early takeover of a Lease. Fail applies to their whole namespace. Inherited if unset; the built-in default is Ignore.
                   enum:
                     - Ignore
                     - Fail
@@ -798,7 +798,7 @@ spec:
                   minLength: 1
                   type: string
                 profile:
-                  description: "Compatible suits clients of every language. Strict also rejects what client-go never writes: odd transition counts, acquire times that change on a renewal, renew times that go backwards or are far from the API server’s time."
+                  description: "Compatible suits clients of every language. Strict also rejects what client-go never writes: early takeovers from a dead holder, odd transition counts, acquire times that change on a renewal, renew times that go backwards or are far from the API server’s time."
                   enum:
                     - Compatible
                     - Strict
@@ -897,7 +897,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings. A LockFence has only Ready.
+                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings. Enforcing is True if each known theft of the policy’s locks is rejected now. A LockFence has only Ready.
                         maxLength: 316
                         type: string
                     required:
@@ -1123,7 +1123,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings. A LockFence has only Ready.
+                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings. Enforcing is True if each known theft of the policy’s locks is rejected now. A LockFence has only Ready.
                         maxLength: 316
                         type: string
                     required:

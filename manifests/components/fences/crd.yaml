@@ -171,7 +171,8 @@ spec:
                       type:
                         description:
                           Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings.
-                          A LockFence has only Ready.
+                          Enforcing is True if each known theft of the policy’s locks is rejected now. A
+                          LockFence has only Ready.
                         maxLength: 316
                         type: string
                     required:

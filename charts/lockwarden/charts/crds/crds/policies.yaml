@@ -7,7 +7,7 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
     kustomize.toolkit.fluxcd.io/prune: disabled
-    lockwarden.dev/digest: "1008245371097883"
+    lockwarden.dev/digest: e82557426461bc81
     meta.helm.sh/release-name: lockwarden
     meta.helm.sh/release-namespace: lockwarden-system
   labels:
@@ -171,7 +171,7 @@ spec:
                       type: array
                   type: object
                 failurePolicy:
-                  description: How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Fail applies to their whole namespace. Inherited if unset; the built-in default is Ignore.
+                  description: How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Ignore lets most pass, but usually no early takeover of a Lease. Fail applies to their whole namespace. Inherited if unset; the built-in default is Ignore.
                   enum:
                     - Ignore
                     - Fail
@@ -379,7 +379,7 @@ spec:
                   minLength: 1
                   type: string
                 profile:
-                  description: "Compatible suits clients of every language. Strict also rejects what client-go never writes: odd transition counts, acquire times that change on a renewal, renew times that go backwards or are far from the API server’s time."
+                  description: "Compatible suits clients of every language. Strict also rejects what client-go never writes: early takeovers from a dead holder, odd transition counts, acquire times that change on a renewal, renew times that go backwards or are far from the API server’s time."
                   enum:
                     - Compatible
                     - Strict
@@ -483,7 +483,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings. A LockFence has only Ready.
+                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings. Enforcing is True if each known theft of the policy’s locks is rejected now. A LockFence has only Ready.
                         maxLength: 316
                         type: string
                     required:
@@ -550,7 +550,7 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
     kustomize.toolkit.fluxcd.io/prune: disabled
-    lockwarden.dev/digest: "1008245371097883"
+    lockwarden.dev/digest: e82557426461bc81
     meta.helm.sh/release-name: lockwarden
     meta.helm.sh/release-namespace: lockwarden-system
   labels:
@@ -714,7 +714,7 @@ spec:
                       type: array
                   type: object
                 failurePolicy:
-                  description: How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Fail applies to their whole namespace. Inherited if unset; the built-in default is Ignore.
+                  description: How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Ignore lets most pass, but usually no early takeover of a Lease. Fail applies to their whole namespace. Inherited if unset; the built-in default is Ignore.
                   enum:
                     - Ignore
                     - Fail
@@ -783,7 +783,7 @@ spec:
                   minLength: 1
                   type: string
                 profile:
-                  description: "Compatible suits clients of every language. Strict also rejects what client-go never writes: odd transition counts, acquire times that change on a renewal, renew times that go backwards or are far from the API server’s time."
+                  description: "Compatible suits clients of every language. Strict also rejects what client-go never writes: early takeovers from a dead holder, odd transition counts, acquire times that change on a renewal, renew times that go backwards or are far from the API server’s time."
                   enum:
                     - Compatible
                     - Strict
@@ -882,7 +882,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings. A LockFence has only Ready.
+                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings. Enforcing is True if each known theft of the policy’s locks is rejected now. A LockFence has only Ready.
                         maxLength: 316
                         type: string
                     required:
