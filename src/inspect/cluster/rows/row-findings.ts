@@ -115,7 +115,7 @@ function electsNobody({ view, history: { record }, settings, ownNamespace }: Fin
 function isExpiredTimer({ view, history: { term }, pod, diagnosed, ownNamespace }: FindingInputs): boolean {
   if (view.lease !== 'expired' || term === null || isOwnLock(view, ownNamespace)) return false;
   if (term.use === null && diagnosed !== undefined) return false;
-  return !mayBeElection({ ...term, pod: pod === null || pod.state === 'runs' ? null : pod.name });
+  return !mayBeElection({ ...term, pod: pod?.name ?? null });
 }
 
 const onePodInForce =

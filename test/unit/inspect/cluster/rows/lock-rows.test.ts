@@ -355,7 +355,7 @@ describe('rows', () => {
 
 it.each([
   ['a timer', 'node-1', 60_000, false],
-  ['a task of a running pod', 'db-0', 60_000, false],
+  ['a pod that took it under its own name', 'db-0', 60_000, true],
   ['a leader that has renewed', 'db-0', 90_000, true],
   ['a leader that died at once', 'db-0_0b1e6f52-7c1d-4c58-9d3e-5a4b3c2d1e0f', 60_000, true],
 ])('only an election is reported as expired: %s', (_, holder, acquiredAgoMs, isReported) => {
