@@ -105,8 +105,12 @@ function withoutEnded({ holder, rivals, changes }: Outcome, writer: LeadershipTe
   const others = maySucceed(writer, holder, rivals) ? leaders.filter((each) => each !== writer) : [];
   const ousted = others.filter((each) => isOusted(each, writer));
   const first = ousted.includes(holder) ? writer : holder;
+  // A tool's write forgets no candidate: it may have led, so the holder's next gap is no renewal interval.
+  const isForgotten = (rival: LeadershipTerm): boolean =>
+    hasTermExpired(rival, writer.renewedMs) &&
+    (isSameUser(writer.client, first.client) || !isSameUser(rival.client, first.client));
   const stays = (rival: LeadershipTerm): boolean =>
-    leaders.includes(rival) ? !ousted.includes(rival) : !hasTermExpired(rival, writer.renewedMs);
+    leaders.includes(rival) ? !ousted.includes(rival) : !isForgotten(rival);
   return {
     holder: first,
     rivals: rivals.filter((each) => each !== first && stays(each)).slice(-rivalsMax),

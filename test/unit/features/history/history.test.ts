@@ -146,3 +146,9 @@ it('four quick handovers without content are no shared identity', () =>
   expect(changesOf(writes('a', [0, 2, 2.7, 8.2, 12.4]), writes('b', [4.1, 6.1, 10.3])).join()).not.toContain(
     'shared',
   ));
+
+it('a label does not make another candidate’s term look like a gap between renewals', () => {
+  const returning = writes('b', [2, 2.02, 17, 32, 36.36, 36.38, 100.6, 100.62, 115.62]);
+  const between = writes('c', [34.24, 34.26, 34.96, 38.48, 38.5]);
+  expect(changesOf(returning, between, wrote('tool', 76, 'tool')).join()).not.toContain('paused');
+});
