@@ -221,8 +221,9 @@ test.for(Object.keys(silences) as (keyof typeof silences)[])(
   (how) =>
     play(async (scenario) => {
       const { stage } = await heldLock(scenario, 15_000);
-      // Elsewhere, the API server would reject the takeover by itself.
-      await stage.applyPolicy({ exempt: { users: ['admin'] } });
+      // Under a smaller policy, the API server would reject the takeover by itself.
+      const users = Array.from({ length: 20 }, (_, index) => String(index).padEnd(200, 'x'));
+      await stage.applyPolicy({ exempt: { users } });
       const name = await whileSilent(scenario, how, () => stage.hold(stage.pod('thief'), 'thief', 'passes'));
       expect(await reported(scenario)).toEqual(['takeover']);
       const found = recentBypasses(

@@ -11,7 +11,7 @@ import { Table, type Column } from '../../text/print/table.ts';
 import { printable } from '../../text/print/text.ts';
 import { createTextStyler } from '../../text/print/terminal.ts';
 import { countWithNoun, formatRfc3339Seconds, joinWords } from '../../text/print/words.ts';
-import { describeCoverage, formatLength } from '../../features/summary/coverage.ts';
+import { describeCoverage, formatLength, ignoringRepeats } from '../../features/summary/coverage.ts';
 import { joinParagraphs } from '../output/report-text.ts';
 import type { UnwatchedScope } from './unwatched.ts';
 import { placeOf, whyNotKnown } from './not-known.ts';
@@ -61,7 +61,7 @@ export function renderMayEnforce(answer: MayEnforceReport, { colour, width }: Ma
   return joinParagraphs([
     [
       createTextStyler(colour)(styles[answer.answer], mayEnforceHeadline(answer)),
-      ...describeCoverage(coverage),
+      ...describeCoverage(ignoringRepeats(coverage)),
       `Checked: ${judged} of holder.`,
       ...(answer.droppedAllowed
         ? ['Dropped to make room: records of writes that the policies allowed.']
@@ -119,13 +119,8 @@ function policiesOf({ answer, namespace, heldBackBy }: MayEnforceReport): string
 }
 
 export function mayEnforceHeadline(report: MayEnforceReport): string {
-  const {
-    answer,
-    refused,
-    coverage: { gaps },
-    lockouts,
-    leftOutPolicies,
-  } = report;
+  const { answer, refused, lockouts, leftOutPolicies } = report;
+  const { gaps } = ignoringRepeats(report.coverage);
   const where = placeOf(report);
   if (answer === 'yes') {
     const when =

@@ -1,7 +1,7 @@
 /** Finds the writes that have no record because the policies allowed them, but that the present policies may reject. Pure. */
 import { lockKinds } from '../../core/lock.ts';
 import { isViolationReason, type ViolationReason } from '../../core/reasons.ts';
-import { responsiblePolicyFor } from '../../core/settings.ts';
+import { builtInDefaults, responsiblePolicyFor } from '../../core/settings.ts';
 import { enforcedLockOf, policiesHashOf } from '../../features/enforcing/enforced.ts';
 import { askedBy, type EnforcedLock } from '../../features/enforcing/requirements.ts';
 import { afterDeletion } from '../../features/summary/notes.ts';
@@ -41,7 +41,9 @@ function stricterPolicyIn(
     const rule = allowed.rules
       .filter(isViolationReason)
       .find((each) => rejects(now, each) && !rejects(then, each));
-    if (now !== null && rule !== undefined) return responsiblePolicyFor(now.settings, rule);
+    // The policy that a namespace needs to enforce does not exist yet, so it is not named.
+    if (rule !== undefined)
+      return responsiblePolicyFor(store.resolve(lock)?.settings ?? builtInDefaults, rule);
   }
   return null;
 }

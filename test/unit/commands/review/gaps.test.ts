@@ -17,6 +17,7 @@ import {
   row,
   run,
   time,
+  violationLine,
   week,
   type Installation,
 } from './support/installation.ts';
@@ -168,7 +169,11 @@ describe('a tolerance', () => {
     const allowed = { rules: ['PrematureTakeover'], policies: policiesHashOf(storeWith(spec), 'team') };
     const dropped = [note('early takeovers', 300, 200, { namespace: 'team', allowed })];
     expect(await ask({ dropped }, { policies: { 'team/p': spec } })).toMatch(/^Yes/);
-    expect(await ask({ dropped })).toMatch(/^Not known[^]*early takeovers/);
+    const { review } = await install(afterRollout({ dropped }));
+    for (const scope of [{}, { namespace: 'team' }])
+      expect((await review({ mayEnforce: true, ...scope })).out).toMatch(
+        /^Not known[^]*early takeovers that a change of the policies/,
+      );
   });
 
   it('may have been longer before an edit', async () => {
@@ -215,4 +220,9 @@ it.each<[string, Written, boolean]>([
 it('a yes says if the locks could not be listed', async () =>
   expect(await ask({}, { forbidden: ['/apis/coordination.k8s.io/v1/leases'] })).toMatch(
     /^Yes[^]*could not all be listed/,
+  ));
+
+it('the awaited repeats of a harmless write are no gap in a yes', async () =>
+  expect(await ask({}, afterRollout({}, [violationLine(0.1, job)]))).toMatch(
+    /^Yes: .* nobody\.\nSeen: all of/,
   ));
