@@ -1,4 +1,6 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { KubeClient } from '../../src/kube-client/client.ts';
+import { nullOnErrorKind } from '../../src/kube-client/errors.ts';
 import { apiVersion } from '../../src/policy/api.ts';
 import { Namespace } from '../../test/unit/kube-client/support/cluster.ts';
 
@@ -16,5 +18,8 @@ export async function addTeam(client: KubeClient, name: string, group = `on-call
 
 /** More teams than fit into the condition of the webhook that fails closed. */
 export async function fillTable(client: KubeClient): Promise<void> {
+  // The CRD may not be served yet.
+  const request = { method: 'GET', path: `/apis/${apiVersion}/lockpolicies` } as const;
+  while ((await client.request(request).catch(nullOnErrorKind('not-found'))) === null) await sleep(100);
   for (let index = 0; index < 400; index += 1) await addTeam(client, `team-${index}`);
 }
