@@ -186,6 +186,12 @@ test('suspend names a fence that an earlier release has printed, also if it has 
   const { controlPlane, client } = installation.cluster;
   const team = await createFencedTeam(controlPlane.kubeconfig, client, 'by-hand');
   const name = `lockwarden-fence-${team.namespace.name}.operator`;
+  // Those releases did not ask for a suspension.
+  const path = `/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies/${name}`;
+  const variables = listAt(await client.request({ method: 'GET', path }), 'body', 'spec', 'variables').map(
+    (each) => (textAt(each, 'name') === 'isSuspended' ? { name: 'isSuspended', expression: 'false' } : each),
+  );
+  await mergePatch(client, path, { spec: { variables } });
   for (const kind of ['validatingadmissionpolicies', 'validatingadmissionpolicybindings'])
     await mergePatch(client, `/apis/admissionregistration.k8s.io/v1/${kind}/${name}`, {
       metadata: { labels: null },
