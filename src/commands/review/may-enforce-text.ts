@@ -61,7 +61,7 @@ export function renderMayEnforce(answer: MayEnforceReport, { colour, width }: Ma
   return joinParagraphs([
     [
       createTextStyler(colour)(styles[answer.answer], mayEnforceHeadline(answer)),
-      ...describeCoverage(ignoringRepeats(coverage)),
+      ...describeCoverage(coverage.seen.length > 0 ? coverage : ignoringRepeats(coverage)),
       `Checked: ${judged} of holder.`,
       ...(answer.droppedAllowed
         ? ['Dropped to make room: records of writes that the policies allowed.']

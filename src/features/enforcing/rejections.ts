@@ -19,6 +19,7 @@ type LockName = Readonly<Record<'lockKind' | 'namespace' | 'name', string>>;
 /** From a log or the summary, perhaps of another version. */
 interface Violation extends LockName, Omit<LoggedWrite, 'newHolder' | 'newDurationMs'> {
   readonly wouldBeHolder: string | null;
+  readonly rule: string;
   readonly reason: string;
   readonly alsoViolated: readonly string[];
   readonly neverRefusedFor?: unknown;
@@ -40,13 +41,17 @@ export function rejectionsBy(
     { ...record, newHolder, newDurationMs: askedDurationMs(record) ?? storedMs },
     lock,
   );
-  const recorded = provenReasons(record).filter(
+  const [isGone, isUnsure] = [
+    wentWithNamespace(store, record),
+    mayBeExempt(requesterOf(record), lock.settings),
+  ];
+  const recorded = [...provenReasons(record), ...(isGone || isUnsure ? [] : exemptedFrom(record))].filter(
     (reason) => lock.settings.enforcement[reason] === 'Deny' && !met.includes(reason),
   );
   // The log does not say who may release locks in spite of policies, or in which groups a person is.
-  const mayPass = newHolder === null || mayBeExempt(requesterOf(record), lock.settings);
+  const mayPass = newHolder === null || isUnsure;
   const added = mayPass ? [] : unmet.map(({ reason }) => reason);
-  const relaxed = wentWithNamespace(store, record) ? asStringList(record.relaxedFor) : [];
+  const relaxed = isGone ? asStringList(record.relaxedFor) : [];
   return [...new Set([...recorded, ...added])].filter((reason) => !relaxed.includes(reason));
 }
 
@@ -73,6 +78,11 @@ export function provenReasons(record: Violation): readonly ViolationReason[] {
   return [record.reason, ...record.alsoViolated]
     .filter(isViolationReason)
     .filter((each) => !capped.includes(each));
+}
+
+/** What only the writer's exemption has let pass. A record shows that for an early takeover alone. */
+export function exemptedFrom({ rule }: Violation): readonly ViolationReason[] {
+  return rule === 'U14' ? ['PrematureTakeover'] : [];
 }
 
 /** Null if the name is invalid. Logs are untrusted, and a `*` would widen the suggested policy. */

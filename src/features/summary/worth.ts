@@ -4,7 +4,7 @@ import type { PolicyStore } from '../../policy/store.ts';
 import { requirements } from '../../policy/values.ts';
 import { rejectionRecordSchema } from '../../webhook/log/record-schema.ts';
 import { enforcedLockOf, policiesHashOf } from '../enforcing/enforced.ts';
-import { lockOf, provenReasons, rejectionsBy } from '../enforcing/rejections.ts';
+import { exemptedFrom, lockOf, provenReasons, rejectionsBy } from '../enforcing/rejections.ts';
 import type { SummaryNote } from './summary.ts';
 
 export interface Worth {
@@ -26,7 +26,7 @@ export function worthBy(store: PolicyStore): Worth {
       if (record === undefined || lock === null) return undefined;
       // A later policy may also require something of the candidate.
       const required = record.wouldBeHolder === null ? [] : requirements.map(({ reason }) => reason);
-      const rules = [...provenReasons(record), ...required];
+      const rules = [...provenReasons(record), ...exemptedFrom(record), ...required];
       const isRejected =
         rules.length > 0 &&
         rejectionsBy(store, enforcedLockOf(store, lock, lock.namespace), record).length > 0;

@@ -22,6 +22,7 @@ import {
   type Installation,
 } from './support/installation.ts';
 import type { Written } from '../../inspect/support/leases.ts';
+import { changeLine } from '../../inspect/support/log-lines.ts';
 
 const old = { creationTimestamp: time(2 * week) };
 
@@ -222,7 +223,19 @@ it('a yes says if the locks could not be listed', async () =>
     /^Yes[^]*could not all be listed/,
   ));
 
-it('the awaited repeats of a harmless write are no gap in a yes', async () =>
-  expect(await ask({}, afterRollout({}, [violationLine(0.1, job)]))).toMatch(
-    /^Yes: .* nobody\.\nSeen: all of/,
-  ));
+it('a yes does not say that nothing was seen while only repeats are awaited', async () => {
+  const change = JSON.parse(changeLine('11:59:58', 'a', 'b')) as object;
+  const { review } = await install(afterRollout({}, [violationLine(0.2, job), change]));
+  expect((await review({ mayEnforce: true, since: '5s' })).out).toMatch(/^Yes: .* nobody\.\nSeen: all of/);
+});
+
+it.each([
+  ['still is', 'team', { users: ['jane'] }, /^Yes/],
+  ['may still be', 'team', { groups: ['on-call'] }, /^Yes/],
+  ['is no more', 'team', { users: ['joe'] }, /^No:/],
+  ['lost that with the namespace', 'gone', { users: ['joe'] }, /^Yes/],
+])('an early takeover by a user who was exempt, and %s', async (_, namespace, exempt, answer) => {
+  const by = { namespace, policy: `lockpolicy/${namespace}/p`, requester: 'jane', pod: null, rule: 'U14' };
+  const violations = [row([500], { ...by, neverRefusedFor: ['PrematureTakeover'] })];
+  expect(await ask({ violations }, { policies: { 'team/p': { exempt } } })).toMatch(answer);
+});
