@@ -50,8 +50,10 @@ export function dueRenewalWarning(
   if (term?.release !== null || !(term.use === 'election' || showsRenewal(term.record))) return null;
   const { gapsMs, leaseMs, renewedMs } = term;
   const [lastMs = 0, formerMs = 0, earlierMs = 0] = gapsMs.toReversed();
+  // Every renewal comes here, so the median is left for the few that are late.
+  if (!usesUpLease(Math.min(lastMs, formerMs), leaseMs)) return null;
   const everyMs = medianRenewalIntervalMs(term) ?? 0;
-  if (!usesUpLease(Math.min(lastMs, formerMs, everyMs), leaseMs)) return null;
+  if (!usesUpLease(everyMs, leaseMs)) return null;
   if (usesUpLease(earlierMs, leaseMs) && renewedMs % repeatMs >= lastMs) return null;
   const note = `its holder renews its lease of ${formatSeconds(leaseMs)} only every ${formatSeconds(everyMs)}, so a second leader may take it in between: renew more often`;
   return { action: 'Renew', note, annotations: { [slowRenewalsAnnotation]: 'true' } };
