@@ -6,7 +6,7 @@ import { isAdmissionPolicy } from '../../webhook/registration/admission-paths.ts
 import type { AdmissionPolicy, KubeObject } from '../../kube-client/objects.ts';
 import { timestampToUnixMs } from '../../kube-client/unix-ms.ts';
 import { isQuoteStale } from '../../webhook/registration/stale-view.ts';
-import { theftWebhookName } from '../../webhook/registration/webhook-configuration.ts';
+import { theftEntryOf } from '../../webhook/registration/webhook-configuration.ts';
 import {
   answersHeartbeatQuestion,
   readFrozenViews,
@@ -93,8 +93,7 @@ export function standInWaitOf(seen: SeenHeartbeat | undefined, objects: Objects)
 function mayBeSetUpSoon(objects: Objects): boolean {
   const configuration = foundOrNull(objects.configuration);
   const isWanted =
-    (configuration?.webhooks ?? []).some(({ name }) => name === theftWebhookName) &&
-    objects.standIn.every(({ kind }) => kind === 'found');
+    theftEntryOf(configuration) !== undefined && objects.standIn.every(({ kind }) => kind === 'found');
   return ageMsOf(configuration, objects) < writtenWithinMs[isWanted ? 'wanted' : 'perhaps'];
 }
 

@@ -1,7 +1,6 @@
 /** Reports a bypass in the log, an Event, the metrics and the summary. */
-import { createHash } from 'node:crypto';
 import { lockKinds, parseLockRef } from '../../core/lock.ts';
-import { apiVersionOf } from '../../core/locks/lock-object.ts';
+import { lockWarning } from '../history/lock-warning.ts';
 import {
   bypassAnnotation,
   bypassMessage,
@@ -34,13 +33,11 @@ export function createBypassReporter(
     logger.warn({ ...fields, remedy: bypassAdvice }, bypassMessage);
     summary.bypassed(bypass);
     events.record({
-      regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },
-      type: 'Warning',
+      ...lockWarning(lock, uid, `${id} bypass`),
       reason: bypassEventReason,
       action: 'Update',
       note: describeBypass(bypass),
       annotations: { [bypassAnnotation]: JSON.stringify(bypass) },
-      id: createHash('sha256').update(`${id} bypass`).digest('hex').slice(0, 16),
     });
   };
 }

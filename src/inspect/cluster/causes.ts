@@ -27,7 +27,7 @@ import { capitalised, countWithNoun, formatRfc3339Seconds } from '../../text/pri
 import { worstServerFault, letsTheftsPass } from './api-servers.ts';
 import type { NotCalledReason } from './health.ts';
 import { foundOrNull } from './installation.ts';
-import { theftEntryOf } from './left-over-entry.ts';
+import { theftEntryOf } from '../../webhook/registration/webhook-configuration.ts';
 import { podsGuessedMessage } from './lock-loader.ts';
 import type { LockedOutLock } from './lockouts.ts';
 import { commandToEnforce, defaultRemedyInSource, invalidPoliciesIn, policyToEdit } from './policies.ts';

@@ -3,12 +3,13 @@ import { certainTheftsOf } from '../../features/stand-in/certain-thefts.ts';
 import { standInScopeOf } from '../../features/stand-in/scope-of-policies.ts';
 import { rowOf } from '../../features/stand-in/theft-table.ts';
 import type { KubeClient } from '../../kube-client/client.ts';
-import type { Webhook, WebhookConfiguration } from '../../kube-client/objects.ts';
+import type { Webhook } from '../../kube-client/objects.ts';
 import { ownerOf } from '../../kube-client/owner.ts';
 import { get } from '../../kube-client/requests.ts';
 import { namespaces } from '../../kube-client/resources.ts';
 import { celString } from '../../webhook/registration/cel.ts';
 import {
+  theftEntryOf,
   theftWebhookName,
   webhookConfigurationPlace,
 } from '../../webhook/registration/webhook-configuration.ts';
@@ -23,10 +24,6 @@ export interface LeftOverEntry {
 /** Keeps the configuration, which replicas cannot create. A leader adds the entry again if the settings need it. */
 const removeEntry = `kubectl patch validatingwebhookconfiguration lockwarden -p '{"webhooks":[{"name":"${theftWebhookName}","$patch":"delete"}]}'`;
 
-export function theftEntryOf(configuration: WebhookConfiguration | null): Webhook | undefined {
-  return configuration?.webhooks?.find(({ name }) => name === theftWebhookName);
-}
-
 /** Do not ask while lockwarden works, because its leader needs a moment to follow new settings. @throws KubeError */
 export async function findLeftOverEntry(client: KubeClient): Promise<LeftOverEntry | null> {
   const configuration = await get(client, webhookConfigurationPlace);
@@ -35,7 +32,7 @@ export async function findLeftOverEntry(client: KubeClient): Promise<LeftOverEnt
   const namespace = await get(client, { ...namespaces, name });
   const isDeleted = namespace === null || namespace.status?.phase === 'Terminating';
   if (!isDeleted && !(await isUnwanted(client, entry, name))) return null;
-  // `uninstall` refuses what a tool manages, and would also remove a new installation in another namespace.
+  // `uninstall` does not remove what a tool manages, and would also remove a new installation in another namespace.
   const canUninstall =
     isDeleted && ownerOf(configuration) === null && (await findInstallationConflict(client)) === null;
   return {
