@@ -20,6 +20,7 @@ export function addReviewCommands(program: CliCommand): void {
       'how many of the newest to show; the default prefers thefts to harmless writes',
       defaultLimit,
     )
+    .hook('preAction', withoutDefault('limit'))
     .addOption(failOnFlag('enforcements', [...enforcementActions, 'any']).conflicts('follow'))
     .addOption(
       new Option(
@@ -48,15 +49,17 @@ export function addReviewCommands(program: CliCommand): void {
     .argument('<lock>', lockArgumentHelp)
     .argument('[files...]', 'logs; `-` is standard input')
     .option('-n, --namespace <name>', 'the lock’s namespace', 'default')
-    .hook('preAction', withoutDefaultNamespace)
+    .hook('preAction', withoutDefault('namespace'))
     .outputFlag('text', 'html', 'json')
     .addHelpText('after', timelineExamples)
     .runs(async () => (await import('./timeline.ts')).runReviewTimelineCommand);
 }
 
-/** `review timeline` applies the default of `-n` later, because it would conflict with an argument such as `lease/team/orders`. */
-function withoutDefaultNamespace(command: Command): void {
-  if (command.getOptionValueSource('namespace') === 'default') command.setOptionValue('namespace', undefined);
+/** For a default that acts unlike a given value. That of `-n`, for example, must not conflict with `lease/team/orders`. */
+function withoutDefault(key: string): (command: Command) => void {
+  return (command) => {
+    if (command.getOptionValueSource(key) === 'default') command.setOptionValue(key, undefined);
+  };
 }
 
 function withSources(command: CliCommand): CliCommand {

@@ -10,7 +10,7 @@ export interface RejectionList {
   /** Oldest first. `shown` has up to `--limit` of them. */
   readonly matches: readonly LoggedViolation[];
   readonly shown: readonly LoggedViolation[];
-  /** How many older matches are not printed. */
+  /** How many matches are not printed. */
   readonly leftOut: number;
   readonly reading: PeriodReading;
   /** Null for log files. */
@@ -23,10 +23,11 @@ export interface RejectionList {
 
 export function rejectionListText(list: RejectionList, layout: TableLayout): string {
   const { shown, leftOut, reading } = list;
-  const older = leftOut === 0 ? '' : `\n${leftOut} older ones are left out: --limit, --since`;
+  const more =
+    leftOut === 0 ? '' : `\n${leftOut} more ${leftOut === 1 ? 'is' : 'are'} left out: --limit, --since`;
   return joinParagraphs([
     headline(list),
-    shown.length === 0 ? '' : `${rejectionTable(shown, layout)}${older}`,
+    shown.length === 0 ? '' : `${rejectionTable(shown, layout)}${more}`,
     seenLines(list).join('\n'),
     nextStep(list, isFullyCovered(ignoringRepeats(reading.coverage)), layout),
   ]);

@@ -55,7 +55,7 @@ export interface ReviewCommandOptions extends SourceFlags {
   readonly holder?: string;
   readonly output: RejectionOutputFormat | 'policies';
   readonly follow: boolean;
-  readonly limit: string;
+  readonly limit?: string;
   readonly failOn?: string;
   readonly mayEnforce?: boolean;
 }
@@ -81,7 +81,7 @@ export async function runReviewCommand(
   const { output } = options;
   if (options.mayEnforce === true) return answer(options, io);
   if (output === 'policies') throw usageError('-o policies needs --may-enforce, or `review show UID`');
-  const limit = parseLimit(options.limit);
+  const limit = parseLimit(options.limit ?? defaultLimit);
   const matches = createFilter(options, logSourcesOf(options), io);
   if (!options.follow) return list({ ...options, output }, matches, limit, io);
   await follow({ ...options, output }, matches, io);
@@ -129,7 +129,7 @@ async function list(options: ListOptions, isMatch: Filter, limit: number, io: Re
   });
   const matches = mergeRepeats([...newest.entries(), ...reading.summarised.filter(isMatch)]);
   matches.forEach(note);
-  const shown = options.limit === defaultLimit ? theftsFirst(matches, limit) : matches.slice(-limit);
+  const shown = options.limit === undefined ? theftsFirst(matches, limit) : matches.slice(-limit);
   const leftOut = matches.length - shown.length + newest.leftOut;
   const source = options.cluster ? '--cluster' : options.live === true ? '--live' : null;
   const missingNamespace = matches.length === 0 ? await findMissingNamespace(sources) : null;

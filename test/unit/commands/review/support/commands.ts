@@ -24,7 +24,7 @@ export const sources = {
   previous: false,
   lockwardenNamespace: 'lockwarden-system',
 };
-const defaults: ReviewCommandOptions = { ...sources, output: 'json', follow: false, limit: '200' };
+const defaults: ReviewCommandOptions = { ...sources, output: 'json', follow: false };
 
 /** A file that is removed after the test. */
 export function tempFile(...lines: readonly string[]): string {

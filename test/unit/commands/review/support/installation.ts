@@ -157,10 +157,7 @@ export async function install(installation: Installation): Promise<Commands> {
     kubeconfig: common.kubeconfig,
     review: (options = {}) =>
       resultOf((io) =>
-        runReviewCommand(
-          { ...common, output: 'table', follow: false, limit: '200', since: '7d', ...options },
-          io,
-        ),
+        runReviewCommand({ ...common, output: 'table', follow: false, since: '7d', ...options }, io),
       ),
     show: (uid, options = {}) =>
       resultOf((io) => runReviewShowCommand({ ...common, uid, output: 'text', ...options }, io)),

@@ -1,0 +1,26 @@
+import { afterEach, expect, test, vi } from 'vitest';
+import { main } from '../../../../src/commands/main.ts';
+import { rejectionLine } from '../../inspect/support/log-lines.ts';
+import { tempFile } from './support/commands.ts';
+
+const theft = rejectionLine('03:00:00', { name: 'stolen' });
+const harmless = Array.from({ length: 200 }, (_, index) =>
+  rejectionLine('04:00:00', {
+    name: `job-${index}`,
+    reviewUid: `job-${index}`,
+    relaxedFor: ['PrematureTakeover'],
+  }),
+);
+
+afterEach(() => void vi.restoreAllMocks());
+
+test.each([
+  ['the default limit keeps an older theft', [], true],
+  ['the same limit, if it is given, keeps the newest', ['--limit', '200'], false],
+])('%s', async (_, flags, isShown) => {
+  const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+  await main(['review', tempFile(theft, ...harmless), ...flags]);
+  const printed = write.mock.calls.map(([text]) => String(text)).join('');
+  expect(printed.includes('lease/team/stolen')).toBe(isShown);
+  expect(printed).toContain('1 more is left out');
+});
