@@ -145,7 +145,7 @@ function* aboutLeader({ leader, namespace, nowMs }: CertsFacts): Generator<strin
   if (leader === null || leader.leads) return;
   const since = leader.renewedAtMs === null ? '' : ` for ${formatTimeSpan(nowMs - leader.renewedAtMs)}`;
   const what = leader.identity === null ? 'nobody holds' : `\`${leader.identity}\` has not renewed`;
-  yield `nobody leads: ${what} \`lease/${ownElectionLeaseName}\` in \`${namespace}\`${since}; certificates are not renewed until a replica takes over, which takes seconds; when none does, see that one runs and may write Leases there`;
+  yield `nobody leads: ${what} \`lease/${ownElectionLeaseName}\` in \`${namespace}\`${since}; certificates are not renewed until a replica takes over, which takes seconds if one runs and may write Leases there`;
 }
 
 function* aboutReplicas(facts: CertsFacts): Generator<string> {

@@ -6,7 +6,7 @@ import { orders } from '../../inspect/support/leases.ts';
 it.each([
   ['MildRule', 'the rules only warn', 'review --may-enforce'],
   ['NoStamps', 'the lock has no stamps', 'explain lease/team/orders'],
-  ['Exempt', 'a candidate is exempt', 'explain lease/team/orders'],
+  ['Exempt', 'a possible candidate is exempt', 'explain lease/team/orders'],
 ] as const)('a lock that is warning only because of %s names that cause', (cause, why, next) => {
   const known: Partial<LockRow> = {
     ...orders,
