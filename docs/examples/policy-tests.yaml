@@ -12,7 +12,7 @@ permissions:
 env:
   # A git URL with a commit, or the path of a packed file or a checkout, beginning with `./` or `/`.
   # Never the bare name: the npm package `lockwarden` is somebody else's.
-  SOURCE: git+https://git.example/lockwarden.git#COMMIT
+  SOURCE: git+URL#COMMIT
 
 jobs:
   test:
