@@ -117,7 +117,6 @@ describe('a command is given its flags and arguments', () =>
         namespace: 'N',
         output: 'table',
         follow: false,
-        limit: '200',
       },
     ],
     [
