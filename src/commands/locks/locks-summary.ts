@@ -80,15 +80,21 @@ export function locksHeadline(listing: LockListing): string {
     ofLocks(leaseless, 'cannot be protected') ??
     abandoned ??
     `No problem was found in ${locks}${unchecked}.`;
-  const counts = emptyProtectionCounts();
-  for (const row of rows)
-    if (row.protection !== null && row.hasLease && !isExcludedByDesign(row)) counts[row.protection] += 1;
-  const parts = [
-    describeProtectionCounts(counts),
-    leaseless.length === 0 ? '' : `${leaseless.length} without a lease`,
-  ];
   const also = abandoned === null || abandoned === worst ? '' : ` ${abandoned}`;
-  return `${worst}${also} Against theft: ${parts.filter((part) => part !== '').join(', ') || 'excluded on purpose'}.`;
+  return `${worst}${also} Against theft: ${protectionCountsOf(rows)}.`;
+}
+
+/** Counts each row once. */
+function protectionCountsOf(rows: readonly LockRow[]): string {
+  const counts = emptyProtectionCounts();
+  const others = { 'without a lease': 0, 'excluded on purpose': 0, 'not known': 0 };
+  for (const row of rows)
+    if (!row.hasLease) others['without a lease'] += 1;
+    else if (isExcludedByDesign(row)) others['excluded on purpose'] += 1;
+    else if (row.protection === null) others['not known'] += 1;
+    else counts[row.protection] += 1;
+  const parts = Object.entries(others).map(([words, count]) => (count === 0 ? '' : `${count} ${words}`));
+  return [describeProtectionCounts(counts), ...parts].filter((part) => part !== '').join(', ');
 }
 
 function canBeStolen(row: LockRow): boolean {
