@@ -85,7 +85,9 @@ export function podLogSource(session: LogSession, collector: LogCollector): Repl
         return error;
       });
       const errors = await Promise.all(reads);
-      if (errors[0] && !errors.includes(null)) throw errors[0];
+      if (!errors[0] || errors.includes(null)) return;
+      const advice = 'run `lockwarden status` to see whether its pods work';
+      throw new KubeError(errors[0].kind, `${errors[0].message}; ${advice}`, { cause: errors[0] });
     },
 
     async follow(pod, signal, onProgress) {

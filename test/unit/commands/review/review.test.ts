@@ -214,6 +214,13 @@ describe('lockwarden review --cluster', () => {
     expect((await running).err).toContain('the log of b is left out');
   });
 
+  it('gives a next step if no log can be read', async () => {
+    const { log, options } = await startCluster({ a: 0 });
+    const running = list(options);
+    (await log('a')).reply(400, failure(400, 'BadRequest', 'container is waiting to start'));
+    await expect(running).rejects.toThrow('waiting to start; run `lockwarden status`');
+  });
+
   it.each([true, false])('reads the log from before a restart (--previous: %s)', async (previous) => {
     const { log, options } = await startCluster({ a: 1, b: 0 });
     const running = list({ ...options, previous });
