@@ -14,7 +14,7 @@ export function addFenceCommands(program: CliCommand): void {
     .description(
       'Suggest a fence from the writes or the permissions of a lock’s holder. The fence only warns.',
     )
-    .lockArguments('a Lease, as NAME or lease/NAME')
+    .lockArguments('lease/NAME, also lease/NAMESPACE/NAME')
     .clusterFlags()
     .option('-n, --namespace <name>', 'the lock’s namespace; by default the context’s')
     .option('--audit-log <file>', 'an API server’s audit log with the writes; `-` is standard input')

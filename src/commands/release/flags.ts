@@ -24,7 +24,7 @@ export function addReleaseCommand(program: CliCommand): void {
     .lockArguments()
     .clusterFlags()
     .option('-n, --namespace <name>', 'the lock’s namespace; by default the context’s')
-    .requiredOption('--reason <text>', 'the reason, which is logged with your user name')
+    .requiredOption('--reason <text>', 'the reason, which is logged with your user name (required)')
     .option('--force', 'release it even if its holder may still be running', false)
     .option('--dry-run', 'have the API server and lockwarden check the write, and store nothing', false)
     // A separate flag: if `--dry-run` took an optional value, `--dry-run lease/NAME` would consume the lock.

@@ -83,7 +83,7 @@ function untriedLines({ untried }: MayEnforceReport): readonly string[] {
   const names =
     untried.slice(0, locksMax).join(', ') + (untried.length > locksMax ? ', … (-o json has all)' : '');
   return [
-    `No change of holder was seen for ${countWithNoun(untried.length, 'held lock')}: ${printable(names, lineMax)}.`,
+    `No handover was seen for ${countWithNoun(untried.length, 'held lock')}: ${printable(names, lineMax)}.`,
   ];
 }
 

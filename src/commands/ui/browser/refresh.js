@@ -63,7 +63,7 @@ async function refresh() {
   } catch {
     status.className = 'lost';
     protection.innerHTML = '<p class="doubtful"><b>Protection is not known</b> this page gets no answer</p>';
-    status.textContent = 'no answer since ' + answeredAt.toLocaleTimeString();
+    status.textContent = `no answer since ${answeredAt.toISOString().slice(11, 19)} UTC`;
   }
 }
 
