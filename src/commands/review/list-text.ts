@@ -5,6 +5,7 @@ import { countWrites, describeCount, describeOutcome } from '../../inspect/logs/
 import { describeCoverage, ignoringRepeats, isFullyCovered } from '../../features/summary/coverage.ts';
 import { rejectionTable, type TableLayout } from '../output/rejection-table.ts';
 import { joinParagraphs } from '../output/report-text.ts';
+import { countWithNoun } from '../../text/print/words.ts';
 
 export interface RejectionList {
   /** Oldest first. `shown` has up to `--limit` of them. */
@@ -24,7 +25,7 @@ export interface RejectionList {
 export function rejectionListText(list: RejectionList, layout: TableLayout): string {
   const { shown, leftOut, reading } = list;
   const more =
-    leftOut === 0 ? '' : `\n${leftOut} more ${leftOut === 1 ? 'is' : 'are'} left out: --limit, --since`;
+    leftOut === 0 ? '' : `\n${countWithNoun(leftOut, 'more is', 'more are')} left out: --limit, --since`;
   return joinParagraphs([
     headline(list),
     shown.length === 0 ? '' : `${rejectionTable(shown, layout)}${more}`,
