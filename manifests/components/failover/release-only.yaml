@@ -23,9 +23,12 @@ spec:
   validations:
     - message: lockwarden's account may release a held Lease, and change nothing else
       # The holder becomes empty and not null: clients for .NET take a Lease without a holder for missing, and never take it again.
+      # Only the official Java client needs null.
       expression: >-
         request.operation == 'UPDATE' && oldObject.spec.?holderIdentity.orValue('') != ''
-        && object.spec.?holderIdentity == optional.of('') && object.spec.?leaseDurationSeconds == optional.of(1)
+        && (has(object.spec.holderIdentity) ? object.spec.holderIdentity == ''
+        : dyn(oldObject.metadata).?managedFields.orValue([]).exists(each, each.?manager.orValue('') == 'Kubernetes Java Client'))
+        && object.spec.?leaseDurationSeconds == optional.of(1)
         && object.spec.?leaseTransitions == oldObject.spec.?leaseTransitions
         && object.spec.?strategy == oldObject.spec.?strategy && object.spec.?preferredHolder == oldObject.spec.?preferredHolder
         && object.metadata.?labels == oldObject.metadata.?labels && object.metadata.?annotations == oldObject.metadata.?annotations

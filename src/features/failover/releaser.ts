@@ -105,7 +105,7 @@ export class DeadHolderReleaser {
     }
     // The watch may show the release before the answer arrives. `signal` is then aborted, and the replica forgets the holder's pod. So the
     // request does not use `signal`, and the pod was noted beforehand.
-    await releaseLease(client, lock, version, nowMs()).catch((error: unknown) => {
+    await releaseLease(client, lock, { ...holding.state, version }, nowMs()).catch((error: unknown) => {
       if (isOutcomeUnknown(error))
         logger.warn(
           {

@@ -46,7 +46,8 @@ export function earlyReleaseAfterCrash(state: LockState, crash: Crash): Schedule
   for (let atMs = nowMs + kubeletMs; ;) {
     const step = planRelease(situation, atMs);
     if (step.kind === 'expired') return null;
-    if (step.kind === 'release') return { atMs, patch: leaseReleasePatch(state.version, atMs) };
+    if (step.kind === 'release')
+      return { atMs, patch: leaseReleasePatch({ ...state, version: state.version }, atMs) };
     atMs = step.until;
   }
 }

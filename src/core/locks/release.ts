@@ -1,0 +1,70 @@
+/**
+ * How lockwarden releases a lock, in the command and for a dead holder. No single record suits all clients. The official Java client takes a
+ * lock at once only if the holder is missing, the .NET client then never takes it, and fabric8 cannot parse client-go's annotation.
+ */
+import { applyEdits, modify } from 'jsonc-parser';
+import {
+  hasRecordInAnnotation,
+  releasedLeaseDurationMs,
+  type LockKind,
+  type LockRef,
+  type LockState,
+} from '../lock.ts';
+import { leaderAnnotation } from './annotation.ts';
+import { annotationOf } from './fields.ts';
+import { asText, fieldsOf, isObject, parseJson, type JsonObject } from './json.ts';
+import { apiVersionOf } from './lock-object.ts';
+import { formatMicroTime } from './recorded-time.ts';
+
+/** From the client's default user agent. manifests/components/failover/release-only.yaml has it too. */
+const javaManager = 'Kubernetes Java Client';
+
+/** A deleted lock no longer shows its client, so the webhook tells `lockwarden release`. INVARIANT: the command compares the whole text. */
+export const javaClientWarning = 'lockwarden: the official Java client held this lock';
+
+export function isOfJavaClient(state: LockState | null): boolean {
+  const entries = state?.stamps.entries ?? [];
+  return entries.some((each) => each.manager === javaManager && (each.ownsHolder || each.ownsRenewTime));
+}
+
+interface Release {
+  readonly kind: LockKind;
+  /** Needed only for its annotation. */
+  readonly object?: JsonObject | null;
+  readonly isOfJava: boolean;
+  /** The API server's time. */
+  readonly atMs: number;
+}
+
+const leaseDurationSeconds = releasedLeaseDurationMs / 1_000;
+
+/** A JSON Merge Patch. */
+export function releasePatch({ kind, object, isOfJava, atMs }: Release): JsonObject {
+  const now = formatMicroTime(atMs);
+  const times = { leaseDurationSeconds, acquireTime: now, renewTime: now };
+  if (!hasRecordInAnnotation(kind)) return { spec: { holderIdentity: isOfJava ? null : '', ...times } };
+  const stored = asText(annotationOf(object, leaderAnnotation));
+  // Without a record to follow, it has the keys of all clients. Each ignores those of the others.
+  const forAll = { ...times, leaseDuration: `PT${leaseDurationSeconds}S`, leaderTransitions: 0 };
+  const record = isObject(parseJson(stored)) ? stored : JSON.stringify(forAll);
+  const freed = withKey(shortened(record), 'holderIdentity', isOfJava ? undefined : '');
+  return { metadata: { annotations: { [leaderAnnotation]: freed } } };
+}
+
+/** What is released in place of a deleted lock. It stays, because some clients never create their lock again. */
+export function placeholderFor({ kind, namespace, name }: LockRef): JsonObject {
+  const bare = { apiVersion: apiVersionOf(kind), kind, metadata: { name, namespace } };
+  return hasRecordInAnnotation(kind) ? bare : { ...bare, spec: { leaseTransitions: 0 } };
+}
+
+/** As client-go does. A duration in another form stays, and two durations must not disagree. */
+function shortened(record: string): string {
+  const { leaseDurationSeconds: seconds, leaseDuration } = fieldsOf(parseJson(record));
+  const isPlain = typeof seconds === 'number' && leaseDuration === undefined;
+  return isPlain ? withKey(record, 'leaseDurationSeconds', leaseDurationSeconds) : record;
+}
+
+/** Edits the text, so that all else stays byte for byte. `undefined` removes the key. */
+function withKey(record: string, key: string, value: unknown): string {
+  return applyEdits(record, modify(record, [key], value, {}));
+}
