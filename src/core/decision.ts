@@ -73,6 +73,8 @@ export interface Decision {
   /** The state of the lease before the write. For a deleted or released lock, that of its last lease. */
   readonly expiry: Expiry;
   readonly effect: WriteEffect | null;
+  /** An admission warning that goes with a violation, and changes no verdict. */
+  readonly notice?: string;
   /** If not null, the caller should look up whether the holder's process still runs, and decide again with the answer. */
   readonly question: ProcessLookup | null;
 }

@@ -2,12 +2,10 @@
  * Builds the message that a client gets for a rule violation: the lock, its holder, the age of the last renewal and how that is known, the
  * time left to wait, the rule and the policy. The message of a rejection drops details until it is short enough.
  */
-import { guessPodNames } from './holder/holder-pod.ts';
-import { containsNodeName, containsPodName, workloadOf } from './holder/pod-names.ts';
+import { adviceFor } from './advice.ts';
 import { mayBreakRules, type RuleContext } from './rules/context.ts';
-import { wasLockNeverHeld } from './memory/tombstone.ts';
 import { isTimed, type RenewalTimeSource, type HeldLeaseExpiry } from './time/expiry.ts';
-import { describeLock, type LockRef } from './lock.ts';
+import { describeLock } from './lock.ts';
 import { reasonDescriptions } from './reasons.ts';
 import type { RuleFinding } from './rules/finding.ts';
 import { formatTimeSpan } from './time/span.ts';
@@ -45,21 +43,14 @@ function rejects({ reason, atMost = 'Deny' }: RuleFinding, context: RuleContext)
   return atMost === 'Deny' && context.settings.enforcement[reason] === 'Deny' && !mayBreakRules(context);
 }
 
-/**
- * Yields ever shorter versions; the caller takes the first that fits, or else the last. If only a release can give the lock a leader,
- * or a deployment or a switchover fails, every version names the way out.
- */
+/** Yields ever shorter versions; the caller takes the first that fits, or else the last. */
 function* wordingsOf(finding: RuleFinding, context: RuleContext, isRejected: boolean): Iterable<Wording> {
   const { summary = reasonDescriptions[finding.reason], detail } = finding;
   const what = detail === '' ? summary : `${summary} (${detail})`;
   const { held, renewed, evidence, expires } = promiseOf(finding, context);
-  const wayOut = isRejected
-    ? emptyingAdvice(finding, context) ||
-      lockoutAdvice(finding, context) ||
-      switchoverAdvice(finding, context)
-    : '';
-  const hint = wayOut === '' ? releaseAdvice(finding, context) : '';
-  for (const advice of hint === '' ? [wayOut] : [hint, '']) {
+  const steps = adviceFor(finding, context, isRejected);
+  const wayOut = steps.at(-1) ?? '';
+  for (const advice of steps) {
     yield [what, held(), renewed + evidence, expires, advice];
     yield [what, held(), renewed, expires, advice];
     yield [what, held(), expires, advice];
@@ -76,48 +67,6 @@ function* wordingsOf(finding: RuleFinding, context: RuleContext, isRejected: boo
     yield [essence, held(lengthMax), essence === '' ? expires : '', wayOut];
   // Used only if no version fits. Abbreviating the identity would then gain nothing.
   if (essence + wayOut !== '') yield [essence || summary, held(quotedMaxLength), expires, wayOut];
-}
-
-export function releaseCommandLine({ kind, namespace, name }: LockRef, { force = false } = {}): string {
-  return `lockwarden release ${kind.toLowerCase()}/${name} -n ${namespace}${force ? ' --force' : ''} --reason TEXT`;
-}
-
-/** Points a person who empties or shortens a live lock to the command that first checks the holder. */
-function releaseAdvice({ clause }: RuleFinding, context: RuleContext): string {
-  const { write } = context;
-  if ((write.releaseReason ?? '') !== '' || mayBreakRules(context)) return '';
-  return (clause === 'U11' || clause === 'U6') && write.requester.pod === null
-    ? `to free it by hand: ${releaseCommandLine(write.lock)}`
-    : '';
-}
-
-/** A chart may bring its lock as an empty object, which `helm upgrade --force` and `kubectl replace` put in place of the live one. */
-function emptyingAdvice(finding: RuleFinding, context: RuleContext): string {
-  const [{ clause }, { write, after }] = [finding, context];
-  const isEmptied = (clause === 'U11' || clause === 'U16') && write.after?.reading.kind !== 'unreadable';
-  if (!isEmptied || !wasLockNeverHeld(after) || write.releaseReason !== undefined) return '';
-  return /^kubectl-(?:patch|edit|annotate)$/.test(write.manager ?? '')
-    ? lockoutAdvice(finding, context) || `to free it by hand: ${releaseCommandLine(write.lock)}`
-    : 'if a manifest empties this live lock, apply it instead, without --force';
-}
-
-/** An operator moves the lock between the pods of another workload. The holder goes on renewing, so waiting does not help. */
-function switchoverAdvice({ clause }: RuleFinding, { write, before, after }: RuleContext): string {
-  const [{ pod }, next] = [write.requester, after?.holder ?? ''];
-  if (clause !== 'U15' || pod === null) return '';
-  if (containsPodName(next, pod.name) || containsNodeName(next, pod.node ?? '')) return '';
-  const workloadIn = (identity: string) => workloadOf(guessPodNames(identity)[0] ?? '')?.name;
-  const to = workloadIn(next);
-  return to !== undefined && to === workloadIn(before?.holder ?? '') && to !== workloadIn(pod.name)
-    ? 'if intended, exempt it: lockwarden review --cluster'
-    : '';
-}
-
-/** The command that helps if a rejection may keep candidates from a lock whose holder is gone. */
-function lockoutAdvice({ reason }: RuleFinding, { write, after, evidence }: RuleContext): string {
-  const byForce = `if it is dead: ${releaseCommandLine(write.lock, { force: true })}`;
-  if (reason === 'ForeignRelease' && evidence === 'another program') return byForce;
-  return reason === 'PrematureRecreation' && after?.holder != null ? byForce : '';
 }
 
 export function truncateText(text: string, lengthMax = quotedMaxLength): string {

@@ -6,6 +6,7 @@ import type { Pod } from './objects.ts';
 import { guessPodNames } from '../core/holder/holder-pod.ts';
 import { containsPodName } from '../core/holder/pod-names.ts';
 import { readPodByName } from './pod-reports.ts';
+import { serviceAccountGroups } from '../core/holder/identity.ts';
 
 /** The user that wrote a lock's holder. */
 export interface HolderUser extends Requester {
@@ -43,8 +44,4 @@ export function podUserOf(found: Pod | null, { namespace, name }: PodRef): Reque
     groups: serviceAccountGroups(namespace),
     pod: { name, uid: found?.metadata?.uid ?? '' },
   };
-}
-
-export function serviceAccountGroups(namespace: string): readonly string[] {
-  return ['system:serviceaccounts', `system:serviceaccounts:${namespace}`, 'system:authenticated'];
 }

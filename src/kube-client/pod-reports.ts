@@ -122,6 +122,7 @@ export function podProcessesOf(pod: Pod | null | undefined, isDeleted: boolean):
       status.phase === 'Succeeded' &&
       (!isEnding || ['Never', 'OnFailure'].includes(spec.restartPolicy ?? '')),
     isScheduled: Boolean(spec.nodeName),
+    node: spec.nodeName,
     containers: [...statusesOf(pod), ...debuggersOf(pod)].map(containerReport),
     uuids: uuidsIn(JSON.stringify([metadata, spec])),
     hostNames: spec.hostNetwork === true ? null : [spec.hostname ?? '', spec.nodeName ?? ''],

@@ -4,7 +4,7 @@ import { emptyDecisionFacts } from '../../core/facts.ts';
 import { describeLock, hasRecordInAnnotation, type LockRef, type Requester } from '../../core/lock.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
 import { deadHolderReportsOf, type DurationlessLock } from '../../core/locks/durationless-holders.ts';
-import { releaseCommandLine } from '../../core/message.ts';
+import { releaseCommandLine } from '../../core/advice.ts';
 import { isHeldOnPurpose, tenancyOf, type HolderProcessState } from '../../core/holder/process.ts';
 import { compatibleProfile, type Enforcement, type ViolationReason } from '../../core/reasons.ts';
 import { ruleContextOf } from '../../core/rules/context.ts';

@@ -1,7 +1,8 @@
 /** Formats the report of `lockwarden explain`. */
 import { lockKindApiInfo, parseLockRef } from '../../core/lock.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
-import { quoteUntrustedText, releaseCommandLine as commandFor } from '../../core/message.ts';
+import { quoteUntrustedText } from '../../core/message.ts';
+import { releaseCommandLine as commandFor } from '../../core/advice.ts';
 import { describeFailoverForecast } from '../../features/failover/outlook.ts';
 import { causesWithoutRemedy } from '../../features/protection/gaps.ts';
 import {

@@ -7,7 +7,7 @@ import {
   type LockProblem,
 } from '../../inspect/locks/finding-codes.ts';
 import { parseLockRef, type LockRef } from '../../core/lock.ts';
-import { releaseCommandLine } from '../../core/message.ts';
+import { releaseCommandLine } from '../../core/advice.ts';
 import { printable } from '../../text/print/text.ts';
 import type { TextStyler, TextStyle } from '../../text/print/terminal.ts';
 import { countWithNoun } from '../../text/print/words.ts';

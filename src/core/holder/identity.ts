@@ -52,6 +52,10 @@ export function serviceAccountOf(
   return namespace === undefined || name === undefined ? null : { namespace, name };
 }
 
+export function serviceAccountGroups(namespace: string): readonly string[] {
+  return ['system:serviceaccounts', `system:serviceaccounts:${namespace}`, 'system:authenticated'];
+}
+
 /** A bound token belongs to a ServiceAccount, whose namespace is the pod's. */
 export function requesterPodOf(requester: Requester): PodRef | null {
   const account = serviceAccountOf(requester);

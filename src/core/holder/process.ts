@@ -31,6 +31,7 @@ export interface PodProcessStatus {
   /** No container will be restarted, because the pod is being deleted or is in a final phase. */
   readonly isLast: boolean;
   readonly isScheduled: boolean;
+  readonly node?: string | undefined;
   /** The pod has succeeded by finishing its work, and not because it was told to stop. */
   readonly hasCompleted?: boolean;
   /** The containers that may run the election. Those that end by design, such as init containers, are left out. */

@@ -4,13 +4,12 @@
  */
 import { decide } from '../../core/decide.ts';
 import { emptyDecisionFacts } from '../../core/facts.ts';
-import { serviceAccountOf } from '../../core/holder/identity.ts';
+import { serviceAccountGroups, serviceAccountOf } from '../../core/holder/identity.ts';
 import type { LockRef, LockWrite, Requester } from '../../core/lock.ts';
 import type { ViolationReason } from '../../core/reasons.ts';
 import { floorAndOwnSettings, responsiblePolicyFor, type Settings } from '../../core/settings.ts';
 import { stateRenewedAt } from '../lint/lock-out.ts';
 import type { RejectionRecord } from '../../webhook/log/record-schema.ts';
-import { serviceAccountGroups } from '../../kube-client/holder-requester.ts';
 import { fieldValuesOf, requirements } from '../../policy/values.ts';
 import { severalIdentities } from '../../webhook/log/identities.ts';
 

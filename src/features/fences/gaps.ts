@@ -2,7 +2,8 @@
  * Finds the *gaps* of a fence: the cases in which it does not do what its author wants. The LockFence's status and the commands `lint`,
  * `explain` and `prove` all use this file. Pure.
  */
-import { quoteUntrustedText, releaseCommandLine } from '../../core/message.ts';
+import { quoteUntrustedText } from '../../core/message.ts';
+import { releaseCommandLine } from '../../core/advice.ts';
 import type { FieldPath } from '../../text/input/yaml.ts';
 import { spellingAdvice } from '../lint/finding.ts';
 import { fenceWorkloadOf, type FenceEntry, type LockFence } from './api.ts';

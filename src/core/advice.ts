@@ -1,0 +1,123 @@
+/** Chooses the next step that the answer to a write names. */
+import type { Violation, WriteEffect } from './decision.ts';
+import type { PodRef } from './facts.ts';
+import { guessPodNames } from './holder/holder-pod.ts';
+import { isSharedIdentity, serviceAccountGroups } from './holder/identity.ts';
+import { containsNodeName, containsPodName, workloadOf } from './holder/pod-names.ts';
+import { mayBeSharedIdentity, tenancyOf } from './holder/process.ts';
+import { isKubectl, isRunningElection } from './holder/running-election.ts';
+import { describeLock, type LockRef } from './lock.ts';
+import { isOfJavaClient, javaClientWarning } from './locks/release.ts';
+import { wasLockNeverHeld } from './memory/tombstone.ts';
+import type { ViolationReason } from './reasons.ts';
+import { isReleaseCommand, mayBreakRules, type RuleContext } from './rules/context.ts';
+import type { RuleFinding } from './rules/finding.ts';
+import { isByAnotherManager } from './time/stamps.ts';
+
+export function releaseCommandLine({ kind, namespace, name }: LockRef, { force = false } = {}): string {
+  return `lockwarden release ${kind.toLowerCase()}/${name} -n ${namespace}${force ? ' --force' : ''} --reason TEXT`;
+}
+
+export function deletePodCommandLine({ namespace, name }: PodRef): string {
+  return `kubectl delete pod ${name} -n ${namespace}`;
+}
+
+/** What a person breaks who tries to get another leader. */
+const unseating: readonly ViolationReason[] = [
+  'PrematureTakeover',
+  'ForeignRelease',
+  'StrippedTiming',
+  'StrippedRecord',
+  'LiveLockDeleted',
+];
+
+/** The first case that applies decides. A message has the first of its texts that fits, or else the last. */
+export function adviceFor(
+  { reason }: RuleFinding,
+  context: RuleContext,
+  isRejected: boolean,
+): readonly string[] {
+  const { write, after, evidence } = context;
+  const byHand = `to free it by hand: ${releaseCommandLine(write.lock)}`;
+  const byForce = `if it is dead: ${releaseCommandLine(write.lock, { force: true })}`;
+  const isPerson = unseating.includes(reason) && isByPerson(context);
+  const frees = reason === 'ForeignRelease' || reason === 'StrippedRecord';
+  // Such a holder may have no known pod, and then only --force frees its lock.
+  const needsForce = reason === 'ForeignRelease' && evidence === 'another program';
+  const stop = isPerson ? howToStopHolder(context) : null;
+
+  if (mayBreakRules(context) || isReleaseCommand(context)) return [''];
+  if (!isRejected) return [isPerson && reason === 'ForeignRelease' ? byHand : ''];
+  if (frees && isEmptyManifest(context))
+    return ['if a manifest empties this live lock, apply it instead, without --force'];
+  if (reason === 'PrematureTakeover' && isSwitchover(context))
+    return ['if intended, exempt it: lockwarden review --cluster'];
+  if (stop !== null) return [frees ? `${stop}; ${needsForce ? byForce : byHand}` : stop];
+  if (needsForce || (reason === 'PrematureRecreation' && after?.holder != null)) return [byForce];
+  return isPerson ? [byHand, 'see lockwarden release --help'] : [''];
+}
+
+/** A candidate that comes early may have no pod either, but it writes under the holder's field manager. */
+function isByPerson({ write: { requester, manager, before, after }, transition }: RuleContext): boolean {
+  if (isKubectl(manager)) return true;
+  return requester.pod === null && (transition !== 'takeover' || isByAnotherManager(before, after, manager));
+}
+
+/** Only this step cannot give two leaders. Null if the holder has ended, or may be no process, as with a lock that people take. */
+function howToStopHolder({ write: { before }, facts: { bindings } }: RuleContext): string | null {
+  const { holderPod, holderProcess } = bindings;
+  const tenancy = before && tenancyOf(before);
+  if (before === null || tenancy === null || holderProcess === 'ended') return null;
+  const { holder } = tenancy;
+  const isElection = isRunningElection(before);
+  // A bare UUID may also be that of a job, for which an operator has taken the lock.
+  const isKnown =
+    holderPod !== null &&
+    (holderProcess === 'running' || holderProcess === 'unasked') &&
+    (isElection || containsPodName(holder, holderPod.name)) &&
+    !isSharedIdentity(holder, bindings) &&
+    !mayBeSharedIdentity({ ...holderPod, hostNames: [] }, tenancy);
+  if (isKnown) return `for a new leader: ${deletePodCommandLine(holderPod)}`;
+  return isElection ? 'for a new leader, delete its pod or stop its process' : null;
+}
+
+/** A chart may bring its lock as an empty object, which `helm upgrade --force` and `kubectl replace` put in place of the live one. */
+function isEmptyManifest({ write, after }: RuleContext): boolean {
+  const isEdit = /^kubectl-(?:patch|edit|annotate)$/.test(write.manager ?? '');
+  if (isEdit || write.releaseReason !== undefined) return false;
+  return write.after?.reading.kind !== 'unreadable' && wasLockNeverHeld(after);
+}
+
+/** An operator moves the lock between the pods of another workload. The holder goes on renewing, so waiting does not help. */
+function isSwitchover({ write, before, after }: RuleContext): boolean {
+  const [{ pod }, next] = [write.requester, after?.holder ?? ''];
+  if (pod === null || containsPodName(next, pod.name) || containsNodeName(next, pod.node ?? '')) return false;
+  const workloadIn = (identity: string) => workloadOf(guessPodNames(identity)[0] ?? '')?.name;
+  const to = workloadIn(next);
+  return to !== undefined && to === workloadIn(before?.holder ?? '') && to !== workloadIn(pod.name);
+}
+
+/** INVARIANT: a notice does not end with a rule's name in brackets, or policy tests would take it for the verdict `warn`. */
+export function noticeFor(
+  context: RuleContext,
+  violations: readonly Violation[],
+  effect: WriteEffect | null,
+): string | null {
+  if (isReleaseCommand(context))
+    return isOfJavaClient(context.facts.tombstone?.state ?? null) ? javaClientWarning : null;
+  const isByStranger = effect?.kind === 'ended' && effect.attribution === 'other';
+  if (!isByStranger || !violations.some(({ reason }) => reason === 'LiveLockDeleted')) return null;
+  if (!keepsCandidatesOut(context)) return null;
+  const kept = `${describeLock(context.write.lock)}: lockwarden reserves this deleted lock, so a running holder keeps it`;
+  return `${kept}; ${howToStopHolder(context) ?? 'others must wait until its lease expires'}`;
+}
+
+/** The candidates' ServiceAccount is not known here, so none of their namespace may be exempt. */
+function keepsCandidatesOut({ settings: { enforcement, exempt }, facts, write }: RuleContext): boolean {
+  const { namespace } = facts.bindings.holderPod ?? write.lock;
+  return (
+    enforcement.PrematureRecreation === 'Deny' &&
+    !exempt.usernames.some((each) => each.startsWith(`system:serviceaccount:${namespace}:`)) &&
+    !serviceAccountGroups(namespace).some((each) => exempt.groups.includes(each))
+  );
+}
