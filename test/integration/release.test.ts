@@ -250,6 +250,18 @@ describe('with lockwarden', () => {
     await next.locks.client.request({ method: 'PUT', path: locks.path(resource, name), body });
   });
 
+  test('the deleter of a Java client’s Lease is warned, and --force then leaves no holder in it', async () => {
+    const spec = { holderIdentity: 'leader-0', leaseDurationSeconds: longSeconds, renewTime: microTime() };
+    await leader.locks.post('leases', 'java', { spec: { leaseTransitions: 0 } });
+    await leader.locks.patch('leases', 'java', 'merge', { spec }, 'Kubernetes Java Client');
+    await untilShared(admin, { kind: 'Lease', namespace: namespace.name, name: 'java' });
+    const { warnings } = await admin.request({ method: 'DELETE', path: locks.path('leases', 'java') });
+    expect(warnings).toEqual([expect.stringContaining('for a new leader: kubectl delete pod leader-0')]);
+    const { exitCode, errors } = await free('lease/java', { force: true });
+    expect([exitCode, errors.includes('Java')]).toEqual([0, false]);
+    expect(objectAt(await locks.get('leases', 'java'), 'spec')).not.toHaveProperty('holderIdentity');
+  });
+
   test('`explain` finds the older lock that the holder of a Lease holds too', async () => {
     const spec = { holderIdentity: 'both-0', leaseDurationSeconds: longSeconds, renewTime: microTime() };
     const lock = { kind: 'Lease', namespace: namespace.name, name: 'dual' } as const;

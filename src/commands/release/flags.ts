@@ -4,8 +4,10 @@ import type { CliCommand } from '../cli/command.ts';
 const releaseHelp = `
 Examples:
   lockwarden release lease/my-operator -n team --reason 'its pod has ended'
-  lockwarden release lease/my-operator -n team --reason 'it hangs' --force
+  lockwarden release lease/my-operator -n team --reason 'its node is off' --force
   lockwarden release cm/legacy-lock -n team --reason 'left over' --dry-run
+
+To replace a leader that hangs, delete its pod first. This command then saves the wait for its lease to expire.
 
 A holder whose lease has not expired keeps the lock, unless its process is known to have ended. --force releases the lock anyway, so there may
 be two leaders until the old one notices. A holder that is named after a node needs --force until its lease has expired. The command also

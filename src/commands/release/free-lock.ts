@@ -7,6 +7,7 @@ import type { LockObject } from '../../kube-client/lock-resources.ts';
 import type { ObjectResponse } from '../../kube-client/requests.ts';
 import { releasersGroup } from '../../core/holder/identity.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
+import { isOfJavaClient, javaClientWarning } from '../../core/locks/release.ts';
 import { usageError } from '../../runtime/errors.ts';
 import { fetchLock, type FetchedLock } from '../../inspect/cluster/one-lock.ts';
 import { holderStatusOf, whyRaceStopsRelease, whyForceIsNeeded, type HolderStatus } from './holding.ts';
@@ -19,6 +20,8 @@ export interface ReleaseOutcome {
   readonly why: string | null;
   /** The holder at the last read, before the command released the lock or gave up. */
   readonly was: HolderStatus | null;
+  /** Another holder took the lock while the command ran, so it has a new leader already. */
+  readonly isRetaken?: true;
   /** Set after a release: whether the previous holder may still be running, and could acquire the lock again. */
   readonly mayComeBack?: boolean;
   /** Who took the lock within seconds of the release, or null. Checked only if the previous holder may still run. */
@@ -50,8 +53,10 @@ export async function freeLock(task: ReleaseRequest, notify: Notify): Promise<Re
       if (holding === null) return await freeName(task, found, notify);
       const change = previous === null ? null : whyRaceStopsRelease(previous, holding, task.force);
       const obstacle = change ?? (task.force ? null : whyForceIsNeeded(holding));
-      if (obstacle !== null) return { outcome: 'Held', why: obstacle, was: holding };
-      return await store(task, found, holding, notify);
+      const isRetaken = previous === 'nobody' || (previous ?? holding).holder !== holding.holder;
+      if (obstacle !== null)
+        return { outcome: 'Held', why: obstacle, was: holding, ...(isRetaken && { isRetaken }) };
+      return await store(task, shownLock(found, holding), holding, notify);
     } catch (error) {
       if (!isRace(error) || attempt === attemptsMax) throw error;
       notify({ kind: 'note', text: 'somebody has written the lock meanwhile; looking again' });
@@ -66,32 +71,38 @@ export async function freeLock(task: ReleaseRequest, notify: Notify): Promise<Re
  */
 async function freeName(task: ReleaseRequest, found: FetchedLock, notify: Notify): Promise<ReleaseOutcome> {
   const { state, tombstone } = found;
-  if (state?.reading.kind === 'unreadable' || !(await isNameKept(task, found, notify))) {
+  const answers = state?.reading.kind === 'unreadable' ? [] : await answersToDryRun(task, found, notify);
+  if (!answers.some(isAboutTombstone)) {
     requireLock(found, task.lock);
     return { outcome: 'Free', why: null, was: null };
   }
   const was = tombstone && holderStatusOf({ ...found, state: tombstone.state });
-  if (task.force) return store(task, found, was, notify);
+  const isOfJava = answers.includes(javaClientWarning);
+  if (task.force) return store(task, { ...shownLock(found, was), isOfJava }, was, notify);
   return { outcome: 'Held', why: 'lockwarden keeps it for its last holder, which may be at work', was };
 }
 
-/** A dry run shows this exactly, and needs no permission to read lockwarden's ConfigMaps. */
-async function isNameKept(task: ReleaseRequest, found: FetchedLock, notify: Notify): Promise<boolean> {
+/** The warnings or the rejection. They show exactly whether the name is reserved, and need no permission to read lockwarden's ConfigMaps. */
+async function answersToDryRun(
+  task: ReleaseRequest,
+  found: FetchedLock,
+  notify: Notify,
+): Promise<readonly string[]> {
   try {
     const { warnings } = await writeReleasedLock({ ...task, dryRun: true }, shownLock(found, null));
-    return warnings.some(isAboutTombstone);
+    return warnings;
   } catch (error) {
     if (!(error instanceof KubeError) || isRace(error)) throw error;
     const { message } = error;
-    if (isRejection(error) && isAboutTombstone(message)) return true;
+    if (isRejection(error) && isAboutTombstone(message)) return [message];
     // A lock whose name is invalid, or whose namespace does not exist, cannot be reserved.
-    if (isKubeError(error, 'not-found') || isKubeError(error, 'invalid')) return false;
+    if (isKubeError(error, 'not-found') || isKubeError(error, 'invalid')) return [];
     if (found.tombstone !== null) throw error;
     notify({
       kind: 'note',
       text: `whether lockwarden keeps this name for a former holder is not known: ${message}`,
     });
-    return false;
+    return [];
   }
 }
 
@@ -107,11 +118,10 @@ function requireLock({ state }: FetchedLock, lock: LockRef): void {
 /** Writes the released lock and an Event. If the old holder may still run, it then watches briefly who acquires the lock. */
 async function store(
   task: ReleaseRequest,
-  found: FetchedLock,
+  shown: LockToRelease,
   was: HolderStatus | null,
   notify: Notify,
 ): Promise<ReleaseOutcome> {
-  const shown = shownLock(found, was);
   let answer: ObjectResponse<LockObject>;
   try {
     answer = await writeReleasedLock(task, shown);
@@ -120,7 +130,7 @@ async function store(
     const advice = `; --force needs the permission to impersonate your own user and the group \`${releasersGroup}\``;
     return { outcome: 'Held', why: `${error.message}${task.force ? advice : ''}`, was };
   }
-  for (const text of answer.warnings) notify({ kind: 'warning', text });
+  for (const text of answer.warnings) if (text !== javaClientWarning) notify({ kind: 'warning', text });
   const mayComeBack =
     answer.warnings.some(isAboutTombstone) || was === null || whyForceIsNeeded(was) !== null;
   const released = { outcome: 'Released', why: null, was, mayComeBack } as const;
@@ -135,8 +145,13 @@ async function store(
   return mayComeBack ? { ...released, nextHolder: await pollForNextHolder(task) } : released;
 }
 
-function shownLock({ object, now }: FetchedLock, holding: HolderStatus | null): LockToRelease {
-  return { object, holder: holding?.holder ?? null, atMs: Math.round(now.min) };
+function shownLock({ object, state, now }: FetchedLock, holding: HolderStatus | null): LockToRelease {
+  return {
+    object,
+    holder: holding?.holder ?? null,
+    isOfJava: isOfJavaClient(state),
+    atMs: Math.round(now.min),
+  };
 }
 
 function isRace(error: unknown): boolean {

@@ -2,7 +2,9 @@
 import type { PodRef } from '../../core/facts.ts';
 import { expiryOf } from '../../core/time/expiry.ts';
 import { quoteUntrustedText, formatSeconds } from '../../core/message.ts';
-import type { HolderProcessState } from '../../core/holder/process.ts';
+import { deletePodCommandLine } from '../../core/advice.ts';
+import { containsNodeName } from '../../core/holder/pod-names.ts';
+import { mayBeSharedIdentity, tenancyOf, type HolderProcessState } from '../../core/holder/process.ts';
 import { formatTimeSpan } from '../../core/time/span.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import { leaseDisplayOf, type LockDisplayState } from '../../webhook/judge/lock-view.ts';
@@ -15,6 +17,8 @@ export interface HolderStatus extends Pick<LockDisplayState, 'lease' | 'renewedA
   /** The pod that lockwarden saw acquire the lock. */
   readonly pod: PodRef | null;
   readonly process: HolderProcessState;
+  /** How to stop the holder. If it keeps running, it competes for the lock again. */
+  readonly advice: string;
   /** Why the pod is not known, if the user may not read the shared facts. */
   readonly caveat: string | null;
   /** Unparsed, for detecting a renewal between two reads. */
@@ -22,24 +26,35 @@ export interface HolderStatus extends Pick<LockDisplayState, 'lease' | 'renewedA
 }
 
 /** Null if nobody holds the lock. */
-export function holderStatusOf({
-  state,
-  holderPod,
-  holderProcess,
-  now,
-  caveat,
-}: FetchedLock): HolderStatus | null {
+export function holderStatusOf(found: FetchedLock): HolderStatus | null {
+  const { state, holderPod, holderProcess, now, caveat } = found;
   const record = lockRecordOf(state);
   if (record?.holder == null) return null;
   return {
     holder: record.holder,
     pod: holderPod,
     process: holderProcess,
+    advice: printable(howToStop(found)),
     caveat,
     ...leaseDisplayOf(expiryOf(state, null, now, 0)),
     leaseDurationMs: record.leaseDurationMs,
     renewTime: record.renewTime?.raw ?? null,
   };
+}
+
+export const stopUnknownHolder = 'stop its process';
+
+/** The pod that took the lock may have done so for another one, or another may have carried on under the same identity. */
+function howToStop({ state, holderPod, holderProcess, holderReport }: FetchedLock): string {
+  const tenancy = state && tenancyOf(state);
+  if (tenancy === null || holderPod === null || holderReport == null) return stopUnknownHolder;
+  const { node = '', isLast, isDeleted } = holderReport;
+  const mayRun = holderProcess === 'running' || holderProcess === 'abandoned';
+  const isHolder = !mayBeSharedIdentity(holderReport, tenancy) || containsNodeName(tenancy.holder, node);
+  if (!mayRun || !isHolder) return stopUnknownHolder;
+  if (!isLast) return `delete its pod: \`${deletePodCommandLine(holderPod)}\``;
+  const already = isDeleted ? 'gone' : 'terminating';
+  return `see that its process ends on the node ${node}. Its pod is ${already} already, so if that node is unreachable, turn it off`;
 }
 
 export function whyForceIsNeeded({ lease, process }: HolderStatus): string | null {

@@ -9,7 +9,7 @@ import { printable } from '../../text/print/text.ts';
 import { exitCodeForFindings, processIo, type CommandIo } from '../cli/io.ts';
 import { locateLock, type LockArgumentOptions } from '../cli/lock-name.ts';
 import { freeLock, type ReleaseNotice, type ReleaseOutcome } from './free-lock.ts';
-import { describeHolderStatus, type HolderStatus } from './holding.ts';
+import { describeHolderStatus, stopUnknownHolder } from './holding.ts';
 import type { ReleaseRequest } from './write.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
@@ -67,21 +67,13 @@ function isTakenBack({ was, nextHolder }: ReleaseOutcome): boolean {
   return was !== null && nextHolder === was.holder;
 }
 
-/** A holder that keeps running competes for the lock again. */
-function howToStop(holding: HolderStatus | null): string {
-  const pod = holding?.pod ?? null;
-  if (pod === null) return 'stop its process';
-  if (holding?.process === 'abandoned') return 'make sure that the node of its deleted pod is off';
-  return printable(`delete its pod: \`kubectl delete pod ${pod.name} -n ${pod.namespace}\``);
-}
-
 function nextStep(result: ReleaseOutcome, { lock, force, dryRun }: ReleaseRequest): string {
   const { outcome, was, mayComeBack = false, nextHolder = null } = result;
+  const stop = was?.advice ?? stopUnknownHolder;
   if (outcome === 'Held')
-    return force
+    return force || result.isRetaken
       ? `Next: \`lockwarden explain ${describeLock(lock)}\` shows its holder and its rules.`
-      : 'Next: add --force only if you know that its holder has stopped. Otherwise two may lead at once.';
-  const stop = howToStop(was);
+      : `Next: for a new leader, ${stop}.\nA candidate then takes over when the lease expires. Add --force only if you know that the holder has stopped, or two may lead at once.`;
   if (isTakenBack(result))
     return `Next: it still runs, so another release would not help. To end its term, ${stop}.`;
   if (nextHolder !== null) return 'If the old holder still runs, it may work until it notices its loss.';

@@ -1,4 +1,4 @@
-/** Makes the writes of `lockwarden release`: the lock without a holder, as client-go would leave it, and an Event. */
+/** Makes the writes of `lockwarden release`: the lock without a holder, and an Event. */
 import { randomBytes } from 'node:crypto';
 import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../kube-client/client.ts';
@@ -15,8 +15,9 @@ import { create, sendObjectRequest, type ObjectResponse } from '../../kube-clien
 import { releasersGroup } from '../../core/holder/identity.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { releaseFieldManager, releaseReasonAnnotation } from '../../core/locks/write.ts';
-import { apiVersionOf, newLock, releasedLock } from '../../core/locks/lock-object.ts';
+import { apiVersionOf } from '../../core/locks/lock-object.ts';
 import { mergePatch } from '../../core/locks/merge-patch.ts';
+import { placeholderFor, releasePatch } from '../../core/locks/release.ts';
 import { printable } from '../../text/print/text.ts';
 import type { ReadScope } from '../../inspect/cluster/read.ts';
 
@@ -36,6 +37,7 @@ export interface LockToRelease {
   readonly object: LockObject | null;
   /** The present holder, or the last one. Null if it is not known. */
   readonly holder: string | null;
+  readonly isOfJava: boolean;
   readonly atMs: number;
 }
 
@@ -72,13 +74,10 @@ export async function writeReleasedLock(
   }
 }
 
-/**
- * The holder is empty instead of null, because the .NET client would treat the Lease as missing and never acquire it again. The
- * resourceVersion is kept, so a concurrent write causes a conflict.
- */
-function released({ lock, reason }: ReleaseRequest, { object, atMs }: LockToRelease): LockObject {
-  const metadata = { annotations: { [releaseReasonAnnotation]: reason } };
-  return mergePatch(releasedLock(lock.kind, object ?? newLock(lock, null, atMs), atMs), { metadata });
+/** The resourceVersion is kept, so a concurrent write causes a conflict. */
+function released({ lock, reason }: ReleaseRequest, shown: LockToRelease): LockObject {
+  const freed = mergePatch(shown.object ?? placeholderFor(lock), releasePatch({ ...shown, kind: lock.kind }));
+  return mergePatch(freed, { metadata: { annotations: { [releaseReasonAnnotation]: reason } } });
 }
 
 /** @throws KubeError */

@@ -106,6 +106,14 @@ describe('lockwarden release', () => {
     }
   });
 
+  it('advises to stop the holder before it names --force, but not a holder that has just taken over', async () => {
+    store(live);
+    expect((await run()).text).toMatch(/Next: for a new leader, stop its process\.\n.*--force/);
+    store(expired);
+    answers = [[409, failure(409, 'Conflict'), { ...live, holder: 'b-0' }]];
+    expect((await run()).text).toContain('Next: `lockwarden explain');
+  });
+
   it('tries again if something else was written, and with --force if a live leader renewed', async () => {
     for (const [first, second, force] of [
       [expired, { ...expired, version: 2 }, false],
