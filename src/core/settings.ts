@@ -14,6 +14,8 @@ export interface CompiledPolicyCondition {
   readonly policy?: string;
   /** A lower-case phrase for the violation message. */
   readonly message: string;
+  /** Such as `after.holder`, or `after` if it uses that variable as a whole. */
+  readonly reads?: readonly string[];
   readonly readsRequester?: boolean;
   readonly holds: (view: CelWrite, onFailure?: (why: string) => void) => boolean | null;
 }

@@ -14,7 +14,7 @@ type Holds = CompiledPolicyCondition['holds'];
 
 /** `why` is in lower case. */
 type CompiledExpression =
-  | { readonly ok: true; readonly holds: Holds }
+  | { readonly ok: true; readonly holds: Holds; readonly reads: readonly string[] }
   | { readonly ok: false; readonly why: string };
 
 /** LIMIT: three times as many as the longest expression that lockwarden ships. */
@@ -89,11 +89,12 @@ function compileWith(durationType: DurationType, expression: string): CompiledEx
     // First, because type-checking a complex expression is costly too.
     const rejected = rejection(parsed.ast, 0);
     if (rejected !== null) return { ok: false, why: rejected };
+    const reads = [...new Set(variablesIn(parsed.ast))];
     const checked = parsed.check();
     if (!checked.valid) return { ok: false, why: firstLine(checked.error) };
     if (checked.type !== 'bool')
       return { ok: false, why: `it is of type ${checked.type ?? 'unknown'}, not bool` };
-    return { ok: true, holds: evaluatorOf(parsed, dialect) };
+    return { ok: true, holds: evaluatorOf(parsed, dialect), reads };
   } catch (error) {
     return { ok: false, why: firstLine(error) };
   }
@@ -144,6 +145,23 @@ function rejection(node: ASTNode, loopsAround: number): string | null {
     if (found !== null) return found;
   }
   return null;
+}
+
+const variables: Record<keyof CelWrite, true> = {
+  operation: true,
+  transition: true,
+  lock: true,
+  before: true,
+  after: true,
+  lease: true,
+  requester: true,
+};
+
+/** A local name that hides a variable counts as that variable. */
+function variablesIn(node: ASTNode): readonly string[] {
+  if (node.op === 'id') return Object.hasOwn(variables, node.args) ? [node.args] : [];
+  const inner = subexpressionsOf(node).flatMap(variablesIn);
+  return node.op === '.' && node.args[0].op === 'id' ? inner.map((name) => `${name}.${node.args[1]}`) : inner;
 }
 
 export function subexpressionsOf({ args }: ASTNode): readonly ASTNode[] {

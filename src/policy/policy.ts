@@ -110,12 +110,14 @@ function readerFor(ref: PolicyRef, reject: FieldReader['reject']): FieldReader {
   const compile: FieldReader['compile'] = ({ name, expression, message }, ...path) => {
     const compiled = compileExpression(expression);
     if (!compiled.ok) reject(compiled.why, ...path);
+    const reads = compiled.ok ? compiled.reads : [];
     return {
       name: `${describePolicy(ref)}: ${name}`,
       message: oneLine(message ?? expression),
       holds: compiled.ok ? compiled.holds : () => null,
       policy: describePolicy(ref),
-      readsRequester: /\brequester\b/.test(expression),
+      reads,
+      readsRequester: reads.some((each) => each.startsWith('requester')),
     };
   };
   return { namespace: ref.namespace, reject, compile };
