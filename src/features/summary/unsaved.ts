@@ -3,7 +3,7 @@ import { mergePeriods, type TimePeriod } from './coverage.ts';
 import type { RejectionRecord } from '../../webhook/log/record-schema.ts';
 import { emptySummary, violationRowKeyOf, type SummaryNote } from './summary.ts';
 import type { QuietReport, SummaryBatch } from './batch.ts';
-import { mergeSummaryRows, type SummaryRows } from './rows.ts';
+import { mergeViolationRows, mergeSummaryRows, type SummaryRows } from './rows.ts';
 import { mergeTallies } from './tally.ts';
 import { unknownWorth, type Worth } from './worth.ts';
 
@@ -49,7 +49,7 @@ export class SummaryBuffer {
     this.#toMs = Math.max(this.#toMs, atMs);
     const key = violationRowKeyOf(record);
     const row = this.#violations.get(key) ?? { record, tally: [] };
-    this.#violations.set(key, { ...row, tally: mergeTallies(row.tally, [[atMs, atMs, 1]]) });
+    this.#violations.set(key, mergeViolationRows(row, { record, tally: [[atMs, atMs, 1]] }));
     this.hasNews = true;
     this.#limit();
   }

@@ -69,7 +69,13 @@ export class TheftReporter {
       written: isCounted ? written : { ...written, transitions: null },
       replaces: write.before?.version ?? null,
       acquiredMs: old.acquiredMs,
-      fields: { detail: violation.message, reason: violation.reason, ...writer },
+      fields: {
+        detail: violation.message,
+        reason: violation.reason,
+        rule: violation.clause,
+        policy: short(decision.policy),
+        ...writer,
+      },
     };
     const lock = describeLock(write.lock);
     this.#keep(lock, [...(this.#suspects.get(lock) ?? []), suspect].slice(-suspectsPerLockMax));

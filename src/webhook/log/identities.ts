@@ -5,9 +5,14 @@ export const severalIdentities = '(several)';
 
 export const identityKeys = ['holder', 'wouldBeHolder'] as const;
 
-/** Returns `record`, without the identities in which `other` differs. */
+const mixed = Object.entries({
+  holder: severalIdentities,
+  wouldBeHolder: severalIdentities,
+  wouldBeDurationMs: null,
+});
+
+/** Returns `record`, without the identities and the duration in which `other` differs. */
 export function withCommonIdentities<R extends JsonObject>(record: R, other: JsonObject): R {
-  const differing = identityKeys.filter((key) => record[key] !== other[key]);
-  if (differing.length === 0) return record;
-  return { ...record, ...Object.fromEntries(differing.map((key) => [key, severalIdentities])) };
+  const differing = mixed.filter(([key]) => record[key] !== other[key]);
+  return differing.length === 0 ? record : { ...record, ...Object.fromEntries(differing) };
 }

@@ -60,6 +60,9 @@ export const rejectionRecordSchema = z.strictObject({
   detail: z.string().max(detailLengthMax).describe('Message for the client.'),
   holder: textOrNull.describe('Holder before the write, or last holder of a deleted lock; null if none.'),
   wouldBeHolder: textOrNull.describe('Holder if the write is stored; null if none.'),
+  wouldBeDurationMs: msOrNull
+    .optional()
+    .describe('Lease duration that the write asks for; null if none, or if the combined writes differ.'),
   requester: text.describe('User name of the requester.'),
   pod: textOrNull.describe('Pod that the requester’s token is bound to; null if none.'),
   podUid: textOrNull.describe('UID of that pod.'),

@@ -9,7 +9,9 @@ import { DecisionReporter } from '../../../../src/webhook/log/decision-reporter.
 import { rejectionRecordSchema, type RejectionRecord } from '../../../../src/webhook/log/record-schema.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 import { ManualTime } from '../../kube-client/support/manual-time.ts';
-import { record } from './support/records.ts';
+import { record as earlierRecord } from './support/records.ts';
+
+const record = (more: Partial<RejectionRecord> = {}) => earlierRecord({ wouldBeDurationMs: 15_000, ...more });
 
 function state(holder: string | null, uid = 'lock-uid'): LockState {
   const record = { holder, leaseDurationMs: 15_000, renewTime: null, acquireTime: null, transitions: 1 };
