@@ -388,6 +388,19 @@ spec:
                 lastValid:
                   description: The last valid version. It stays in force while the policy is invalid, also after a restart.
                   properties:
+                    checks:
+                      description: For `review --may-enforce`, once the policy has been edited.
+                      properties:
+                        hash:
+                          description: A hash of the `spec` without its messages.
+                          type: string
+                        since:
+                          description: When that last changed.
+                          type: string
+                      required:
+                        - hash
+                        - since
+                      type: object
                     generation:
                       description: The generation of that version.
                       format: int64

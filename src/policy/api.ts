@@ -325,6 +325,13 @@ const status = z
       .object({
         generation: z.int().min(0).describe('The generation of that version.'),
         spec: z.string().describe('Its `spec`, as JSON.'),
+        checks: z
+          .object({
+            hash: z.string().describe('A hash of the `spec` without its messages.'),
+            since: z.string().describe('When that last changed.'),
+          })
+          .optional()
+          .describe('For `review --may-enforce`, once the policy has been edited.'),
       })
       .optional()
       .describe(

@@ -1,6 +1,6 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
 {{- $namespace := include "lockwarden.namespace" . }}
-{{- if $form := include "lockwarden.crdForm" (list . "clusterlockpolicies.lockwarden.dev" "e82557426461bc81") }}
+{{- if $form := include "lockwarden.crdForm" (list . "clusterlockpolicies.lockwarden.dev" "17c376d4449adbe7") }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -508,6 +508,19 @@ spec:
                 lastValid:
                   description: The last valid version. It stays in force while the policy is invalid, also after a restart.
                   properties:
+                    checks:
+                      description: For `review --may-enforce`, once the policy has been edited.
+                      properties:
+                        hash:
+                          description: A hash of the `spec` without its messages.
+                          type: string
+                        since:
+                          description: When that last changed.
+                          type: string
+                      required:
+                        - hash
+                        - since
+                      type: object
                     generation:
                       description: The generation of that version.
                       format: int64
@@ -551,7 +564,7 @@ spec:
         status: {}
 {{- end }}
 {{- end }}
-{{- if $form := include "lockwarden.crdForm" (list . "lockpolicies.lockwarden.dev" "e82557426461bc81") }}
+{{- if $form := include "lockwarden.crdForm" (list . "lockpolicies.lockwarden.dev" "17c376d4449adbe7") }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -915,6 +928,19 @@ spec:
                 lastValid:
                   description: The last valid version. It stays in force while the policy is invalid, also after a restart.
                   properties:
+                    checks:
+                      description: For `review --may-enforce`, once the policy has been edited.
+                      properties:
+                        hash:
+                          description: A hash of the `spec` without its messages.
+                          type: string
+                        since:
+                          description: When that last changed.
+                          type: string
+                      required:
+                        - hash
+                        - since
+                      type: object
                     generation:
                       description: The generation of that version.
                       format: int64

@@ -25,6 +25,9 @@ import { lastValidGenerationOf } from '../../policy/stored-object.ts';
 import type { CommonDependencyKeys, PickDependencies } from '../replica/context.ts';
 import type { Leadership } from '../replica/leadership.ts';
 import type { PolicyWatch, WatchedPolicy } from './policies.ts';
+import { formatMetaV1Time } from '../../core/locks/recorded-time.ts';
+import { checksHashOf, checksSinceOf } from '../../policy/checks.ts';
+import type { Policy } from '../../policy/policy.ts';
 
 /** What the leader writes into the statuses, beside the rejections and `lastValid`. */
 export interface PolicyConditions {
@@ -41,7 +44,7 @@ const noConditions: PolicyConditions = {
   of: () => Promise.resolve((before, rejections) => ({ ...before, rejections })),
 };
 
-interface Options extends PickDependencies<CommonDependencyKeys | 'failures'> {
+interface Options extends PickDependencies<CommonDependencyKeys | 'failures' | 'nowMs'> {
   readonly policies: PolicyWatch;
   readonly leadership: Pick<Leadership, 'leads'>;
 }
@@ -108,7 +111,7 @@ export class PolicyStatusWriter {
 
   /** Resolves to the error, or null. `next` is null on a follower, which writes only its rejections and, rarely, `lastValid`. */
   async #write(policy: StoredPolicy, next: NextStatus | null, pacer: TimeSlicer): Promise<unknown> {
-    const { client, logger } = this.#options;
+    const { client, logger, nowMs } = this.#options;
     const name = describePolicy(policy.ref);
     const watched = this.#options.policies.watched.get(name);
     if (watched === undefined) return null;
@@ -126,7 +129,7 @@ export class PolicyStatusWriter {
     const valid = policy.inForce;
     const lastValid =
       valid !== null && (isUnsaved || (saved === undefined && next !== null))
-        ? { generation: valid.generation, spec: JSON.stringify(valid.spec) }
+        ? lastValidOf(valid, latest.object, nowMs())
         : undefined;
     try {
       const request = patch(client, policyStatusPlace(policy), {
@@ -154,6 +157,15 @@ export class PolicyStatusWriter {
 export function policyStatusPlace({ ref }: StoredPolicy): ObjectLocation<LockPolicyObject> {
   const namespace = ref.kind === 'LockPolicy' ? ref.namespace : null;
   return { ...policyResources[ref.kind], namespace, name: ref.name, subresource: 'status' };
+}
+
+function lastValidOf(policy: Policy, object: LockPolicyObject, nowMs: number) {
+  const { generation, spec } = policy;
+  const checks = {
+    hash: checksHashOf(spec),
+    since: checksSinceOf(policy, object) ?? formatMetaV1Time(nowMs),
+  };
+  return { generation, spec: JSON.stringify(spec), ...(generation > 1 && { checks }) };
 }
 
 /** The CRD of an earlier release prunes `releaseDeniedIn`, so its absence alone causes no write. */

@@ -15,6 +15,7 @@ import { PolicyDescriber } from '../../../../src/features/policy-conditions/cond
 import { HolderPodResolver } from '../../../../src/webhook/facts/holders.ts';
 import { PolicyChecker } from '../../../../src/features/lint/policy-checks.ts';
 import { ServiceAccountWatch } from '../../../../src/features/lint/service-accounts.ts';
+import { checksHashOf } from '../../../../src/policy/checks.ts';
 
 beforeEach(renewFixture);
 
@@ -166,6 +167,22 @@ describe('the status writer', () => {
     observe(dropped, '8');
     await writer.refresh();
     expect(written).toHaveLength(1);
+  });
+
+  it('keeps the time of the last change of the checks, if only a message is edited', async () => {
+    const checks = { hash: checksHashOf({ tolerance: '0s' }), since: '2020-01-01T00:00:00Z' };
+    for (const [generation, tolerance, isKept] of [
+      [3, '0s', true],
+      [4, '2s', false],
+    ] as const) {
+      policies.store.put({ ref, generation, spec: { tolerance, message: 'ask us' } });
+      observe({ lastValid: { generation: generation - 1, spec: '{}', checks } }, `${generation}0`);
+      await writer.refresh();
+      expect(statusWritten()).toMatchObject({
+        lastValid: { generation, checks: { hash: checksHashOf({ tolerance }) } },
+      });
+      expect(JSON.stringify(statusWritten()).includes(checks.since)).toBe(isKept);
+    }
   });
 
   it('saves on a follower the last valid version that the leader has missed', async () => {

@@ -7,7 +7,7 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
     kustomize.toolkit.fluxcd.io/prune: disabled
-    lockwarden.dev/digest: e82557426461bc81
+    lockwarden.dev/digest: 17c376d4449adbe7
     meta.helm.sh/release-name: lockwarden
     meta.helm.sh/release-namespace: lockwarden-system
   labels:
@@ -501,6 +501,19 @@ spec:
                 lastValid:
                   description: The last valid version. It stays in force while the policy is invalid, also after a restart.
                   properties:
+                    checks:
+                      description: For `review --may-enforce`, once the policy has been edited.
+                      properties:
+                        hash:
+                          description: A hash of the `spec` without its messages.
+                          type: string
+                        since:
+                          description: When that last changed.
+                          type: string
+                      required:
+                        - hash
+                        - since
+                      type: object
                     generation:
                       description: The generation of that version.
                       format: int64
@@ -550,7 +563,7 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
     kustomize.toolkit.fluxcd.io/prune: disabled
-    lockwarden.dev/digest: e82557426461bc81
+    lockwarden.dev/digest: 17c376d4449adbe7
     meta.helm.sh/release-name: lockwarden
     meta.helm.sh/release-namespace: lockwarden-system
   labels:
@@ -900,6 +913,19 @@ spec:
                 lastValid:
                   description: The last valid version. It stays in force while the policy is invalid, also after a restart.
                   properties:
+                    checks:
+                      description: For `review --may-enforce`, once the policy has been edited.
+                      properties:
+                        hash:
+                          description: A hash of the `spec` without its messages.
+                          type: string
+                        since:
+                          description: When that last changed.
+                          type: string
+                      required:
+                        - hash
+                        - since
+                      type: object
                     generation:
                       description: The generation of that version.
                       format: int64
