@@ -162,8 +162,11 @@ export class PolicyStore {
   }
 
   /** As if the cluster's default enforcement were `Deny`. The result is not cached. */
-  resolveEnforcing(lock: LockRef, policies = this.policiesFor(lock.namespace)): EffectivePolicy | null {
-    const namespaceLabels = this.labelsOf(lock.namespace);
+  resolveEnforcing(
+    lock: LockRef,
+    policies = this.policiesFor(lock.namespace),
+    namespaceLabels = this.labelsOf(lock.namespace),
+  ): EffectivePolicy | null {
     const [ownNamespace, inspectsAll] = [this.#ownNamespace, this.inspectsAll];
     return resolveEffectivePolicy({
       lock,

@@ -91,7 +91,7 @@ export class PolicyPredictor implements RejectionPredictor {
     const lock = lockOf(record);
     // The lock's name may be invalid, or a newer lockwarden may have logged a rule that this version does not know.
     if (lock === null || !isViolationReason(record.reason)) return logPredictor.rejectionsOf(record);
-    return this.#rejectionsBy(this.enforcedFor(lock), record);
+    return this.#rejectionsBy(lock, record);
   }
 
   exceptionFor(records: readonly Violation[]): ExceptionPolicy | null {
@@ -104,10 +104,7 @@ export class PolicyPredictor implements RejectionPredictor {
     );
     const works = (candidate: ExceptionPolicy): boolean => {
       const policy = policyOf(candidate);
-      return (
-        policy !== null &&
-        records.every((each) => this.#rejectionsBy(this.enforcedFor(lock, policy), each).length === 0)
-      );
+      return policy !== null && records.every((each) => this.#rejectionsBy(lock, each, policy).length === 0);
     };
     return candidates.find(works) ?? null;
   }
@@ -121,11 +118,11 @@ export class PolicyPredictor implements RejectionPredictor {
     return { rules, ...exemptionsToKeep(this.enforcedFor(lock)?.settings) };
   }
 
-  #rejectionsBy(lock: EnforcedLock | null, record: Violation): readonly ViolationReason[] {
+  #rejectionsBy(lock: LockRef, record: Violation, added?: Policy): readonly ViolationReason[] {
     // The lease of a rejected write was never stored, so the lock does not show it.
     const storedMs =
       record.enforcement === 'Deny' ? null : this.#clients.durationMsOf(record, record.wouldBeHolder);
-    return rejectionsBy(this.#store, lock, record, storedMs);
+    return rejectionsBy(this.#store, this.enforcedFor(lock, added, record.policy), record, storedMs);
   }
 
   /** False if the namespace was deleted, or belongs to a policy test. */
@@ -134,8 +131,14 @@ export class PolicyPredictor implements RejectionPredictor {
   }
 
   /** Null if the lock is excluded. */
-  enforcedFor(lock: LockRef, added?: Policy): EnforcedLock | null {
-    return enforcedLockOf(this.#store, lock, this.#scope.namespace ?? null, this.#added.concat(added ?? []));
+  enforcedFor(lock: LockRef, added?: Policy, named?: string): EnforcedLock | null {
+    return enforcedLockOf(
+      this.#store,
+      lock,
+      this.#scope.namespace ?? null,
+      this.#added.concat(added ?? []),
+      named,
+    );
   }
 }
 

@@ -2,7 +2,7 @@
 import { sharedIdentityRemedy } from '../../features/diagnosis/shared-identity.ts';
 import { textAt } from '../../core/locks/json.ts';
 import { quoteUntrustedText, formatSeconds } from '../../core/message.ts';
-import { reasonDescriptions } from '../../core/reasons.ts';
+import { reasonDescriptions, type RequirementReason, type ViolationReason } from '../../core/reasons.ts';
 import { formatTimeSpan as duration } from '../../core/time/span.ts';
 import { isPolicyRefString } from '../../policy/policy-ref.ts';
 import { quoteForShell } from '../../text/print/shell.ts';
@@ -211,7 +211,7 @@ const adviceByReason = {
   ConditionNotMet: 'An expression of `conditions` was false: correct it, or the client.',
   CouldNotJudge:
     'lockwarden could not check the write in time, or an expression failed: look at its log and its load first.',
-};
+} satisfies Record<RequirementReason, string> & Partial<Record<ViolationReason, string>>;
 
 function advice({ record }: LoggedViolation): readonly string[] {
   if (isDuplicateIdentityRejection(record))

@@ -1,5 +1,4 @@
 /** The settings that locks would have without the audit-only settings of the cluster, of whole namespaces and of trials. Pure. */
-import { createHash } from 'node:crypto';
 import type { LockRef } from '../../core/lock.ts';
 import { isExcludedNamespace } from '../../policy/built-in.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
@@ -7,46 +6,53 @@ import type { Policy } from '../../policy/policy.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { restrictsCandidates } from '../lint/lock-out.ts';
 import type { EnforcedLock } from './requirements.ts';
+import { checksOf, shortHashOf } from '../../policy/checks.ts';
+import { selectorAsRequirements, type Labels } from '../../policy/selector.ts';
 
 /**
  * Null if the lock is excluded.
  *
  * @param namespace the one that would enforce; null for the whole cluster
  * @param added policies that do not exist yet
+ * @param named the policy that a record of the lock names
  */
 export function enforcedLockOf(
   store: PolicyStore,
   lock: LockRef,
   namespace: string | null,
   added: readonly Policy[] = [],
+  named = '',
 ): EnforcedLock | null {
-  const all = [...store.policiesFor(lock.namespace).map((each) => enforced(each, namespace)), ...added];
+  const labels = store.hasNamespace(lock.namespace) ? undefined : formerLabels(store, lock, named);
+  const inForce = [...(labels ? store.inForceIn('') : []), ...store.policiesFor(lock.namespace)];
+  const all = [...inForce.map((each) => enforced(each, namespace)), ...added];
   const policies = [...new Map(all.map((policy) => [describePolicy(policy.ref), policy])).values()];
-  const effective = store.resolveEnforcing(lock, policies);
-  if (effective === null) return null;
-  const covering = policies.filter(({ ref }) => effective.policies.includes(ref));
-  return { lock, settings: effective.settings, expressions: covering.flatMap(expressionsOf).join('\n') };
+  const effective = store.resolveEnforcing(lock, policies, labels);
+  return effective && { lock, settings: effective.settings };
+}
+
+/** A deleted namespace had the labels that its policy selects, and so will the next one like it. */
+function formerLabels(store: PolicyStore, { namespace }: LockRef, named: string): Labels {
+  const policy = store.inForceIn('').find(({ ref }) => describePolicy(ref) === named);
+  const labels = selectorAsRequirements(policy?.spec.match?.namespaceSelector ?? {})
+    .filter(({ operator }) => operator === 'In' || operator === 'Exists')
+    .map(({ key, values }) => [key, values?.[0] ?? ''] as const);
+  return { ...Object.fromEntries(labels), ...store.labelsOf(namespace) };
 }
 
 const hashes = new WeakMap<readonly Policy[], string>();
 
-/** Changes with the policies of the namespace, except when one of them begins to enforce. */
+/** Changes with the policies of the namespace, except when one of them begins to enforce, or gets another message. */
 export function policiesHashOf(store: PolicyStore, namespace: string): string {
   const policies = store.policiesFor(namespace);
   const textOf = (policy: Policy): string =>
     JSON.stringify([
       policy.ref.kind,
-      { ...policy.spec, enforcement: enforced(policy, namespace).layer.enforcement },
+      { ...checksOf(policy.spec), enforcement: enforced(policy, namespace).layer.enforcement },
     ]);
-  const hash =
-    hashes.get(policies) ??
-    createHash('sha256').update(policies.map(textOf).sort().join()).digest('hex').slice(0, 12);
+  const hash = hashes.get(policies) ?? shortHashOf(policies.map(textOf).sort().join());
   hashes.set(policies, hash);
   return hash;
-}
-
-function expressionsOf({ spec: { conditions = [], candidates } }: Policy): readonly string[] {
-  return [...conditions.map(({ expression }) => expression), candidates?.holderExpression ?? ''];
 }
 
 /**

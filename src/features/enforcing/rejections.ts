@@ -3,22 +3,26 @@ import { isExempt } from '../../core/holder/identity.ts';
 import { lockKinds, type LockRef } from '../../core/lock.ts';
 import { asStringList } from '../../core/locks/json.ts';
 import { isViolationReason, type ViolationReason } from '../../core/reasons.ts';
-import { describePolicy } from '../../policy/policy-ref.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import { isToEnforce } from './enforced.ts';
+import { parseLooseNumber } from '../../text/input/spellings.ts';
+import { restrictsCandidates } from '../lint/lock-out.ts';
 import {
+  askedBy,
   checkRequirements,
   mayBeExempt,
   requesterOf,
   type EnforcedLock,
   type LoggedWrite,
 } from './requirements.ts';
+import type { Policy } from '../../policy/policy.ts';
+import { isToEnforce } from './enforced.ts';
 
 type LockName = Readonly<Record<'lockKind' | 'namespace' | 'name', string>>;
 
 /** From a log or the summary, perhaps of another version. */
 interface Violation extends LockName, Omit<LoggedWrite, 'newHolder' | 'newDurationMs'> {
   readonly wouldBeHolder: string | null;
+  readonly wouldBeDurationMs?: unknown;
   readonly rule: string;
   readonly reason: string;
   readonly alsoViolated: readonly string[];
@@ -38,35 +42,55 @@ export function rejectionsBy(
   if (lock === null || isExempt(requesterOf(record), lock.settings.exempt)) return [];
   const newHolder = record.wouldBeHolder;
   const { met, unmet } = checkRequirements(
-    { ...record, newHolder, newDurationMs: askedDurationMs(record) ?? storedMs },
+    { ...record, newHolder, newDurationMs: askedDurationMs(record, storedMs) },
     lock,
   );
+  // The next namespace like a deleted one will have its LockPolicy again.
   const [isGone, isUnsure] = [
-    wentWithNamespace(store, record),
+    !store.hasNamespace(record.namespace) && record.policy.startsWith('lockpolicy/'),
     mayBeExempt(requesterOf(record), lock.settings),
   ];
+  const proven = isGone ? [] : met.filter((reason) => !mayBeAskedElsewhere(store, lock, record, reason));
   const recorded = [...provenReasons(record), ...(isGone || isUnsure ? [] : exemptedFrom(record))].filter(
-    (reason) => lock.settings.enforcement[reason] === 'Deny' && !met.includes(reason),
+    (reason) => lock.settings.enforcement[reason] === 'Deny' && !proven.includes(reason),
   );
   // The log does not say who may release locks in spite of policies, or in which groups a person is.
   const mayPass = newHolder === null || isUnsure;
   const added = mayPass ? [] : unmet.map(({ reason }) => reason);
-  const relaxed = isGone ? asStringList(record.relaxedFor) : [];
+  const relaxed = isGone && !mayBeHeldBack(store, record) ? asStringList(record.relaxedFor) : [];
   return [...new Set([...recorded, ...added])].filter((reason) => !relaxed.includes(reason));
 }
 
-/** Whether the record's policy applies no more only because the namespace and its labels are gone. The next one like it will have it again. */
-function wentWithNamespace(store: PolicyStore, { namespace, policy }: Violation): boolean {
-  if (store.hasNamespace(namespace)) return false;
-  const named = store.inForceIn('').find(({ ref }) => describePolicy(ref) === policy);
-  if (named === undefined) return policy.startsWith('lockpolicy/');
-  return named.spec.match?.namespaceSelector !== undefined && !isToEnforce(named, namespace);
+/** A record does not say which policy relaxed its rule. It may be one of the cluster's, which is about to enforce. */
+function mayBeHeldBack(store: PolicyStore, { namespace }: Violation): boolean {
+  const covering = [...store.policiesFor(namespace), ...selectingByLabel(store)];
+  return covering.some((each) => isToEnforce(each, namespace));
 }
 
-/** Only the message has the lease that broke a bound. Null if it is about another rule, or has other words. */
-function askedDurationMs({ reason, detail }: Violation): number | null {
+function selectingByLabel(store: PolicyStore): readonly Policy[] {
+  return store.inForceIn('').filter(({ spec }) => spec.match?.namespaceSelector !== undefined);
+}
+
+/** Of a deleted namespace's policies, a record names only that of its first rule. A requirement may also have moved to another one. */
+function mayBeAskedElsewhere(
+  store: PolicyStore,
+  { settings }: EnforcedLock,
+  record: Violation,
+  reason: ViolationReason,
+): boolean {
+  if (store.hasNamespace(record.namespace)) return false;
+  if (reason !== record.reason) return true;
+  return !askedBy(settings).includes(reason) && selectingByLabel(store).some(restrictsCandidates);
+}
+
+/** Up to version 0.4.0, only the message had the lease that broke a bound. */
+function askedDurationMs(
+  { wouldBeDurationMs, reason, detail }: Violation,
+  storedMs: number | null,
+): number | null {
+  if (wouldBeDurationMs !== undefined) return parseLooseNumber(wouldBeDurationMs);
   const seconds = /(?<![\d.])(\d+(?:\.\d)?) s is (?:more|less) than /.exec(detail)?.[1];
-  return reason === 'LeaseDurationOutOfBounds' && seconds !== undefined ? Number(seconds) * 1_000 : null;
+  return reason === 'LeaseDurationOutOfBounds' && seconds !== undefined ? Number(seconds) * 1_000 : storedMs;
 }
 
 /**

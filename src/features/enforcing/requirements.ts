@@ -6,8 +6,13 @@ import { decide } from '../../core/decide.ts';
 import { emptyDecisionFacts } from '../../core/facts.ts';
 import { serviceAccountGroups, serviceAccountOf } from '../../core/holder/identity.ts';
 import type { LockRef, LockWrite, Requester } from '../../core/lock.ts';
-import type { ViolationReason } from '../../core/reasons.ts';
-import { floorAndOwnSettings, responsiblePolicyFor, type Settings } from '../../core/settings.ts';
+import type { RequirementReason, ViolationReason } from '../../core/reasons.ts';
+import {
+  floorAndOwnSettings,
+  responsiblePolicyFor,
+  type CompiledPolicyCondition,
+  type Settings,
+} from '../../core/settings.ts';
 import { stateRenewedAt } from '../lint/lock-out.ts';
 import type { RejectionRecord } from '../../webhook/log/record-schema.ts';
 import { fieldValuesOf, requirements } from '../../policy/values.ts';
@@ -17,8 +22,6 @@ import { severalIdentities } from '../../webhook/log/identities.ts';
 export interface EnforcedLock {
   readonly lock: LockRef;
   readonly settings: Settings;
-  /** The source of all its CEL expressions, to tell which variables they read. */
-  readonly expressions: string;
 }
 
 export interface LoggedWrite extends Pick<
@@ -28,6 +31,7 @@ export interface LoggedWrite extends Pick<
   readonly newHolder: string | null;
   /** The lease that the write asked for. Null if unknown. */
   readonly newDurationMs: number | null;
+  readonly count?: number;
 }
 
 /** A requirement is in neither list if the log says too little about the write. */
@@ -45,11 +49,13 @@ export function checkRequirements(logged: LoggedWrite, enforced: EnforcedLock): 
     return { met: idle, unmet: [] };
   const write = writeOf(logged, lock);
   const decision = decide(write, emptyDecisionFacts, settings);
-  const known = asked.filter(
-    (reason) => decision.transition === logged.transition && canTell(reason, logged, enforced),
-  );
+  if (decision.transition !== logged.transition) return { met: idle, unmet: [] };
+  const tells = whatTells(logged, settings);
+  const known: ViolationReason[] = all.filter((reason) => asked.includes(reason) && tells[reason]);
   const isBroken = (reason: ViolationReason): boolean =>
     decision.violations.some((each) => each.reason === reason && each.enforcement === 'Deny');
+  // A policy may reject the writes for which an expression fails.
+  if (tells.HolderMismatch && tells.ConditionNotMet) known.push('CouldNotJudge');
   const policyOf = (reason: ViolationReason): string =>
     decision.violations[0]?.reason === reason ? decision.policy : responsiblePolicyFor(settings, reason);
   return {
@@ -71,8 +77,9 @@ export function mayBeExempt(requester: Requester | null, { exempt }: Settings): 
   return requester.groups.length === 0 && exempt.groups.length > 0;
 }
 
-export function readsUnknownGroups({ groups }: Requester, { expressions }: EnforcedLock): boolean {
-  return groups.length === 0 && /\bgroups\b/.test(expressions);
+export function readsUnknownGroups({ groups }: Requester, { settings }: EnforcedLock): boolean {
+  const reads = expressionsOf(settings).flatMap((each) => each.reads ?? 'requester');
+  return groups.length === 0 && (reads.includes('requester') || reads.includes('requester.groups'));
 }
 
 export function askedBy(settings: Settings): readonly ViolationReason[] {
@@ -82,24 +89,56 @@ export function askedBy(settings: Settings): readonly ViolationReason[] {
     .map(({ reason }) => reason);
 }
 
-/** The CEL variables that a record lacks, or that differ among the repeats that it counts. */
-const unloggedVariables = /\b(?:transitions|lease\s*[.[]|before\W+leaseDurationSeconds)/;
+function expressionsOf(settings: Settings): readonly CompiledPolicyCondition[] {
+  return floorAndOwnSettings(settings).flatMap(({ conditions, candidates }) =>
+    conditions.concat(candidates.holderCondition ?? []),
+  );
+}
 
-function canTell(reason: ViolationReason, logged: LoggedWrite, enforced: EnforcedLock): boolean {
-  const hasDuration = logged.newDurationMs !== null;
-  if (reason === 'CandidateNotAllowed') return true;
-  if (reason === 'LeaseDurationOutOfBounds') return hasDuration;
-  const { expressions, settings } = enforced;
-  const hasHolderExpression = floorAndOwnSettings(settings).some(
-    ({ candidates }) => candidates.holderCondition !== null,
+/** The CEL variables that a record can show, and whether it does. Any other is unknown. */
+const shows: Readonly<Partial<Record<string, (logged: LoggedWrite) => boolean>>> = {
+  ...Object.fromEntries(
+    [
+      'lock',
+      'lock.kind',
+      'lock.namespace',
+      'lock.name',
+      'before.held',
+      'before.holder',
+      'after.held',
+      'after.holder',
+    ]
+      .concat('requester.username', 'requester.serviceAccount', 'requester.pod')
+      .map((name) => [name, () => true]),
+  ),
+  // A row of the summary may count several kinds of write.
+  operation: ({ count = 1 }) => count === 1,
+  transition: ({ count = 1 }) => count === 1,
+  'after.leaseDurationSeconds': ({ newDurationMs }) => newDurationMs !== null,
+  'requester.groups': (logged) => requesterOf(logged).groups.length > 0,
+};
+
+/** The names of the expressions that no record can be checked against. */
+export function unreplayableIn(settings: Settings): readonly string[] {
+  const unknown = expressionsOf(settings).filter(
+    ({ reads }) => reads?.every((each) => each in shows) !== true,
   );
-  if (reason === 'HolderMismatch' && !hasHolderExpression) return true;
-  return (
-    logged.holder !== severalIdentities &&
-    !unloggedVariables.test(expressions) &&
-    !readsUnknownGroups(requesterOf(logged), enforced) &&
-    (hasDuration || !expressions.includes('leaseDurationSeconds'))
-  );
+  return unknown.map(({ name }) => name);
+}
+
+/** Whether the record says enough to check each requirement. */
+function whatTells(logged: LoggedWrite, settings: Settings): Record<RequirementReason, boolean> {
+  const layers = floorAndOwnSettings(settings);
+  const isShown = (expression: CompiledPolicyCondition | null): boolean =>
+    expression === null ||
+    (logged.holder !== severalIdentities &&
+      expression.reads?.every((each) => shows[each]?.(logged) ?? false) === true);
+  return {
+    CandidateNotAllowed: true,
+    LeaseDurationOutOfBounds: logged.newDurationMs !== null,
+    HolderMismatch: layers.every(({ candidates }) => isShown(candidates.holderCondition)),
+    ConditionNotMet: layers.every(({ conditions }) => conditions.every(isShown)),
+  };
 }
 
 /** Its times are arbitrary, because no requirement that reads them is checked. */

@@ -29,7 +29,8 @@ export function worthBy(store: PolicyStore): Worth {
       const rules = [...provenReasons(record), ...exemptedFrom(record), ...required];
       const isRejected =
         rules.length > 0 &&
-        rejectionsBy(store, enforcedLockOf(store, lock, lock.namespace), record).length > 0;
+        rejectionsBy(store, enforcedLockOf(store, lock, lock.namespace, [], record.policy), record).length >
+          0;
       return isRejected ? undefined : { rules, policies: policiesHashOf(store, lock.namespace) };
     },
   };
