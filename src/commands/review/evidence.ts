@@ -22,3 +22,13 @@ export function decidingGapOf(coverage: TimeCoverage): CoverageGap | null {
   }
   return null;
 }
+
+interface Evidence {
+  readonly coverage: TimeCoverage;
+  readonly unwatched: readonly unknown[];
+  readonly changesJudged: number;
+}
+
+export function hasSeenEnough({ coverage, unwatched, changesJudged }: Evidence): boolean {
+  return decidingGapOf(coverage) === null && unwatched.length === 0 && changesJudged > 0;
+}

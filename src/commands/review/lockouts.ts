@@ -26,6 +26,8 @@ export interface Lockout {
   readonly lock: string;
   readonly policy: string;
   readonly message: string;
+  /** Otherwise it is about a former holder. */
+  readonly isHolder?: true;
 }
 
 export function reelectionOf({ enforced, record, requester }: PresentHolder): Reelection {
@@ -45,6 +47,7 @@ export function lockoutOfHolder(holder: PresentHolder): Lockout | null {
     lock: describeLock(lock),
     policy: result.policy,
     message: result.why + unlessExempt(holder.requester, settings),
+    isHolder: true,
   };
 }
 

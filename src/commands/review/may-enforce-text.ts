@@ -16,6 +16,7 @@ import { joinParagraphs } from '../output/report-text.ts';
 import type { UnwatchedScope } from './unwatched.ts';
 import { placeOf, whyNotKnown } from './not-known.ts';
 import { hiddenFencesNote } from './list-text.ts';
+import { hasSeenEnough } from './evidence.ts';
 
 interface MayEnforceLayout {
   readonly colour: boolean;
@@ -113,8 +114,10 @@ function describeUnwatched({ policy, adds, since }: UnwatchedScope): string {
  * The policy that turns enforcement on in the namespace, if that is safe. Exemptions are printed only with `-o policies`, because a
  * rejected writer may really be a thief.
  */
-function policiesOf({ answer, namespace, heldBackBy }: MayEnforceReport): string {
-  const isDue = answer === 'yes' && needsOwnPolicy(namespace, heldBackBy);
+function policiesOf(report: MayEnforceReport): string {
+  const { answer, namespace, heldBackBy } = report;
+  const isDue =
+    answer !== 'not known' && whyNotToEnforce(report) === null && needsOwnPolicy(namespace, heldBackBy);
   return isDue ? formatPolicyAsYaml(enforcingPolicyFor(namespace)) : '';
 }
 
@@ -142,14 +145,44 @@ export function mayEnforceHeadline(report: MayEnforceReport): string {
 }
 
 function nextStep(report: MayEnforceReport): string {
-  const { answer, heldBackBy, refused } = report;
-  if (answer === 'no')
-    return refused.length > 0 ? writerByWriter(refused) : 'Change the client or the policy, and ask again.';
+  const { answer, heldBackBy } = report;
+  if (answer === 'no') return waysOn(report).join('\n');
   const step =
     answer === 'yes' && heldBackBy !== null ? howToEnforce(report, heldBackBy) : whyNotKnown(report)[1];
   return isIdleNow(report)
     ? `The present is not seen. Run \`lockwarden status\` to find out why.\n${step}`
     : step;
+}
+
+/** Only the user knows whether a writer is a thief. */
+function waysOn(report: MayEnforceReport): readonly string[] {
+  const { refused, heldBackBy } = report;
+  const repair =
+    refused.length > 0
+      ? writerByWriter(refused)
+      : 'If a client is honest, change it or the policy, and ask again.';
+  if (heldBackBy === null) return [repair];
+  const obstacle = whyNotToEnforce(report);
+  if (obstacle !== null) return [repair, `Do not enforce yet: ${obstacle}.`];
+  const doubt = hasSeenEnough(report)
+    ? ''
+    : ' But too little was seen to rule out that it rejects honest clients too.';
+  return [
+    repair,
+    `If you want all of these writes rejected, enforcing does that.${doubt}`,
+    howToEnforce(report, heldBackBy),
+  ];
+}
+
+function whyNotToEnforce({
+  lockouts,
+  unknownHolders,
+  namespaceExists,
+  answer,
+}: MayEnforceReport): string | null {
+  if (answer === 'no' && !namespaceExists) return 'the namespace does not exist';
+  if (lockouts.some(({ isHolder }) => isHolder)) return 'a present holder could not be elected again';
+  return unknownHolders?.length === 0 ? null : 'not all present holders could be checked';
 }
 
 /** An excluded namespace is not seen however healthy lockwarden is. */
@@ -183,6 +216,7 @@ function writerByWriter(refused: readonly RejectedWrites[]): string {
     'To see why, look at one writer at a time:',
     ...refused.slice(0, writersMax).map(showCommand),
     ...(refused.length > writersMax ? ['  (-o wide has the UIDs of the others)'] : []),
+    'If a write was honest, exempt its writer: add `-o policies` to its command.',
   ].join('\n');
 }
 

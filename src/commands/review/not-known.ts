@@ -57,14 +57,32 @@ function whyUnseen(gap: CoverageGap, where: string): string {
     : `${where} was watched for less than ${100 * (1 - unseenShareMax)} % of the period`;
 }
 
-function stepFor({ cause, toMs }: CoverageGap, { coverage, namespace }: MayEnforceReport): string {
+function stepFor(gap: CoverageGap, { coverage, namespace }: MayEnforceReport): string {
+  const { cause, toMs } = gap;
   if (cause === 'LogLevel') return 'Run the replicas with `--log-level info`, and ask again.';
   if (coverage.seen.length === 0 && namespace !== null && isExcludedNamespace(namespace))
     return 'lockwarden checks this namespace only if a policy names it: see policies/kube-system-observe.';
   const later = askAgain(coverage, toMs);
   return cause === 'Bypassed'
     ? `First look at the writes that bypassed lockwarden, with \`lockwarden diagnose -A\`. ${later}`
-    : later;
+    : later + ifSleeping(gap, coverage);
+}
+
+const hourMs = 3_600_000;
+/** LIMIT: a shorter gap is no night, and a shorter time between two gaps is too little evidence. */
+const hoursMin = 4;
+
+/** No week of a cluster that is turned off at night, or at weekends, is ever seen. */
+function ifSleeping(gap: CoverageGap, { seen }: TimeCoverage): string {
+  const [before, ...after] = seen.slice(seen.findLastIndex(({ toMs }) => toMs <= gap.fromMs));
+  if (before === undefined || before.toMs > gap.fromMs || !['NoRecord', 'StandIn'].includes(gap.cause))
+    return '';
+  const sleptMs = (after[0]?.fromMs ?? gap.toMs) - before.toMs;
+  // An hour less, so that the question need not come in the last minute.
+  const hours =
+    Math.round(Math.max(...[before, ...after].map(({ fromMs, toMs }) => toMs - fromMs)) / hourMs) - 1;
+  if (Math.min(sleptMs / hourMs, hours) < hoursMin) return '';
+  return ` If this cluster is turned off regularly, waiting does not help: after a rollout, ask in its last running hour with \`--since ${hours}h\`.`;
 }
 
 /** When a period of the same length begins after `startMs`. */

@@ -1,7 +1,6 @@
 /**
  * Finds the policies that make lockwarden check more than it did when the period began. The records say nothing about the earlier writes
- * that such a policy would reject. Its earlier versions are not known, so a policy counts as absent until its last change. If
- * it was edited, its tolerance may have been longer.
+ * that such a policy would reject. Its earlier versions are not known, so a policy counts as absent until its last change.
  */
 import type { LockRef } from '../../core/lock.ts';
 import { jsonValueAt } from '../../core/locks/json.ts';
@@ -19,6 +18,8 @@ import type { Policy } from '../../policy/policy.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import type { PolicyPredictor } from './enforcing.ts';
 import { policiesIn } from './held-back.ts';
+import { unreplayableIn } from '../../features/enforcing/requirements.ts';
+import { checksSinceOf } from '../../policy/checks.ts';
 
 export interface UnwatchedScope {
   readonly policy: string;
@@ -43,15 +44,20 @@ export async function readUnwatched(
   client: KubeClient,
   question: Question,
 ): Promise<readonly UnwatchedScope[]> {
-  const { namespace, enforcing } = question;
+  const { namespace, enforcing, store } = question;
   const changes = new Map<string, number>();
   for (const [kind, scope] of [
     ['ClusterLockPolicy', null],
     ['LockPolicy', namespace],
   ] as const)
-    await forEachListed(client, { ...policyResources[kind], namespace: scope }, ({ object, ...ref }) =>
-      changes.set(describePolicy({ ...ref, kind }), lastChangeMs(object.metadata ?? {})),
-    );
+    await forEachListed(client, { ...policyResources[kind], namespace: scope }, ({ object, ...ref }) => {
+      const policy = store.get({ ...ref, kind })?.inForce;
+      const sameSinceMs = msOf(policy && checksSinceOf(policy, object)) || Infinity;
+      changes.set(
+        describePolicy({ ...ref, kind }),
+        Math.min(sameSinceMs, lastChangeMs(object.metadata ?? {})),
+      );
+    });
   const found: UnwatchedScope[] = [];
   await forEachListed(
     client,
@@ -78,7 +84,6 @@ function unwatchedIn(
   return all.flatMap((policy) => {
     if (sinceMs(policy) <= dueMs) return [];
     const older = all.filter((each) => sinceMs(each) < sinceMs(policy));
-    const mayHaveBeenLonger = policy.generation > 1 && policy.spec.tolerance !== undefined;
     for (const lock of exampleLocks(
       namespace,
       policy.scope.kinds,
@@ -86,7 +91,7 @@ function unwatchedIn(
       older,
     )) {
       const under = (some: readonly Policy[]) => store.resolveAmong(lock, some, shared);
-      const then = mayHaveBeenLonger ? withLongestTolerance(under(older)) : under(older);
+      const then = under(older);
       const adds = addedChecks(then, under([...older, policy]));
       if (adds === null || addedChecks(then, under(all)) === null) continue;
       const rules = Object.values(enforcing.enforcedFor(lock)?.settings.enforcement ?? {});
@@ -103,11 +108,7 @@ function unwatchedIn(
   });
 }
 
-function withLongestTolerance(effective: EffectivePolicy | null): EffectivePolicy | null {
-  return effective && { ...effective, settings: { ...effective.settings, toleranceMs: Infinity } };
-}
-
-/** What no record could show as a rejection under the earlier settings. Requirements are left out, because holders are checked again. */
+/** What no record could show as a rejection under the earlier settings. Most requirements are left out, because records are checked again. */
 function addedChecks(then: EffectivePolicy | null, now: EffectivePolicy | null): string | null {
   if (now === null) return null;
   if (then === null) return 'locks';
@@ -115,6 +116,7 @@ function addedChecks(then: EffectivePolicy | null, now: EffectivePolicy | null):
   const [before, after] = [then.settings, now.settings];
   if (after.deletion === 'Deny' && before.deletion !== 'Deny') return 'deletions';
   if (after.toleranceMs < before.toleranceMs) return 'early takeovers';
+  if (unreplayableIn(after).some((each) => !unreplayableIn(before).includes(each))) return 'conditions';
   const isDropped = (list: 'usernames' | 'groups'): boolean =>
     before.exempt[list].some((each) => !after.exempt[list].includes(each));
   return isDropped('usernames') || isDropped('groups') ? 'users' : null;

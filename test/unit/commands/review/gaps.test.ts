@@ -177,11 +177,13 @@ describe('a tolerance', () => {
       );
   });
 
-  it('may have been longer before an edit', async () => {
+  it('that was longer before an edit matters only if a takeover has needed it', async () => {
     const metadata = { 'team/p': { ...old, generation: 2, managedFields: [{ time: time(60) }] } };
-    expect(await ask({}, { policies: { 'team/p': { tolerance: '2s' } }, metadata })).toMatch(
-      /^Not known[^]*early takeovers/,
-    );
+    const edited = { policies: { 'team/p': { tolerance: '2s' } }, metadata };
+    const allowed = { rules: ['PrematureTakeover'], policies: policiesHashOf(storeWith(spec), 'team') };
+    const dropped = [note('early takeovers', 300, 200, { namespace: 'team', allowed })];
+    expect(await ask({ dropped }, edited)).toMatch(/^Not known[^]*early takeovers/);
+    expect(await ask({}, edited)).toMatch(/^Yes/);
   });
 });
 
@@ -238,4 +240,41 @@ it.each([
   const by = { namespace, policy: `lockpolicy/${namespace}/p`, requester: 'jane', pod: null, rule: 'U14' };
   const violations = [row([500], { ...by, neverRefusedFor: ['PrematureTakeover'] })];
   expect(await ask({ violations }, { policies: { 'team/p': { exempt } } })).toMatch(answer);
+});
+
+it('a yes names a lock whose only handover fell into a gap', async () => {
+  const db = { lease: 'db', written: { acquiredAgoMs: 295 * 60_000, transitions: 3 } };
+  expect(await ask({ dropped: [note('late answers', 300, 290)] }, db)).toMatch(/^Yes[^]*lease\/team\/db/);
+  expect(await ask({ dropped: [note('late answers', 200, 190)] }, db)).not.toContain('lease/team/db');
+});
+
+describe('a cluster that is turned off', () => {
+  const hours = (from: number, to: number) => ({ fromMs: ago(from * 60), toMs: ago(to * 60) });
+
+  it.each([
+    ['each night', [6, 5, 4, 3, 2, 1, 0].map((day) => hours(24 * day + 16, 24 * day)), '15h'],
+    ['at weekends', [hours(200, 160), hours(100, 0)], '99h'],
+  ])('%s is told a period that gives an answer', async (_, watched, since) => {
+    const changes: ActivitySummary['changes'] = [{ namespace: 'team', tally: [[ago(200), ago(100), 2]] }];
+    const { review } = await install(afterRollout({ watched, changes }));
+    expect((await review({ mayEnforce: true })).out).toContain(`--since ${since}`);
+    expect((await review({ mayEnforce: true, since })).out).toMatch(/^Yes/);
+  });
+
+  it.each([
+    ['is new', [hours(30, 0)]],
+    ['had a short outage', [hours(200, 32), hours(30, 0)]],
+    ['hardly runs', [hours(26, 24), hours(2, 0)]],
+  ])('is not confused with one that %s', async (_, watched) =>
+    expect(await ask({ watched })).toMatch(/^Not known(?![^]*--since)/),
+  );
+});
+
+it('a row of writes with different leases proves nothing about a wider bound', async () => {
+  const asking = (wouldBeDurationMs: number) =>
+    row([400], { reason: 'LeaseDurationOutOfBounds', detail: '(90 s is more than 60 s)', wouldBeDurationMs });
+  const wider = { policies: { p: { leaseDuration: { max: '2m' } } } };
+  expect(await ask(saved({ violations: [asking(90_000), asking(90_000)] }), wider)).toMatch(/^Yes/);
+  expect(await ask(saved({ violations: [asking(90_000), asking(600_000)] }), wider)).toMatch(/^No:/);
+  expect(await ask(saved({ violations: [asking(600_000)] }), wider)).toMatch(/^No:/);
 });

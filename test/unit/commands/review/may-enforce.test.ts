@@ -2,116 +2,38 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { MayEnforceReport } from '../../../../src/commands/review/may-enforce.ts';
-import { decide } from '../../../../src/core/decide.ts';
-import type { LockWrite } from '../../../../src/core/lock.ts';
-import type { Enforcement } from '../../../../src/core/reasons.ts';
 import { addOnPolicy } from '../../../../src/policy/add-ons.ts';
 import { describePolicy } from '../../../../src/policy/policy-ref.ts';
-import { PolicyStore } from '../../../../src/policy/store.ts';
-import * as log from '../../../../src/webhook/log/record.ts';
 import { isTrial } from '../../../support/effort.ts';
-import { at, facts, lock, record, stored, t0, update } from '../../../support/locks.ts';
+import { lock } from '../../../support/locks.ts';
 import { changeLine } from '../../inspect/support/log-lines.ts';
-import { afterRollout, ago, install, row, type Installation } from './support/installation.ts';
-
-type Policies = Readonly<Record<string, object>>;
-
-/** Its pod is `ACCOUNT-0`. */
-interface Client {
-  readonly account: string;
-  readonly suffix: string;
-  readonly durationS: number;
-}
-
-const identityOf = ({ account, suffix }: Client): string => `${account}-0${suffix}`;
-const stateOf = (client: Client, renewed: number, transitions: number) =>
-  stored(record({ holder: identityOf(client), durationS: client.durationS, renewed, transitions }), renewed);
-
-function refOf(path: string) {
-  const [name = '', namespace = ''] = path.split('/').toReversed();
-  return { kind: namespace === '' ? 'ClusterLockPolicy' : 'LockPolicy', namespace, name } as const;
-}
-
-/** The client takes the lock an hour after the last renewal. */
-function elect(
-  client: Client,
-  policies: Policies,
-  byDefault: Enforcement,
-  last: Client = { ...client, account: 'gone' },
-) {
-  const store = new PolicyStore('lockwarden-system', byDefault);
-  for (const [path, spec] of Object.entries(policies))
-    expect(store.put({ ref: refOf(path), generation: 1, spec }).faults).toEqual([]);
-  const write: LockWrite = update(stateOf(last, ago(60), 0), stateOf(client, t0, 1), {
-    username: `system:serviceaccount:team:${client.account}`,
-    groups: ['system:serviceaccounts', 'system:serviceaccounts:team'],
-    pod: { name: `${client.account}-0`, uid: client.account },
-  });
-  return { write, decision: decide(write, facts({ serverNow: at(t0) }), store.effectiveFor(lock)!.settings) };
-}
-
-/** The clients have led in turn under `earlier`, and the last one still does. */
-function afterElections(clients: readonly Client[], earlier: Policies, policies: Policies): Installation {
-  const lines = clients.flatMap((client, index) => {
-    const { write, decision } = elect(client, earlier, 'Audit', clients[index - 1]);
-    const judged = { reviewUid: `review-${index}`, instance: 'a', atMs: ago(30 - index) };
-    const time = new Date(judged.atMs).toISOString();
-    const violation = log.buildRejectionRecord(write, decision, judged);
-    return [
-      ...(violation ? [{ time, ...violation, msg: log.violationLogMessages[violation.enforcement] }] : []),
-      { time, ...log.buildHolderChangeRecord(write, decision, judged), msg: log.holderChangedLogMessage },
-    ];
-  });
-  const last = clients.at(-1)!;
-  return {
-    ...afterRollout({}, lines),
-    policies,
-    lease: lock.name,
-    written: { holder: identityOf(last), durationS: last.durationS },
-  };
-}
+import { afterRollout, install, row, type Installation } from './support/installation.ts';
+import {
+  afterElections,
+  clientOf,
+  condition,
+  elect,
+  maybe,
+  merged,
+  minute,
+  named,
+  onlyApp,
+  refOf,
+  spec,
+  type Client,
+  type Policies,
+} from './support/elections.ts';
 
 async function ask(installation: Installation, options = {}) {
   return (await install(installation)).review({ mayEnforce: true, ...options });
 }
 
-const named = { match: { names: ['elect*'] } };
-const minute = { leaseDuration: { max: '60s' } };
-const onlyApp = { candidates: { serviceAccounts: ['team/app'] } };
-const condition = (expression: string) => ({ conditions: [{ name: 'ours', expression }] });
 const app: Client = { account: 'app', suffix: '', durationS: 600 };
 
 it(
   'says yes exactly if every client is elected again after enforcing',
   { tags: 'costly', timeout: 300_000 },
   async () => {
-    const maybe = (...specs: object[]) => fc.oneof(fc.constant({}), fc.constantFrom(...specs));
-    const merged = (...parts: fc.Arbitrary<object>[]) =>
-      fc.tuple(...parts).map((all) => all.reduce((a, b) => ({ ...a, ...b })));
-    const requirement = maybe(
-      minute,
-      onlyApp,
-      { leaseDuration: { min: '30s', max: '1h' } },
-      { candidates: { holder: 'PodName' } },
-      { candidates: { holderExpression: 'after.holder.startsWith("app")' } },
-      condition('after.leaseDurationSeconds < 100.0'),
-      condition('requester.pod != "job-0"'),
-      { exempt: { users: ['system:serviceaccount:team:job'] } },
-      { exempt: { groups: ['system:serviceaccounts:team'] } },
-    );
-    const relaxed = { rules: [{ reason: 'LeaseDurationOutOfBounds', enforcement: 'Audit' }] };
-    const spec = merged(
-      requirement,
-      requirement,
-      maybe(named),
-      maybe({ enforcement: 'Audit' }, { enforcement: 'Warn' }, relaxed),
-    );
-    const clientOf = (account: string) =>
-      fc.record({
-        account: fc.constant(account),
-        suffix: fc.constantFrom('', '_1f'),
-        durationS: fc.constantFrom(15, 60, 600),
-      });
     const situation = fc.record({
       clients: fc
         .tuple(clientOf('app'), clientOf('job'))
@@ -218,10 +140,14 @@ it('keeps a violation that its record says too little about, until the requireme
   for (const expression of [
     'after.transitions < 5',
     'lease.elapsedSeconds < 60.0',
+    'cel.bind(l, lease, l.elapsedSeconds < 700.0)',
+    '(lease).elapsedSeconds < 700.0',
+    '[after].all(a, a["transi" + "tions"] < 5)',
     'after.leaseDurationSeconds < 60.0',
   ])
     expect(await codeUnder(condition(expression)), expression).toBe(3);
   expect([await codeUnder(condition('after.holder == "b-0"')), await codeUnder({})]).toEqual([0, 0]);
+  expect(await codeUnder(condition('after.holder != "lease.transitions"'))).toBe(0);
 });
 
 it('ignores the former holders in a deleted namespace', async () => {
@@ -295,4 +221,42 @@ it.each([
   ) as object;
   const cluster = { ...afterRollout({}, [line]), policies: { all: { ...onlyApp, exempt } } };
   expect((await ask(cluster)).out).toMatch(text);
+});
+
+describe('a no', () => {
+  const stolen = afterRollout({ violations: [row([30])] });
+  const holding = { lease: lock.name, written: { holder: 'app-0', durationS: 600 } };
+  const lastLine = ({ out }: { out: string }) => out.trimEnd().split('\n').at(-1);
+
+  it.each([{}, { namespace: 'team' }])('offers the exemption, and the step of a yes: %j', async (scope) => {
+    const [no, yes] = [await ask(stolen, scope), await ask(afterRollout(), scope)];
+    expect([no.code, lastLine(no)]).toEqual([3, lastLine(yes)]);
+    expect(no.out).toMatch(/^No:(?![^]*too little)[^]*-o policies/);
+    expect(no.out.includes('kind: LockPolicy')).toBe('namespace' in scope);
+  });
+
+  it.each<[string, Installation, RegExp]>([
+    [
+      'too little was seen',
+      afterRollout({ watched: [], violations: [row([30])] }),
+      /too little was seen.*\nTo enforce/,
+    ],
+    [
+      'a holder would be locked out',
+      { ...stolen, ...holding, policies: { all: minute } },
+      /^(?![^]*(?:To enforce|kind:))[^]*Do not enforce yet: a present/,
+    ],
+    [
+      'a holder may be locked out',
+      { ...stolen, ...holding, policies: { all: onlyApp } },
+      /^(?![^]*(?:To enforce|kind:))[^]*Do not enforce yet: not all/,
+    ],
+    [
+      'only a former holder is unwanted',
+      afterElections([{ ...app, account: 'job' }, app], { all: onlyApp }, { all: onlyApp }),
+      /^No:[^]*\nTo enforce/,
+    ],
+  ])('allows for this: %s', async (_, cluster, text) =>
+    expect((await ask(cluster, { namespace: 'team' })).out).toMatch(text),
+  );
 });

@@ -85,6 +85,7 @@ export interface Installation {
   readonly policies?: Readonly<Record<string, object>>;
   /** More metadata for policies and namespaces, by their names. A policy is an hour old by default. */
   readonly metadata?: Readonly<Record<string, object>>;
+  readonly statuses?: Readonly<Record<string, object>>;
   readonly isEnforcing?: boolean;
   /** The version of `lockwarden install` that has made it. */
   readonly installedBy?: string;
@@ -218,7 +219,7 @@ function serveBinding(cluster: Cluster, { installedBy: version }: Installation):
 
 function servePolicies(
   cluster: Cluster,
-  { policies = {}, isEnforcing = false, metadata: more = {} }: Installation,
+  { policies = {}, isEnforcing = false, metadata: more = {}, statuses = {} }: Installation,
 ): void {
   const labels = isEnforcing ? {} : { 'lockwarden.dev/enforcement': 'Audit' };
   cluster.objects.set('/api/v1/namespaces/lockwarden-system', { metadata: { labels, resourceVersion: '1' } });
@@ -241,6 +242,7 @@ function servePolicies(
         ...more[path],
       },
       spec,
+      status: statuses[path],
     };
   });
   const isLocal = ({ metadata }: (typeof items)[number]): boolean => metadata.namespace !== undefined;
