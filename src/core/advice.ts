@@ -7,7 +7,7 @@ import { containsNodeName, containsPodName, workloadOf } from './holder/pod-name
 import { mayBeSharedIdentity, tenancyOf } from './holder/process.ts';
 import { isKubectl, isRunningElection } from './holder/running-election.ts';
 import { describeLock, type LockRef } from './lock.ts';
-import { isOfJavaClient, javaClientWarning } from './locks/release.ts';
+import { javaClientWarning, isOfJavaClient } from './names/java-client.ts';
 import { wasLockNeverHeld } from './memory/tombstone.ts';
 import type { ViolationReason } from './reasons.ts';
 import { isReleaseCommand, mayBreakRules, type RuleContext } from './rules/context.ts';
@@ -57,10 +57,12 @@ export function adviceFor(
   return isPerson ? [byHand, 'see lockwarden release --help'] : [''];
 }
 
-/** A candidate that comes early may have no pod either, but it writes under the holder's field manager. */
-function isByPerson({ write: { requester, manager, before, after }, transition }: RuleContext): boolean {
+function isByPerson({ write, transition }: RuleContext): boolean {
+  const { requester, manager, before, after, dryRun } = write;
   if (isKubectl(manager)) return true;
-  return requester.pod === null && (transition !== 'takeover' || isByAnotherManager(before, after, manager));
+  if (requester.pod !== null) return false;
+  // A candidate may have no pod either, but it has the holder's field manager. `explain` tries a takeover as a dry run.
+  return transition !== 'takeover' || (!dryRun && isByAnotherManager(before, after, manager));
 }
 
 /** Only this step cannot give two leaders. Null if the holder has ended, or may be no process, as with a lock that people take. */

@@ -7,7 +7,7 @@ import type { LockObject } from '../../kube-client/lock-resources.ts';
 import type { ObjectResponse } from '../../kube-client/requests.ts';
 import { releasersGroup } from '../../core/holder/identity.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
-import { isOfJavaClient, javaClientWarning } from '../../core/locks/release.ts';
+import { javaClientWarning, isOfJavaClient } from '../../core/names/java-client.ts';
 import { usageError } from '../../runtime/errors.ts';
 import { fetchLock, type FetchedLock } from '../../inspect/cluster/one-lock.ts';
 import { holderStatusOf, whyRaceStopsRelease, whyForceIsNeeded, type HolderStatus } from './holding.ts';

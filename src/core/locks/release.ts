@@ -3,29 +3,12 @@
  * lock at once only if the holder is missing, the .NET client then never takes it, and fabric8 cannot parse client-go's annotation.
  */
 import { applyEdits, modify } from 'jsonc-parser';
-import {
-  hasRecordInAnnotation,
-  releasedLeaseDurationMs,
-  type LockKind,
-  type LockRef,
-  type LockState,
-} from '../lock.ts';
+import { hasRecordInAnnotation, releasedLeaseDurationMs, type LockKind, type LockRef } from '../lock.ts';
 import { leaderAnnotation } from './annotation.ts';
 import { annotationOf } from './fields.ts';
 import { asText, fieldsOf, isObject, parseJson, type JsonObject } from './json.ts';
 import { apiVersionOf } from './lock-object.ts';
 import { formatMicroTime } from './recorded-time.ts';
-
-/** From the client's default user agent. manifests/components/failover/release-only.yaml has it too. */
-const javaManager = 'Kubernetes Java Client';
-
-/** A deleted lock no longer shows its client, so the webhook tells `lockwarden release`. INVARIANT: the command compares the whole text. */
-export const javaClientWarning = 'lockwarden: the official Java client held this lock';
-
-export function isOfJavaClient(state: LockState | null): boolean {
-  const entries = state?.stamps.entries ?? [];
-  return entries.some((each) => each.manager === javaManager && (each.ownsHolder || each.ownsRenewTime));
-}
 
 interface Release {
   readonly kind: LockKind;

@@ -5,7 +5,8 @@ import { lockLocation } from '../../kube-client/lock-resources.ts';
 import type { Lease } from '../../kube-client/objects.ts';
 import { patch } from '../../kube-client/requests.ts';
 import type { ResourceVersion } from '../../core/memory/resource-version.ts';
-import { isOfJavaClient, releasePatch } from '../../core/locks/release.ts';
+import { releasePatch } from '../../core/locks/release.ts';
+import { isOfJavaClient } from '../../core/names/java-client.ts';
 
 type VersionedState = LockState & { readonly version: ResourceVersion };
 
