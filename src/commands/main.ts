@@ -40,7 +40,7 @@ function reportFailure(error: unknown, command: string): number {
   const help = known instanceof LockwardenError && known.code === 'UsageInvalid';
   if (known instanceof LockwardenError)
     console.error(
-      `lockwarden: ${printableLines(addressAdvice(known.message))}${help ? `; see \`${command} --help\`` : ''}`,
+      `lockwarden: ${printableLines(addressAdvice(known.message))}${help ? `${known.message.endsWith('?') ? ' See' : '; see'} \`${command} --help\`` : ''}`,
     );
   else
     console.error(

@@ -31,13 +31,16 @@ export interface ParsedLockArgument {
 }
 
 /** The kubeconfig's context supplies the lock's default namespace. @throws LockwardenError for an invalid argument or kubeconfig */
-export function locateLock(options: LockArgumentOptions): {
+export function locateLock(
+  options: LockArgumentOptions,
+  forms = lockArgumentForms,
+): {
   readonly lock: LockRef;
   readonly config: KubeConfig;
 } {
   const text = options.name === undefined ? options.lock : `${options.lock}/${options.name}`;
-  const { kind, namespace, name } = parseLockArgument(text, options.namespace);
-  if (kind === null) throw noLock(text, text);
+  const { kind, namespace, name } = parseLockArgument(text, options.namespace, forms);
+  if (kind === null) throw noLock(text, text, forms);
   const config = kubeconfigOf(options);
   return { lock: { kind, namespace: namespace ?? parseNamespace(contextNamespace(config)), name }, config };
 }
@@ -47,24 +50,29 @@ export function locateLock(options: LockArgumentOptions): {
  *
  * @throws LockwardenError if the argument is malformed, or names another namespace than -n
  */
-export function parseLockArgument(text: string, flagged: string | undefined): ParsedLockArgument {
-  const { kind, namespace, name } = partsOf(text.trim());
+export function parseLockArgument(
+  text: string,
+  flagged: string | undefined,
+  forms = lockArgumentForms,
+): ParsedLockArgument {
+  const { kind, namespace, name } = partsOf(text.trim(), forms);
   if (namespace !== null && flagged !== undefined && namespace !== flagged)
     throw usageError(`\`${text}\` is not in namespace \`${flagged}\`: leave out -n`);
   const chosen = namespace ?? flagged;
   return { kind, namespace: chosen === undefined ? null : parseNamespace(chosen), name };
 }
 
-function partsOf(text: string): ParsedLockArgument {
+function partsOf(text: string, forms: string): ParsedLockArgument {
   if (text !== '' && !text.includes('/')) return { kind: null, namespace: null, name: text };
   const [word = '', ...names] = text.replace(/\/([^/ ]+) in ([^/ ]+)$/, '/$2/$1').split('/');
   const kind = kinds.get(word.toLowerCase());
   const [name = '', namespace = null] = names.toReversed();
-  if (kind === undefined || name === '' || namespace === '' || names.length > 2) throw noLock(text, word);
+  if (kind === undefined || name === '' || namespace === '' || names.length > 2)
+    throw noLock(text, word, forms);
   return { kind, namespace, name };
 }
 
-function noLock(text: string, kind: string): LockwardenError {
+function noLock(text: string, kind: string, forms: string): LockwardenError {
   const hint = kinds.has(kind.toLowerCase()) ? '' : didYouMean(kind, kinds.keys());
-  return usageError(`\`${text}\` names no lock: give ${lockArgumentForms}${hint}`);
+  return usageError(`\`${text}\` names no lock: give ${forms}${hint}`);
 }

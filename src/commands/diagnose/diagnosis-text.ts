@@ -176,7 +176,10 @@ function sourceText({ name, lines, electionLines, otherLines }: LogLineCounts): 
 }
 
 function listOf(title: string, lines: readonly string[], max = linesMax): string {
-  const left = lines.length > max ? [`${lines.length - max} more are left out: -o json`] : [];
+  const left =
+    lines.length > max
+      ? [`${countWithNoun(lines.length - max, 'more is', 'more are')} left out: -o json`]
+      : [];
   return lines.length === 0
     ? ''
     : [title, ...[...left, ...lines.slice(-max)].map((line) => `  ${printable(line)}`)].join('\n');

@@ -20,7 +20,7 @@ export async function runFenceSuggestCommand(
   options: FenceSuggestOptions,
   io: CommandIo = processIo(),
 ): Promise<number> {
-  const { lock, config } = locateLock(options);
+  const { lock, config } = locateLock(options, 'lease/NAME, because only Leases can be fenced');
   const readEvents = options.auditLog === undefined ? null : readerOf(options.auditLog, io);
   return withKubeClient(config, async (client) => {
     const { fence, notes } = await suggestFence(client, config, lock, readEvents);

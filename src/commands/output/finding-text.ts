@@ -72,7 +72,7 @@ export function formatFirstFindings(problems: readonly LockProblem[], paint: Tex
   return [
     ...formatLockFindings(named, paint),
     ...releasable,
-    ...(left === 0 ? [] : [`${left} more are left out: -o json`]),
+    ...(left === 0 ? [] : [`${countWithNoun(left, 'more is', 'more are')} left out: -o json`]),
   ];
 }
 

@@ -215,4 +215,12 @@ describe('the exit code', () => {
     expect(await main(['explain', 'nonsense'])).toBe(2);
     expect(errors).toMatch(/^lockwarden: `nonsense` .*; see `lockwarden explain --help`$/);
   });
+
+  it.each([
+    ['explain leese/a', /mean `lease`\? See `lockwarden explain --help`$/],
+    ['fence suggest orders', /give lease\/NAME, because only Leases can be fenced; see /],
+  ])('is 2 for %s, with one hint', async (words, hint) => {
+    expect(await main(words.split(' '))).toBe(2);
+    expect(errors).toMatch(hint);
+  });
 });

@@ -108,3 +108,12 @@ it('an audit log shows two workloads that take turns', async () => {
   expect(await findingsOf({ auditLog })).toEqual(['lease/team/app two-workloads']);
   expect(await findingsOf({ auditLog, lock: 'billing' })).toEqual([]);
 });
+
+it('counts a single finding that is left out in the singular', async () => {
+  const leftovers = [0, 1, 2, 3].map(
+    (index) => [`job-${index}`, { renewedAgoMs: 60_000 + 1_000 * index }] as const,
+  );
+  cluster.leases('team', Object.fromEntries(leftovers));
+  cluster.runElector('team');
+  expect(await textOf()).toContain('\n1 more is left out');
+});
