@@ -225,12 +225,12 @@ export class LiveSuiteRunner {
     const runs = jobs.map(async (job, index) => {
       await this.#session.sleep(index * staggerMs);
       results.push(await this.#runJob(job));
-      showProgress();
     });
     // If one test throws, let the other tests finish their cleanup before the next ones start.
     await Promise.allSettled(runs);
     clearInterval(timer);
     await Promise.all(runs);
+    showProgress();
     return results;
   }
 

@@ -46,13 +46,15 @@ async function answer(...statuses: readonly number[]): Promise<readonly unknown[
   return writes;
 }
 
+const progress = vi.fn<(line: string) => void>();
+
 function run(...texts: readonly string[]): Promise<readonly SuiteResult[]> {
   const session = new TestSession(configFor(server.url), clock, new AbortController().signal);
   vi.spyOn(session, 'measureTime').mockResolvedValue();
   vi.spyOn(session, 'sleep').mockResolvedValue();
   vi.spyOn(session, 'nowMs').mockReturnValue(Date.parse(now));
   const installation = { namespace: 'own', obstacle: null, isStarting: false, isAuditOnly: false };
-  return new LiveSuiteRunner(session, { progress: vi.fn(), intervalMs: 1_000 }, () =>
+  return new LiveSuiteRunner(session, { progress, intervalMs: 600_000 }, () =>
     Promise.resolve(installation),
   ).run(texts.map(suiteOf), 1);
 }
@@ -231,6 +233,14 @@ function follow(onStart: (playing: readonly string[]) => void): void {
   });
   onTestFinished(() => remove.mockRestore());
 }
+
+it('reports the start and the end of a round, and not each test', async () => {
+  serve();
+  follow(() => undefined);
+  progress.mockClear();
+  await run(idleSuite('a', 8));
+  expect(progress.mock.calls.join().match(/\d of 8/g)).toEqual(['0 of 8', '8 of 8']);
+});
 
 it('runs suites side by side, in rounds of 16 tests with the longest first, and keeps their order', async () => {
   serve();
