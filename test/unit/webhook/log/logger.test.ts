@@ -188,7 +188,7 @@ describe('a log that cannot be written', () => {
   /** A program that logs to its standard output, and reports on its standard error. */
   function run(body: string): ReturnType<typeof spawn> {
     const source = `
-      import { createBufferedLogger } from '${new URL('../../../../src/webhook/log/logger.ts', import.meta.url).pathname}';
+      import { createBufferedLogger } from ${JSON.stringify(new URL('../../../../src/webhook/log/logger.ts', import.meta.url))};
       let dropped = 0;
       const logging = createBufferedLogger({ level: 'info', pretty: false, fd: 1, onDrop: () => dropped++ });
       ${body}`;
@@ -225,7 +225,7 @@ describe('a log that cannot be written', () => {
       const text = 'x'.repeat(1024);
       for (let n = 0; n < 5000; n++) logging.log.info({ n, text }, 'line');
       await logging.close();
-      console.error('dropped', dropped > 1000);
+      console.error('dropped', String(dropped > 1000));
       process.exit(0);`);
     const { code, stderr } = await outcome(child);
     expect(stderr).toContain('dropped true');

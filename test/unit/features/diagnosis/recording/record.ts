@@ -157,7 +157,7 @@ async function record(
   cases: typeof faults,
   strike: (plane: ControlPlane) => unknown,
 ): Promise<void> {
-  const policy = new URL('audit-policy.yaml', import.meta.url).pathname;
+  const policy = `${import.meta.dirname}/audit-policy.yaml`;
   const binaries = await ensureControlPlaneBinaries({ progress: console.error });
   const plane = await startControlPlane({
     binaries,
