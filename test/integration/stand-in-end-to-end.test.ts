@@ -128,6 +128,7 @@ test('while lockwarden is frozen, the stand-in rejects thefts', async () => {
     `stand-in: awake ${(tookMs / 1_000).toFixed(1)} s after SIGSTOP; ${passed} thefts passed before`,
   );
   lockwarden.signal('SIGCONT');
+  expect(passed).toBe(0);
   await untilRejected(webhookMessage);
 });
 

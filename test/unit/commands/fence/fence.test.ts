@@ -70,6 +70,9 @@ describe('the namespace whose suspension stops the fence', () => {
   });
 
   it.each(['', '.missing'])('is that of LOCKWARDEN_NAMESPACE, with kubeconfig%s', async (suffix) => {
+    cluster.objects.set('/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/lockwarden', {
+      subjects: [{ kind: 'ServiceAccount', namespace: 'guards' }],
+    });
     const io = testIo({ input: file('operator') });
     const runIn = (name: string) =>
       runFenceCommand(

@@ -278,3 +278,18 @@ it('a row of writes with different leases proves nothing about a wider bound', a
   expect(await ask(saved({ violations: [asking(90_000), asking(600_000)] }), wider)).toMatch(/^No:/);
   expect(await ask(saved({ violations: [asking(600_000)] }), wider)).toMatch(/^No:/);
 });
+
+it.each([
+  [['a'], 0, /1 write broke a rule/],
+  [['b'], 0, /1 write broke a rule/],
+  [['a', 'b'], 1, /run `lockwarden status` to see whether its pods work/],
+])('without the logs of %j, review ends with %i', async (unreadable, exitCode, text) => {
+  const podOf = (instance: string) => ({
+    started: 61,
+    log: [violationLine(5, { instance })],
+    isUnreachable: unreadable.includes(instance),
+  });
+  const { code, out, err } = await (await install({ pods: { a: podOf('a'), b: podOf('b') } })).review();
+  expect(out + err).toMatch(text);
+  expect(code).toBe(exitCode);
+});

@@ -25,6 +25,8 @@ import {
   withEntries,
   type RecordOptions,
 } from '../../../support/locks.ts';
+import { askedBy } from '../../../../src/features/enforcing/requirements.ts';
+import { requirements } from '../../../../src/policy/values.ts';
 
 const now = t0 + 3_000;
 const free = stored(record({ holder: null }), t0, 'a');
@@ -115,3 +117,6 @@ it.each([
   const usual = clausesAgainst(kind, readable);
   expect([...clausesAgainst(kind, byHand)].filter((each) => !usual.has(each))).toEqual([clause]);
 });
+
+it('has a policy that turns on every requirement', () =>
+  expect(askedBy(demanding)).toEqual(requirements.map(({ reason }) => reason)));

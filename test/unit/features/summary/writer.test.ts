@@ -35,10 +35,10 @@ async function setUp(overrides: Partial<ConstructorParameters<typeof SummaryWrit
       ...testContext(client, { replicaName }),
       // The last save has three seconds, which a busy machine may need for one request.
       sleep: (ms, signal) => timerSleep(ms === 3_000 ? patience.timeout : ms, signal),
-      ...overrides,
       store: new PolicyStore('own'),
       canary: { isProven: true },
       roster: { living: () => [] },
+      ...overrides,
     });
     writer.start();
     return writer;
@@ -77,6 +77,34 @@ test('a write that was stored, but not answered, does not count twice', async ()
   await writer.stop();
   expect(total()).toBe(2);
   expect(summary()?.runs).toMatchObject([{ replica: 'a', hasEnded: true }]);
+});
+
+test('tells the other replicas that all is saved only while that is so', async () => {
+  const roster: ConstructorParameters<typeof SummaryWriter>[0]['roster'] = { living: () => [] };
+  let ticks = 0;
+  const sleep: typeof timerSleep = (ms, signal) => {
+    ticks += Number(ms === 1_000);
+    return timerSleep(ms === 1_000 || ms === 15_000 ? 5 : patience.timeout, signal);
+  };
+  const { model, start, summary, total } = await setUp({ roster, sleep });
+  const writer = start('a');
+  await expect.poll(() => summary() && roster.saved, patience).toBeTruthy();
+  let failedAt = Infinity;
+  model.intercept = (asked) => {
+    if (asked.method !== 'PUT') return false;
+    failedAt = Math.min(failedAt, ticks);
+    asked.reply(403, {});
+    return true;
+  };
+  const { saved } = roster;
+  writer.violated(theft());
+  await expect.poll(() => ticks - failedAt, patience).toBeGreaterThan(5);
+  expect(roster.saved).toBe(saved);
+
+  model.intercept = () => false;
+  await expect.poll(() => roster.saved, patience).not.toBe(saved);
+  expect(total()).toBe(1);
+  await writer.stop();
 });
 
 test('a damaged summary is replaced, and other keys stay', async () => {

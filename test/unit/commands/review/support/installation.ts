@@ -75,6 +75,7 @@ export interface Pod {
   readonly started: number;
   /** By default, only the first line of the process. */
   readonly log?: readonly object[];
+  readonly isUnreachable?: boolean;
   readonly previous?: readonly object[];
 }
 
@@ -196,6 +197,10 @@ function servePods(cluster: Cluster, pods: Readonly<Record<string, Pod>>): void 
     const { pathname, searchParams } = asked.url;
     const pod = pods[/\/pods\/([^/]+)\/log$/.exec(pathname)?.[1] ?? ''];
     if (pod === undefined || cluster.forbidden.has(pathname)) return intercept(asked);
+    if (pod.isUnreachable) {
+      asked.reply(500, { message: 'no route to its node' });
+      return true;
+    }
     const all = (searchParams.has('previous') ? pod.previous : pod.log) ?? [startLine(pod.started)];
     const sinceMs = t0 - 1_000 * Number(searchParams.get('sinceSeconds') ?? Infinity);
     const lines = all.filter((line) => Date.parse((line as { time: string }).time) >= sinceMs);
