@@ -35,8 +35,32 @@ jobs:
       - uses: actions/upload-artifact@v7
         with: { name: release, path: build/release, if-no-files-found: error, overwrite: true }
 
+  # An executable joins a bundle that one version of Node has prepared with the binary of another.
+  start:
+    needs: build
+    strategy:
+      matrix:
+        include:
+          - { runner: ubuntu-24.04, system: linux-x64 }
+          - { runner: ubuntu-24.04-arm, system: linux-arm64 }
+          - { runner: macos-15, system: darwin-arm64 }
+          - { runner: macos-15-intel, system: darwin-x64 }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 10
+    steps:
+      - uses: actions/download-artifact@v8
+        with: { name: release }
+      - run: |
+          version=${GITHUB_REF_NAME#v}
+          tar -xzf "lockwarden-$version-$SYSTEM.tar.gz"
+          cd "lockwarden-$version-$SYSTEM"
+          bin/lockwarden --version | grep -F "$version"
+          bin/lockwarden test policies
+        shell: bash
+        env: { SYSTEM: '${{ matrix.system }}' }
+
   publish:
-    needs: [test, build]
+    needs: [test, start]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     environment: release

@@ -8,7 +8,8 @@ runs:
       with: { node-version: 24, package-manager-cache: false }
     - uses: actions/setup-go@v7
       with: { go-version: '1.26', cache: false }
-    - uses: mamba-org/setup-micromamba@v3
+    # Pinned by commit, because it is not GitHub's own, and runs with the permission to sign.
+    - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
       with: { environment-file: tools/release/environment.yaml }
     - run: echo "$MAMBA_ROOT_PREFIX/envs/lockwarden-release/bin" >>"$GITHUB_PATH"
       shell: bash

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { notesOf } from '../../../tools/release/release.ts';
 import { read } from '../style/tree.ts';
+import { nodeBuilds } from '../../../tools/package/node-builds.ts';
 
 const changelog = '# Changelog\n\n## 0.2.0 (2026-03-01)\n\n### Added\n\n- more\n\n## 0.2.0-rc.1\n\n- less\n';
 
@@ -28,4 +29,16 @@ it('the workflows run only scripts that exist', () => {
   const used = text.match(/(?<=npm run )[\w:]+/g) ?? [];
   expect(used).toContain('release:publish');
   expect(Object.keys(scripts)).toEqual(expect.arrayContaining(used));
+});
+
+it('a release starts every executable before it publishes', () => {
+  const text = read('.github/workflows/release.yaml');
+  expect(text.match(/(?<=system: )[\w-]+/g)?.sort()).toEqual(Object.keys(nodeBuilds()).sort());
+  expect(text).toMatch(/publish:\s+needs: \[test, start\]/);
+});
+
+it('the actions of others that run beside the permission to sign are pinned by commit', () => {
+  const text = read('.github/workflows/release.yaml') + read('.github/actions/setup/action.yaml');
+  const foreign = text.match(/(?<=uses: )(?!actions\/|\.\/)\S+/g) ?? [];
+  expect(foreign).toEqual([expect.stringMatching(/^mamba-org\/setup-micromamba@[\da-f]{40}$/)]);
 });
