@@ -329,7 +329,8 @@ spec:
                 description: 'Selects locks in the cluster. Default: all.'
                 properties:
                   excludeNames:
-                    description: The lock names to exclude.
+                    description: The lock names that this policy skips. Other policies
+                      and the defaults still apply.
                     items:
                       description: A name, in which `*` matches zero or more characters.
                       maxLength: 253
@@ -340,7 +341,8 @@ spec:
                     minItems: 1
                     type: array
                   excludeNamespaces:
-                    description: The namespaces to exclude.
+                    description: The namespaces that this policy skips. Other policies
+                      and the defaults still apply.
                     items:
                       description: A name, in which `*` matches zero or more characters.
                       maxLength: 253
@@ -866,7 +868,8 @@ spec:
                 description: 'Selects locks in this namespace. Default: all.'
                 properties:
                   excludeNames:
-                    description: The lock names to exclude.
+                    description: The lock names that this policy skips. Other policies
+                      and the defaults still apply.
                     items:
                       description: A name, in which `*` matches zero or more characters.
                       maxLength: 253

@@ -223,7 +223,7 @@ spec:
                   description: 'Selects locks in this namespace. Default: all.'
                   properties:
                     excludeNames:
-                      description: The lock names to exclude.
+                      description: The lock names that this policy skips. Other policies and the defaults still apply.
                       items:
                         description: A name, in which `*` matches zero or more characters.
                         maxLength: 253

@@ -104,7 +104,9 @@ const kinds = z
 const match = {
   kinds,
   names: namePatterns('The lock names to match; * stands for any characters. Default: all.'),
-  excludeNames: namePatterns('The lock names to exclude.'),
+  excludeNames: namePatterns(
+    'The lock names that this policy skips. Other policies and the defaults still apply.',
+  ),
 };
 
 const localMatch = z.object(match).describe('Selects locks in this namespace. Default: all.');
@@ -115,7 +117,9 @@ const clusterMatch = z
     namespaces: namePatterns(
       'The namespaces to match. Default: all. Namespaces that lockwarden skips by default, such as kube-system and kube-public, match only by their full name.',
     ),
-    excludeNamespaces: namePatterns('The namespaces to exclude.'),
+    excludeNamespaces: namePatterns(
+      'The namespaces that this policy skips. Other policies and the defaults still apply.',
+    ),
     namespaceSelector: labelSelector.optional().describe('Restricts the matched namespaces by label.'),
   })
   .describe('Selects locks in the cluster. Default: all.');

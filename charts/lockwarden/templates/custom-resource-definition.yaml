@@ -1,6 +1,6 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
 {{- $namespace := include "lockwarden.namespace" . }}
-{{- if $form := include "lockwarden.crdForm" (list . "clusterlockpolicies.lockwarden.dev" "17c376d4449adbe7") }}
+{{- if $form := include "lockwarden.crdForm" (list . "clusterlockpolicies.lockwarden.dev" "7d2581696daaf5e6") }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -281,7 +281,7 @@ spec:
                   description: "Selects locks in the cluster. Default: all."
                   properties:
                     excludeNames:
-                      description: The lock names to exclude.
+                      description: The lock names that this policy skips. Other policies and the defaults still apply.
                       items:
                         description: A name, in which `*` matches zero or more characters.
                         maxLength: 253
@@ -292,7 +292,7 @@ spec:
                       minItems: 1
                       type: array
                     excludeNamespaces:
-                      description: The namespaces to exclude.
+                      description: The namespaces that this policy skips. Other policies and the defaults still apply.
                       items:
                         description: A name, in which `*` matches zero or more characters.
                         maxLength: 253
@@ -564,7 +564,7 @@ spec:
         status: {}
 {{- end }}
 {{- end }}
-{{- if $form := include "lockwarden.crdForm" (list . "lockpolicies.lockwarden.dev" "17c376d4449adbe7") }}
+{{- if $form := include "lockwarden.crdForm" (list . "lockpolicies.lockwarden.dev" "7d2581696daaf5e6") }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -771,7 +771,7 @@ spec:
                   description: "Selects locks in this namespace. Default: all."
                   properties:
                     excludeNames:
-                      description: The lock names to exclude.
+                      description: The lock names that this policy skips. Other policies and the defaults still apply.
                       items:
                         description: A name, in which `*` matches zero or more characters.
                         maxLength: 253

@@ -27,7 +27,7 @@ export function addCompletionCommands(program: CliCommand): void {
 
 const completionExamples = `
 Examples:
-  source <(lockwarden completion bash)    in this bash; add it to ~/.bashrc to keep it
+  eval "$(lockwarden completion bash)"    in this bash; add it to ~/.bashrc to keep it
   source <(lockwarden completion zsh)     in this zsh; add it to ~/.zshrc, after compinit
   lockwarden completion zsh > "\${fpath[1]}/_lockwarden"
                                           or load it when it is needed

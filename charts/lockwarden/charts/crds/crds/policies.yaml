@@ -7,7 +7,7 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
     kustomize.toolkit.fluxcd.io/prune: disabled
-    lockwarden.dev/digest: 17c376d4449adbe7
+    lockwarden.dev/digest: 7d2581696daaf5e6
     meta.helm.sh/release-name: lockwarden
     meta.helm.sh/release-namespace: lockwarden-system
   labels:
@@ -274,7 +274,7 @@ spec:
                   description: "Selects locks in the cluster. Default: all."
                   properties:
                     excludeNames:
-                      description: The lock names to exclude.
+                      description: The lock names that this policy skips. Other policies and the defaults still apply.
                       items:
                         description: A name, in which `*` matches zero or more characters.
                         maxLength: 253
@@ -285,7 +285,7 @@ spec:
                       minItems: 1
                       type: array
                     excludeNamespaces:
-                      description: The namespaces to exclude.
+                      description: The namespaces that this policy skips. Other policies and the defaults still apply.
                       items:
                         description: A name, in which `*` matches zero or more characters.
                         maxLength: 253
@@ -563,7 +563,7 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
     kustomize.toolkit.fluxcd.io/prune: disabled
-    lockwarden.dev/digest: 17c376d4449adbe7
+    lockwarden.dev/digest: 7d2581696daaf5e6
     meta.helm.sh/release-name: lockwarden
     meta.helm.sh/release-namespace: lockwarden-system
   labels:
@@ -756,7 +756,7 @@ spec:
                   description: "Selects locks in this namespace. Default: all."
                   properties:
                     excludeNames:
-                      description: The lock names to exclude.
+                      description: The lock names that this policy skips. Other policies and the defaults still apply.
                       items:
                         description: A name, in which `*` matches zero or more characters.
                         maxLength: 253
