@@ -1,5 +1,5 @@
 /** Tells an election from a timer or a task's lock, which is never renewed and is meant to expire. Pure. */
-import { containsPodName, hostInIdentity } from '../../core/holder/pod-names.ts';
+import { containsPodName, hostInIdentity, uuidsIn } from '../../core/holder/pod-names.ts';
 import { hasElectionLease, showsRenewal } from '../../core/holder/running-election.ts';
 import { formatSeconds } from '../../core/message.ts';
 import type { EventContent } from '../../kube-client/event.ts';
@@ -14,12 +14,14 @@ export function isElection({ record, renewals }: LeadershipTerm): boolean {
 export function mayBeElection({ use, record, fromMs, pod }: LeadershipTerm): boolean {
   if (use !== null) return use === 'election';
   if (record === null || showsRenewal(record)) return true;
-  if (record.acquireTime === null) return fromMs === -Infinity || hasElectionLease(record);
-  return hasElectionLease(record) && namesCandidate(record.holder ?? '', pod);
+  if (record.acquireTime === null && (fromMs === -Infinity || hasElectionLease(record))) return true;
+  // Some libraries, such as Python's, count no transitions.
+  return hasElectionLease({ ...record, transitions: 0 }) && namesCandidate(record.holder ?? '', pod);
 }
 
-/** A candidate takes a lock under its own name, and a timer names what it is about. `pod` may include its namespace. */
+/** A candidate uses its own name or a bare UUID. A timer names what it is about, such as `pvc-UUID`. `pod` may include its namespace. */
 export function namesCandidate(holder: string, pod: string | null): boolean {
+  if (uuidsIn(holder)[0] === holder.toLowerCase()) return true;
   return hostInIdentity(holder) !== null || containsPodName(holder, pod?.split('/').at(-1) ?? '');
 }
 

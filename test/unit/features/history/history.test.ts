@@ -117,16 +117,33 @@ describe('a lock that expires', () => {
   const takes = (name: string, second: number) => stored(name, second, { acquireTime: time(second) });
   const ownTerm = { ...takes('a', 0), pod: 'team/a' };
   const shortens = stored('a', 3, { leaseDurationMs: 5_000 });
+  const uuid = '0b1e6f52-7c1d-4c58-9d3e-5a4b3c2d1e0f';
+  const uncounted = { acquireTime: time(0), transitions: null };
 
   it.each([
     ['a timer', [takes('a', 0)], false],
     ['a task’s lock that was shortened', [ownTerm, shortens], false],
     ['an election', leads('a', [0, 2]), true],
     ['an election whose leader died at once', [ownTerm], true],
+    ['the same with a bare UUID', [takes(uuid, 0)], true],
+    ['the same without a count of transitions', [{ ...stored('a', 0, uncounted), pod: 'team/a' }], true],
+    ['the same with a UUID in capitals', [stored(uuid.toUpperCase(), 0, uncounted)], true],
+    ['a timer for a volume', [takes(`pvc-${uuid}`, 0)], false],
     ['an election in which only a former leader renewed', [...leads('a', [0, 2]), takes('b', 20)], true],
   ])('counts towards flapping only if it had a leader: %s', (_, events, expected) =>
     expect(historiesOf(events, takes('c', 60)).at(-1)?.changes.some(isLostToOther)).toBe(expected),
   );
+
+  it.each([
+    ['no acquire time', { acquireTime: null }, true],
+    ['a lease of an hour', { leaseDurationMs: 3_600_000 }, false],
+  ])('tells a leader from a task that never renewed, with %s', (_, fields, expected) => {
+    const histories = historiesOf(
+      [takes('a', 0), stored(uuid, 60, { ...uncounted, acquireTime: time(60), ...fields })],
+      takes('c', 4_000),
+    );
+    expect(histories.at(-1)?.changes.some(isLostToOther)).toBe(expected);
+  });
 
   it.each([
     ['shortens it', [ownTerm, shortens]],
