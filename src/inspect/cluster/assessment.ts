@@ -1,7 +1,7 @@
 /** Turns a snapshot into what all commands show: the rows of the locks, the cluster's problems, and whether it is protected. Pure. */
 import { formatTimeSpan } from '../../core/time/span.ts';
 import type { ProtectionCounts } from '../../features/protection/protection.ts';
-import { countWithNoun } from '../../text/print/words.ts';
+import { capitalised, countWithNoun } from '../../text/print/words.ts';
 import {
   protectionAnswerLabels,
   clusterProblemsOf,
@@ -118,11 +118,14 @@ export function worstOtherProblem(causes: readonly ClusterProblem[]): ClusterPro
   return causes.find(({ answer, headline }) => answer === null && headline !== null);
 }
 
-/** Skips the problems of single locks, because commands show them with each lock. */
+/** Skips the problems of single locks, because commands show them with each lock. They still decide the answer, as in `status`. */
 export function worstGeneralProblem(causes: readonly ClusterProblem[]): ClusterProblem | null {
-  return (
-    causes.find(({ answer, kind }) => answer !== null && kind !== 'MildDefault' && kind !== 'Exposed') ?? null
-  );
+  const limiting = causes.filter(({ answer }) => answer !== null);
+  const general = limiting.find(({ kind }) => kind !== 'MildDefault' && kind !== 'Exposed');
+  if (general === undefined) return null;
+  const { answer, headline } = limiting[0] ?? general;
+  if (answer === general.answer) return general;
+  return { ...general, answer, headline: `${headline ?? ''} ${capitalised(general.why)}.` };
 }
 
 export function shouldStatusFail(causes: readonly ClusterProblem[], isEnforcingWanted: boolean): boolean {
