@@ -17,7 +17,7 @@ import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts'
 import { readLock } from '../../src/core/locks/registry.ts';
 import { isExempt } from '../../src/core/holder/identity.ts';
 import { theftSettingsFor } from '../../src/features/stand-in/certain-thefts.ts';
-import { standInScopeOf } from '../../src/features/stand-in/scope-of-policies.ts';
+import { readTheftTable } from '../../src/features/stand-in/theft-table.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
 import { classifyNamespaces, ignoredLeases } from '../../src/policy/classes.ts';
 import type { PolicyStore } from '../../src/policy/store.ts';
@@ -210,7 +210,7 @@ test(
         ),
       );
       await register(store);
-      const [scope, thefts] = [standInScopeOf(store, ownNamespace), certainTheftsUnder(store)];
+      const thefts = certainTheftsUnder(store);
       const property = fc.asyncProperty(writes, fc.constantFrom(...places), async (write, namespace) => {
         await check(store, write, namespace);
         const { name, user } = write;
@@ -218,7 +218,7 @@ test(
         // What `explain` promises.
         const promised =
           thefts?.leftOut.includes(namespace) === false
-            ? theftSettingsFor(scope, { kind: 'Lease', namespace, name })
+            ? theftSettingsFor(readTheftTable(thefts.condition)!, { kind: 'Lease', namespace, name })
             : null;
         const isDue = promised !== null && !isExempt({ ...user, pod: null }, promised.exempt);
         expect(await check(store, { ...plainTheft, name, user }, namespace)).toBe(isDue);

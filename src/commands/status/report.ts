@@ -30,6 +30,8 @@ import {
 import { lockRowsOf, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
 import { unreadDataOf, type ClusterSnapshot } from '../../inspect/cluster/snapshot.ts';
 import { unmatchedPoliciesIn, type UnmatchedPolicy } from '../../inspect/cluster/unmatched-policies.ts';
+import { waitsForStandIn } from '../../features/protection/protection.ts';
+import { isExcludedNamespace } from '../../policy/built-in.ts';
 import { addOnOffer } from './add-on-offer.ts';
 
 /** The JSON of `lockwarden status`. Times look like `2026-01-02T03:04:05Z`, by the API server's clock. Null means not known. */
@@ -102,6 +104,8 @@ export interface StatusReport extends ClusterStatus {
   readonly summary: Pick<ClusterAssessment, 'headline' | 'tone' | 'next' | 'causes'> & {
     readonly unread: readonly string[];
     readonly addOnOffer: readonly string[];
+    /** How many locks wait for the stand-in, apart from those of system namespaces, which always do. */
+    readonly waitingLocks: number;
   };
 }
 
@@ -176,6 +180,9 @@ export function clusterStatusOf(
       next,
       causes,
       unread: unreadDataLines(limits),
+      waitingLocks: rows.filter(
+        (row) => !isExcludedNamespace(row.namespace) && waitsForStandIn(own.installation, row),
+      ).length,
       addOnOffer: verdict.isCertain && verdict.addOns.length > 0 ? addOnOffer(snapshot, rows) : [],
     },
   };

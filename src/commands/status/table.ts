@@ -132,6 +132,8 @@ function standInLine({ switch: standIn, apiServers, summary }: StatusReport): st
   if (kind === 'ClocksDiffer') return 'its tolerance is longer by the difference between the clocks';
   if (kind === 'Uncalled' && standIn === 'Awake')
     return 'awake: it rejects early takeovers of Leases until every API server calls lockwarden';
+  if (standIn === 'Ready' && summary.waitingLocks > 0)
+    return `${standInStates.Ready}, but thefts of ${countWithNoun(summary.waitingLocks, 'lock')} pass in the first seconds of an outage (docs/outages.md#certain-thefts)`;
   return standInStates[standIn];
 }
 

@@ -2,6 +2,7 @@
 import { describeGap, type ProtectionGap } from '../protection/gaps.ts';
 import {
   describeProtectionCounts,
+  waitsForStandIn,
   whyUncertain,
   emptyProtectionCounts,
   protectionOrder,
@@ -77,7 +78,7 @@ export class PolicyDescriber implements PolicyConditions {
     // A team learns of it before it has a lock.
     if (
       namespace !== '' &&
-      isLeftOut(this.#options.protection.installation, { kind: 'Lease', namespace, name })
+      waitsForStandIn(this.#options.protection.installation, { kind: 'Lease', namespace, name })
     )
       coverage.leftOutIn.add(namespace);
     return (before, rejections) => this.#status(policy, coverage, rejections, before);
@@ -94,7 +95,7 @@ export class PolicyDescriber implements PolicyConditions {
     const reelection = reelectionOf(lock, effective);
     const { now, whileDown } = protection.of(lock, installation);
     const outlook = failover.outlook(lock);
-    const isUnlisted = isLeftOut(installation, lock);
+    const isUnlisted = waitsForStandIn(installation, lock);
     for (const ref of effective.policies) {
       const coverage = this.#tallies.get(describePolicy(ref)) ?? new LockTally();
       this.#tallies.set(describePolicy(ref), coverage);
@@ -162,14 +163,6 @@ export class PolicyDescriber implements PolicyConditions {
       warnings: [...coverage.warnings, ...coverage.failures.toSorted()],
     };
   }
-}
-
-/** Whether the lock must wait for the stand-in, because no webhook that fails closed selects it. */
-function isLeftOut(
-  { theftWebhookFor, standInFor, failurePolicyFor }: InstallationState,
-  lock: LockRef,
-): boolean {
-  return theftWebhookFor?.(lock) === null && standInFor(lock) !== null && failurePolicyFor(lock) === 'Ignore';
 }
 
 /**

@@ -17,6 +17,8 @@ import {
   type ReplicaTaskFailure,
 } from '../../webhook/replica/tasks.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
+import { holderCharactersMax } from '../stand-in/certain-thefts.ts';
+import type { TheftSettings } from '../stand-in/theft-table.ts';
 import { whyTheftPassed, type ProtectionGapCause, type ProtectionGap } from './gaps.ts';
 import { isBlankLock, lastHeldOf, lastHolderOf, withLastHolder, withoutLeftover } from './last-holder.ts';
 import { likenessOf } from './likeness.ts';
@@ -78,9 +80,9 @@ export interface InstallationState {
   /** Null if no webhook selects the lock. */
   readonly failurePolicyFor: (lock: LockRef) => EffectivePolicy['failurePolicy'] | null;
   /** Null if the stand-in does not cover the lock. */
-  readonly standInFor: (lock: LockRef) => Pick<Settings, 'toleranceMs' | 'exempt'> | null;
-  /** The same for the webhook that fails closed for provable thefts. Absent if the configuration could not be read. */
-  readonly theftWebhookFor?: InstallationState['standInFor'];
+  readonly standInFor: (lock: LockRef) => TheftSettings | null;
+  /** The same for the webhook that fails closed for provable thefts. Absent if the configuration could not be read or understood. */
+  readonly theftWebhookFor?: InstallationState['standInFor'] | undefined;
   readonly isStandInAwake: boolean;
   /** A lower bound for the clocks of the API servers. Absent if they agree. */
   readonly clockSkewMs?: number;
@@ -349,13 +351,26 @@ export function rejectsAtOnce(
 ): boolean | null {
   const { theftWebhookFor: standInFor } = installation;
   if (standInFor === undefined) return null;
-  return protectionWhileDown({ ...installation, standInFor }, target, settings).by !== 'Nothing';
+  const { by, gap } = protectionWhileDown({ ...installation, standInFor }, target, settings);
+  if (by !== 'Switch') return by === 'Closed';
+  if ((target.memory.stored?.holder?.length ?? 0) > holderCharactersMax) return false;
+  // Reports name what the stand-in lets pass, so the webhook may be as mild as that.
+  return installation.standInFor(target.lock) === null
+    ? gap === null
+    : !waitsForStandIn(installation, target.lock);
 }
 
-function milderThan(
-  wanted: Settings,
-  { toleranceMs, exempt }: Pick<Settings, 'toleranceMs' | 'exempt'>,
-): readonly string[] {
+/** Whether the stand-in rejects a theft of the lock that no webhook fails closed for. */
+export function waitsForStandIn(
+  { theftWebhookFor, standInFor, failurePolicyFor }: InstallationState,
+  lock: LockRef,
+): boolean {
+  const [atOnce, later] = [theftWebhookFor?.(lock), standInFor(lock)];
+  if (atOnce === undefined || later === null || failurePolicyFor(lock) !== 'Ignore') return false;
+  return atOnce === null || milderThan(later, atOnce).length > 0;
+}
+
+function milderThan(wanted: TheftSettings, { toleranceMs, exempt }: TheftSettings): readonly string[] {
   const exempted = [
     ...exempt.usernames.filter((each) => !wanted.exempt.usernames.includes(each)),
     ...exempt.groups.filter((each) => !wanted.exempt.groups.includes(each)),

@@ -9,6 +9,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { serviceAccountOf } from '../../core/holder/identity.ts';
 import { isExcludedNamespace, openShiftNamespacePrefix, unenforcedLockNames } from '../../policy/built-in.ts';
 import type { LockRef } from '../../core/lock.ts';
+import { matchesPattern } from '../../policy/pattern.ts';
 import type { Policy } from '../../policy/policy.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { all, celList, celString, not } from '../../webhook/registration/cel.ts';
@@ -18,15 +19,16 @@ import type { CertainThefts } from '../../webhook/registration/webhook-configura
 import { earlyTakeoverCel } from './expressions.ts';
 import { isClusterPolicy } from './floors.ts';
 import { policyAffectsStandIn } from './mildest-policy.ts';
-import {
-  coverageIn,
-  settingsForName,
-  type StandInCoverage,
-  type StandInScope,
-  type StandInSettings,
-} from './scope.ts';
+import type { StandInCoverage, StandInScope, StandInSettings } from './scope.ts';
 import { hasLockNameCel, ordinaryWriterTerms } from './tables.ts';
-import { charactersOf, isForbiddenCel, rowOf } from './theft-table.ts';
+import {
+  charactersOf,
+  isForbiddenCel,
+  rowOf,
+  settingsInTable,
+  type TheftSettings,
+  type TheftTable,
+} from './theft-table.ts';
 
 interface Installation {
   readonly ownNamespace: string;
@@ -42,7 +44,7 @@ interface Installation {
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/apis/cel/config.go (PerCallLimit)
  */
 const tableCharactersMax = 20_000;
-const holderCharactersMax = 512;
+export const holderCharactersMax = 512;
 /** LIMIT: no team may fill the table. This fits about 20 of the exemptions that `review` prints. */
 const teamCharactersMax = 2_000;
 /** LIMIT: the webhooks that fail open list these namespaces in their condition, which may have 100,000 characters. */
@@ -58,7 +60,7 @@ export function certainTheftsOf(
 ): CertainThefts | null {
   const defaults = rowOf(scope.others);
   if (defaults === null || charactersOf(defaults) > tableCharactersMax) return null;
-  const { rows, unlisted } = fillTable(scope, store, tableCharactersMax - charactersOf(defaults));
+  const { rows, unlisted } = fillTable(scope, store, defaults);
   if (scope.others === null && rows.size === 0) return null;
   const { ownNamespace, clockSkewMs } = installation;
   const condition = all(
@@ -80,33 +82,41 @@ export function certainTheftsOf(
 }
 
 /** The settings that the condition has for a lock, unless its namespace is left out. */
-export function theftSettingsFor(scope: StandInScope, { namespace, name }: LockRef): StandInSettings | null {
-  const own = coverageIn(scope, namespace);
-  const used = own && scope.others && rejectsAsMuch(own, scope.others) ? scope.others : own;
-  return used && settingsForName(used, name);
+export function theftSettingsFor(table: TheftTable, lock: LockRef): TheftSettings | null {
+  const isSkipped =
+    lock.kind !== 'Lease' ||
+    isExcludedNamespace(lock.namespace) ||
+    unenforcedLockNames.some((pattern) => matchesPattern(pattern, lock.name));
+  return isSkipped ? null : settingsInTable(table, lock);
 }
 
-/** A namespace needs a row unless the defaults will do. Those of administrators' policies come first, and then the shortest. */
-function fillTable({ classes, others }: StandInScope, store: Store, room: number) {
+/**
+ * The rows of administrators' policies come first, and then the shortest. A namespace that is only stricter than the defaults comes last,
+ * because it keeps them if there is no room, while any other is left out.
+ */
+function fillTable({ classes, others }: StandInScope, store: Store, defaults: string) {
   const wanted = classes
-    .filter(({ coverage }) => others === null || !rejectsAsMuch(coverage, others))
     .flatMap(({ coverage, namespaces }) => {
       const row = rowOf(coverage);
+      if (row === defaults) return [];
       const characters = row === null ? tableCharactersMax : charactersOf(row);
+      const isStricter = others !== null && rejectsAsMuch(coverage, others);
       return namespaces
         .filter((name) => !isExcludedNamespace(name))
-        .map((name) => ({ name, row, characters, rank: rankOf(store.policiesFor(name)) }));
+        .map((name) => ({ name, row, characters, isStricter, rank: rankOf(store.policiesFor(name)) }));
     })
-    .sort((a, b) => a.rank - b.rank || a.characters - b.characters);
+    .sort(
+      (a, b) => Number(a.isStricter) - Number(b.isStricter) || a.rank - b.rank || a.characters - b.characters,
+    );
   const [rows, unlisted] = [new Map<string, string[]>(), [] as string[]];
-  for (const { name, row, characters, rank } of wanted) {
+  let room = tableCharactersMax - charactersOf(defaults);
+  for (const { name, row, characters, isStricter, rank } of wanted) {
     const sharing = rows.get(row ?? '');
     const needed = charactersOf(name) + (sharing ? 0 : characters);
-    if (row === null || needed > room || (rank > 0 && characters > teamCharactersMax)) unlisted.push(name);
-    else {
+    if (row !== null && needed <= room && (rank === 0 || characters <= teamCharactersMax)) {
       rows.set(row, [...(sharing ?? []), name]);
       room -= needed;
-    }
+    } else if (!isStricter) unlisted.push(name);
   }
   return { rows, unlisted };
 }

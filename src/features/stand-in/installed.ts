@@ -107,7 +107,7 @@ function settingsOf(lists: readonly (readonly string[])[] = []): StandInSettings
   };
 }
 
-function patternsOf(expression: string): readonly string[] {
+export function patternsOf(expression: string): readonly string[] {
   if (expression === '') return [];
   return expression.split('|').map((each) => each.replaceAll('.*', '*').replaceAll(/[[\]]/g, ''));
 }

@@ -5,10 +5,15 @@
  * A row has entries, of which the first with a matching pattern applies. An entry has a pattern of lock names, a tolerance, the exempt
  * users and the exempt groups. The row ends with its namespaces.
  */
-import { protectedLeaseMaxMs } from '../../core/lock.ts';
+import { protectedLeaseMaxMs, type LockRef } from '../../core/lock.ts';
+import { parseJson } from '../../core/locks/json.ts';
+import { matchesPattern } from '../../policy/pattern.ts';
 import { all, celString, not } from '../../webhook/registration/cel.ts';
+import { patternsOf } from './installed.ts';
 import type { StandInCoverage, StandInSettings } from './scope.ts';
 import { patternOf } from './tables.ts';
+
+export type TheftSettings = Pick<StandInSettings, 'toleranceMs' | 'exempt'>;
 
 const separators = { row: '\n', entry: '\r', field: '\t', name: '\b', namespace: '\f' };
 
@@ -20,14 +25,11 @@ const overridesMax = 24;
 /** LIMIT: each costs one of the 1,000,000 units that an expression may use. */
 const groupComparisonsMax = 100_000;
 
-/** Without its namespaces. Null if it has too many entries, or an exempt name contains a separator. */
+/** Without its namespaces. Null if it has too many entries. */
 export function rowOf(coverage: StandInCoverage | null): string | null {
   if (coverage === null) return entryOf(null, uncovered);
   const { names, excludeNames, overrides = [] } = coverage;
-  const exempt = [coverage, ...overrides.map(({ settings }) => settings)].flatMap((each) =>
-    Object.values(each.exempt).flat(),
-  );
-  if (overrides.length > overridesMax || exempt.some((name) => /\p{Cc}/u.test(name))) return null;
+  if (overrides.length > overridesMax) return null;
   return [
     ...(excludeNames.length === 0 ? [] : [entryOf(excludeNames, uncovered)]),
     ...overrides.map((each) => entryOf(each.names, each.settings)),
@@ -36,12 +38,11 @@ export function rowOf(coverage: StandInCoverage | null): string | null {
   ].join(separators.entry);
 }
 
-/** The empty pattern matches every name. */
-function entryOf(
-  names: readonly string[] | null,
-  { toleranceMs, exempt }: Pick<StandInSettings, 'toleranceMs' | 'exempt'>,
-): string {
-  const lists = [exempt.usernames, exempt.groups].map((list) => list.join(separators.name));
+/** The empty pattern matches every name. An exempt name with a control character is left out, because that may be a separator. */
+function entryOf(names: readonly string[] | null, { toleranceMs, exempt }: TheftSettings): string {
+  const lists = [exempt.usernames, exempt.groups].map((list) =>
+    list.filter((name) => !/\p{Cc}/u.test(name)).join(separators.name),
+  );
   return [names === null ? '' : `^(${patternOf(names)})$`, `${toleranceMs}ms`, ...lists, ''].join(
     separators.field,
   );
@@ -73,4 +74,35 @@ export function isForbiddenCel(
     not(`request.userInfo.?username.orValue('') in ${split('entry[2]', 'name')}`),
     `entry[3] == '' || size(${own}) * size(${groups}) <= ${groupComparisonsMax} && !${groups}.exists(group, group in ${own})`,
   )})`;
+}
+
+export interface TheftTable {
+  readonly rows: readonly string[];
+  readonly clockSkewMs: number;
+}
+
+/** Null if the condition has no table, as before version 0.4.0. */
+export function readTheftTable(condition: string): TheftTable | null {
+  const [, text, skew] =
+    /\['((?:[^'\\]|\\.)*)'\.split\('\\n'\).*?\+ duration\('([\d.]+)ms'\)/su.exec(condition) ?? [];
+  const table = text && parseJson(`"${text.replaceAll("\\'", "'")}"`);
+  return typeof table === 'string' ? { rows: table.split(separators.row), clockSkewMs: Number(skew) } : null;
+}
+
+/** Looks a lock up as `isForbiddenCel` does, but without regular expressions, which a team could make backtrack. */
+export function settingsInTable(
+  { rows, clockSkewMs }: TheftTable,
+  { namespace, name }: LockRef,
+): TheftSettings | null {
+  const mark = separators.namespace;
+  const row = rows.find((each) => each.includes(mark + namespace + mark) || !each.endsWith(mark)) ?? '';
+  for (const entry of row.split(separators.entry)) {
+    const [pattern = '', tolerance = '', ...lists] = entry.split(separators.field);
+    if (pattern !== '' && !patternsOf(pattern.slice(2, -2)).some((each) => matchesPattern(each, name)))
+      continue;
+    const [usernames = [], groups = []] = lists.map((list) => list.split(separators.name).filter(Boolean));
+    const toleranceMs = Number.parseFloat(tolerance) + clockSkewMs;
+    return toleranceMs < uncovered.toleranceMs ? { toleranceMs, exempt: { usernames, groups } } : null;
+  }
+  return null;
 }

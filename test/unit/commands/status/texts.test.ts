@@ -1,4 +1,5 @@
 /** The text of the commands about an installation, in each of its states. Read every change of a file in `texts/` as an operator would. */
+import { storeWith } from '../../policy/policies.ts';
 import { certainTheftsUnder } from '../../../support/certain-thefts.ts';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { collectionPath, objectPath } from '../../../../src/kube-client/paths.ts';
@@ -102,7 +103,11 @@ function apply(): void {
   for (const object of noOpStandInObjects) cluster.objects.set(admissionObjectPathOf(object), object);
 }
 
-function run(agoMs = 2_000, store = new PolicyStore(namespace)): void {
+function run(
+  agoMs = 2_000,
+  store = new PolicyStore(namespace),
+  certainThefts = certainTheftsUnder(store),
+): void {
   apply();
   const { objects } = cluster;
   const classes = { renewals: 'skip', unguarded: ['kube-system', namespace], special: [] } as const;
@@ -111,7 +116,7 @@ function run(agoMs = 2_000, store = new PolicyStore(namespace)): void {
   objects.set(ownWebhookConfigurationApiPath, {
     ...desiredWebhookConfiguration({
       ...options,
-      certainThefts: certainTheftsUnder(store),
+      certainThefts,
       caBundle: caBundleOfState(authority, t0),
     }),
   });
@@ -308,6 +313,41 @@ describe('the entry that fails closed', () => {
       expect(text).toContain(command);
       expect(text).not.toContain('Thefts pass');
     }
+  });
+
+  const storeFor = (spec: object) => storeWith(readPolicyObject(ref, { ...strict, spec }));
+
+  it.each([
+    ['has the same settings', certainTheftsUnder(storeFor({})), true],
+    ['is stricter', certainTheftsUnder(storeFor({ tolerance: '0s' })), true],
+    ['exempts a further group', certainTheftsUnder(storeFor({ exempt: { groups: ['developers'] } })), false],
+    ['has a longer tolerance', certainTheftsUnder(storeFor({ tolerance: '3s' })), false],
+    [
+      'skips the lock',
+      certainTheftsUnder(storeFor({ match: { names: ['ord*'] }, enforcement: 'Warn' })),
+      false,
+    ],
+    ['leaves the namespace out', certainTheftsUnder(storeFor({ enforcement: 'Warn' })), false],
+    ['is missing', null, false],
+  ])('is reported as it is stored, if it %s', async (_, stored, isAtOnce) => {
+    run(2_000, storeWith(), stored);
+    const metadata = {
+      name: 'team',
+      resourceVersion: '1',
+      labels: { 'kubernetes.io/metadata.name': 'team' },
+    };
+    cluster.objects.set('/api/v1/namespaces/team', { metadata });
+    cluster.lists.set('/api/v1/namespaces', [{ metadata }]);
+    expect(await said('explain lease/team/orders')).toContain(
+      isAtOnce ? 'from the first second' : 'only about ten seconds',
+    );
+    expect(/first\s+seconds/.test(await said('status'))).toBe(!isAtOnce);
+  });
+
+  it('is not promised for a holder that is too long for it', async () => {
+    run();
+    cluster.leases('team', { orders: { holder: 'h'.repeat(513) } });
+    expect(await said('explain lease/team/orders')).toContain('only about ten seconds');
   });
 
   it('is no reason to uninstall a new installation in another namespace', async () => {
