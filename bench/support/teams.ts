@@ -16,7 +16,7 @@ export async function addTeam(client: KubeClient, name: string, group = `on-call
   await client.request({ method: 'POST', path: `/apis/${apiVersion}/namespaces/${name}/lockpolicies`, body });
 }
 
-/** More teams than fit into the condition of the webhook that fails closed. */
+/** Nearly fills the table of the webhook that fails closed. All 400 teams fit, because their rows are short. */
 export async function fillTable(client: KubeClient): Promise<void> {
   // The CRD may not be served yet.
   const request = { method: 'GET', path: `/apis/${apiVersion}/lockpolicies` } as const;
