@@ -1,6 +1,6 @@
 /**
- * `npm run trials`: the repetitions and long waits that CI leaves out, and the property tests with a new seed. The argument `local` or
- * `kind` runs only that part.
+ * `npm run trials`: the repetitions and long waits that CI leaves out, and the property tests with a new seed. The argument `local`,
+ * `clients` or `kind` runs only that part.
  */
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
@@ -30,12 +30,16 @@ function local(): boolean {
   return script('kubernetes:newest') && passes('vitest', 'run', onlyTrials, ...trialFiles()) && isPassed;
 }
 
+function clients(): boolean {
+  return script('kubernetes:newest') && passes('vitest', 'run', '--config', 'vitest.clients.config.ts');
+}
+
 function kind(): boolean {
   const isPassed = script('kind:up') && script('test:kind', onlyTrials, ...trialFiles());
   return script('kind:down') && isPassed;
 }
 
-const parts = { local, kind };
+const parts = { local, clients, kind };
 
 const asked = process.argv.slice(2);
 if (asked.every((name) => Object.hasOwn(parts, name))) {
@@ -47,6 +51,6 @@ if (asked.every((name) => Object.hasOwn(parts, name))) {
   console.log(results.map(([name, isPassed]) => `${name}: ${isPassed ? 'passed' : 'FAILED'}`).join(', '));
   process.exitCode = results.every(([, isPassed]) => isPassed) ? 0 : 1;
 } else {
-  console.error('usage: npm run trials [-- local|kind]');
+  console.error('usage: npm run trials [-- local|clients|kind]');
   process.exitCode = 2;
 }

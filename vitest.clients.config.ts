@@ -1,0 +1,19 @@
+import { defineConfig } from 'vitest/config';
+import { isolate } from './test/support/environment.ts';
+
+isolate(process.env);
+
+// A project of its own, since it needs Java, Maven and Python. `npm run trials -- clients` runs it.
+export default defineConfig({
+  test: {
+    name: 'clients',
+    include: ['test/clients/*.test.ts'],
+    globalSetup: ['test/support/bundle-setup.ts'],
+    reporters: ['verbose'],
+    // LIMIT: elections mostly wait, but each may have three JVMs.
+    maxConcurrency: 6,
+    testTimeout: 600_000,
+    // LIMIT: the first run compiles two versions of client-go.
+    hookTimeout: 1_800_000,
+  },
+});
