@@ -327,7 +327,7 @@ function takeoverOf(subject: ExplanationInputs, configured: Settings): Explained
   const theft = simulatedTakeoverWrite(target, victimRecordOf(target), thief);
   const dated =
     theft.before && datedByWrite(theft.before, { now, installedAtMs, toleranceMs: settings.toleranceMs });
-  const write = { ...theft, before: dated ?? theft.before };
+  const write = { ...theft, before: dated ?? theft.before, dryRun: true };
   const bindings = { ...emptyDecisionFacts.bindings, holderPod, takenBy: holderPod, holderProcess };
   const facts = { ...emptyDecisionFacts, serverNow: now, tombstone, bindings };
   // The next candidate is unknown, so the report lists the requirements instead of evaluating them.
