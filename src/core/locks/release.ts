@@ -24,10 +24,11 @@ const leaseDurationSeconds = releasedLeaseDurationMs / 1_000;
 /** A JSON Merge Patch. */
 export function releasePatch({ kind, object, isOfJava, atMs }: Release): JsonObject {
   const now = formatMicroTime(atMs);
-  const times = { leaseDurationSeconds, acquireTime: now, renewTime: now };
-  if (!hasRecordInAnnotation(kind)) return { spec: { holderIdentity: isOfJava ? null : '', ...times } };
+  const times = { acquireTime: now, renewTime: now };
+  if (!hasRecordInAnnotation(kind))
+    return { spec: { holderIdentity: isOfJava ? null : '', leaseDurationSeconds, ...times } };
   const stored = asText(annotationOf(object, leaderAnnotation));
-  // Without a record to follow, it has the keys of all clients. Each ignores those of the others.
+  // Without a record to follow, it gets fabric8's form, because only fabric8 fails on a key that it lacks or does not know.
   const forAll = { ...times, leaseDuration: `PT${leaseDurationSeconds}S`, leaderTransitions: 0 };
   const record = isObject(parseJson(stored)) ? stored : JSON.stringify(forAll);
   const freed = withKey(shortened(record), 'holderIdentity', isOfJava ? undefined : '');
