@@ -64,7 +64,7 @@ spec:
               app.kubernetes.io/component: webhook
       containers:
         - name: lockwarden
-          image: ghcr.io/lockwarden/lockwarden:0.4.0
+          image: ghcr.io/lockwarden/lockwarden:0.5.0
           imagePullPolicy: IfNotPresent
           args:
             - serve
