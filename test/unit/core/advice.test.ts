@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { stepOutcomeOf } from '../../../src/commands/test/outcome.ts';
 import { decide } from '../../../src/core/decide.ts';
 import type { KnownHolderPods } from '../../../src/core/facts.ts';
-import type { LockWrite } from '../../../src/core/lock.ts';
+import type { LockState, LockWrite } from '../../../src/core/lock.ts';
 import { builtInDefaults, type Settings } from '../../../src/core/settings.ts';
 import { answerOf } from '../../../src/webhook/judge/handler.ts';
 import { suspendedSettings } from '../../../src/webhook/judge/suspension.ts';
@@ -26,7 +26,7 @@ type Known = Partial<KnownHolderPods>;
 const uuid = '0d9a1c1e-7f5a-4a51-9d0e-2f3a4b5c6d7e';
 const running: Known = { holderPod, holderProcess: 'running' };
 const deletePod = 'for a new leader: kubectl delete pod a -n team';
-const election = (holder = 'a') => ({
+const election = (holder = 'a'): LockState => ({
   ...stored(record({ holder, acquired: t0 - 9_000 }), t0, 'app'),
   createdAt: wholeSecond(t0 - 9_000),
 });

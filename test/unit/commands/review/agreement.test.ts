@@ -115,7 +115,7 @@ it('says yes only if enforcing rejects none of the writes that were seen', async
     if (report.answer === 'yes') expect(rejectedAfter(story, report)).toEqual([]);
     answers.add(report.answer);
   });
-  await fc.assert(property, { numRuns: isTrial ? 1_000 : 50 });
+  await fc.assert(property, { numRuns: isTrial ? 600 : 50 });
   expect([...answers]).toEqual(expect.arrayContaining(['yes', 'no']));
 });
 

@@ -5,6 +5,10 @@ import { decide } from '../../../../../src/core/decide.ts';
 import type { Enforcement } from '../../../../../src/core/reasons.ts';
 import { policiesHashOf } from '../../../../../src/features/enforcing/enforced.ts';
 import { needsTolerance } from '../../../../../src/features/summary/plug-in.ts';
+import type { Decision } from '../../../../../src/core/decision.ts';
+import type { LockWrite } from '../../../../../src/core/lock.ts';
+import type { EffectivePolicy } from '../../../../../src/policy/effective.ts';
+import type { PolicyRef } from '../../../../../src/policy/policy-ref.ts';
 import { PolicyStore } from '../../../../../src/policy/store.ts';
 import * as log from '../../../../../src/webhook/log/record.ts';
 import { at, facts, lock, record, stored, t0, update } from '../../../../support/locks.ts';
@@ -27,7 +31,7 @@ const identityOf = ({ account, suffix }: Client): string => `${account}-0${suffi
 const stateOf = (client: Client, renewed: number, transitions: number) =>
   stored(record({ holder: identityOf(client), durationS: client.durationS, renewed, transitions }), renewed);
 
-export function refOf(path: string) {
+export function refOf(path: string): PolicyRef {
   const [name = '', namespace = ''] = path.split('/').toReversed();
   return { kind: namespace === '' ? 'ClusterLockPolicy' : 'LockPolicy', namespace, name } as const;
 }
@@ -39,7 +43,7 @@ export function elect(
   policies: Policies,
   byDefault: Enforcement,
   last: Client = { ...client, account: 'gone' },
-) {
+): { write: LockWrite; store: PolicyStore; effective: EffectivePolicy; decision: Decision } {
   const store = new PolicyStore('lockwarden-system', byDefault);
   const place = { ...lock, namespace: client.namespace ?? lock.namespace };
   store.putNamespace(place.namespace, labels);
@@ -104,10 +108,11 @@ export function afterElections(
 export const named = { match: { names: ['elect*'] } };
 export const minute = { leaseDuration: { max: '60s' } };
 export const onlyApp = { candidates: { serviceAccounts: ['team/app'] } };
-export const condition = (expression: string) => ({ conditions: [{ name: 'ours', expression }] });
+export const condition = (expression: string): object => ({ conditions: [{ name: 'ours', expression }] });
 
-export const maybe = (...specs: object[]) => fc.oneof(fc.constant({}), fc.constantFrom(...specs));
-export const merged = (...parts: fc.Arbitrary<object>[]) =>
+export const maybe = (...specs: object[]): fc.Arbitrary<object> =>
+  fc.oneof(fc.constant({}), fc.constantFrom(...specs));
+export const merged = (...parts: fc.Arbitrary<object>[]): fc.Arbitrary<object> =>
   fc.tuple(...parts).map((all) => all.reduce((a, b) => ({ ...a, ...b })));
 const requirement = maybe(
   minute,
@@ -127,7 +132,7 @@ export const spec = merged(
   maybe(named),
   maybe({ enforcement: 'Audit' }, { enforcement: 'Warn' }, relaxed),
 );
-export const clientOf = (account: string) =>
+export const clientOf = (account: string): fc.Arbitrary<Client> =>
   fc.record({
     account: fc.constant(account),
     suffix: fc.constantFrom('', '_1f'),
