@@ -66,7 +66,7 @@ function* wordingsOf(finding: RuleFinding, context: RuleContext, isRejected: boo
   for (const lengthMax of [64, 40, 20])
     yield [essence, held(lengthMax), essence === '' ? expires : '', wayOut];
   // Used only if no version fits. Abbreviating the identity would then gain nothing.
-  if (essence + wayOut !== '') yield [essence || summary, held(quotedMaxLength), expires, wayOut];
+  if (essence + wayOut !== '') yield [wayOut === '' ? essence : what, held(quotedMaxLength), expires, wayOut];
 }
 
 export function truncateText(text: string, lengthMax = quotedMaxLength): string {
