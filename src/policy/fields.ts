@@ -234,7 +234,8 @@ const described = {
     dropped: (inherited, own) =>
       (['group', 'user'] as const).flatMap((kind) =>
         (inherited[`${kind}s`] ?? [])
-          .filter((name) => own[`${kind}s`]?.includes(name) !== true)
+          // An empty list drops them on purpose.
+          .filter((name) => own[`${kind}s`]?.length !== 0 && own[`${kind}s`]?.includes(name) !== true)
           .map((name) => `the ${kind} ${quoteUntrustedText(name)}`),
       ),
     relaxes: true,

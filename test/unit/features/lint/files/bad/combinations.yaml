@@ -56,6 +56,13 @@ spec:
   exempt: {} # ! DropsInherited the group `sre`
 ---
 apiVersion: lockwarden.dev/v1alpha1
+kind: ClusterLockPolicy
+metadata: { name: on-purpose }
+spec:
+  match: { namespaces: [on-purpose] }
+  exempt: { groups: [] }
+---
+apiVersion: lockwarden.dev/v1alpha1
 kind: LockPolicy
 metadata: { name: repeating, namespace: test }
 spec:
