@@ -393,9 +393,11 @@ spec:
                       properties:
                         hash:
                           description: A hash of the `spec` without its messages.
+                          maxLength: 64
                           type: string
                         since:
                           description: When that last changed.
+                          maxLength: 64
                           type: string
                       required:
                         - hash

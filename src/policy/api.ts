@@ -331,8 +331,8 @@ const status = z
         spec: z.string().describe('Its `spec`, as JSON.'),
         checks: z
           .object({
-            hash: z.string().describe('A hash of the `spec` without its messages.'),
-            since: z.string().describe('When that last changed.'),
+            hash: z.string().max(64).describe('A hash of the `spec` without its messages.'),
+            since: z.string().max(64).describe('When that last changed.'),
           })
           .optional()
           .describe('For `review --may-enforce`, once the policy has been edited.'),

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { fieldsOf, parseJson, type JsonObject } from '../core/locks/json.ts';
 import type { LockPolicyObject } from './api.ts';
 import type { Policy } from './policy.ts';
+import { lastValidGenerationOf } from './stored-object.ts';
 
 /** Without the words for people. */
 export function checksOf(spec: unknown): JsonObject {
@@ -19,12 +20,20 @@ export function shortHashOf(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 12);
 }
 
+/** Those of the last valid version in the status. The first version needs no entry, because it is as old as the policy. */
+export function savedChecksOf({
+  status,
+  metadata,
+}: LockPolicyObject): Record<'hash' | 'since', string> | undefined {
+  const [saved, since] = [status?.lastValid, metadata?.creationTimestamp];
+  return saved?.generation === 1 && since
+    ? { hash: checksHashOf(parseJson(saved.spec)), since }
+    : saved?.checks;
+}
+
 /** Since when only the policy's messages have changed. Undefined if its status does not show that. */
 export function checksSinceOf({ spec, generation }: Policy, object: LockPolicyObject): string | undefined {
-  const [saved, hash] = [object.status?.lastValid, checksHashOf(spec)];
-  if (saved === undefined || generation > saved.generation + 1) return undefined;
+  const saved = generation <= lastValidGenerationOf(object) + 1 ? savedChecksOf(object) : undefined;
   // Version 0.4.0 leaves `checks` as it is when it saves another spec, so the hash must fit.
-  if (saved.checks?.hash === hash) return saved.checks.since;
-  const isAsCreated = saved.generation === 1 && checksHashOf(parseJson(saved.spec)) === hash;
-  return isAsCreated ? (object.metadata?.creationTimestamp ?? undefined) : undefined;
+  return saved?.hash === checksHashOf(spec) ? saved.since : undefined;
 }

@@ -1,5 +1,6 @@
 /** Policies on a real API server: their effect on writes, how soon it starts, and what happens if they are invalid or deleted. */
 import { readFile } from 'node:fs/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 
@@ -117,6 +118,25 @@ function tryTheft(lock: TestLock, dryRun = true): Promise<Answer> {
   const spec = { holderIdentity: 'b', acquireTime: now, renewTime: now, leaseTransitions: 1 };
   return cluster.b.patch(lock, 'merge', { spec }, { dryRun });
 }
+
+it('the status dates a policy’s checks by its last edit that was not of a message', async () => {
+  const policy = local('edited');
+  const edit = async (generation: number, spec: object) => {
+    await put(policy, spec);
+    await status(policy, ({ observedGeneration }) => expect(observedGeneration).toBe(generation));
+    const { body } = await cluster.admin.send('GET', `${policy.collection}/${policy.name}`);
+    return (
+      textAt(body, 'status', 'lastValid', 'checks', 'since') === textAt(body, 'metadata', 'creationTimestamp')
+    );
+  };
+  await edit(1, { deletion: 'Deny' });
+  // These times have whole seconds, and a replica's may be a second early.
+  await sleep(2_100);
+  expect(await edit(2, { deletion: 'Deny', message: 'one' })).toBe(true);
+  expect(await edit(3, { deletion: 'Deny' })).toBe(true);
+  expect(await edit(4, { deletion: 'Tombstone' })).toBe(false);
+  await remove(policy);
+});
 
 describe('enforcement', () => {
   it('Deny rejects, Warn warns, Audit records, and a change takes effect in time', async () => {

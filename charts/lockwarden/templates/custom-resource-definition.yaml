@@ -1,6 +1,6 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
 {{- $namespace := include "lockwarden.namespace" . }}
-{{- if $form := include "lockwarden.crdForm" (list . "clusterlockpolicies.lockwarden.dev" "7d2581696daaf5e6") }}
+{{- if $form := include "lockwarden.crdForm" (list . "clusterlockpolicies.lockwarden.dev" "92b8c5b39f14b171") }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -513,9 +513,11 @@ spec:
                       properties:
                         hash:
                           description: A hash of the `spec` without its messages.
+                          maxLength: 64
                           type: string
                         since:
                           description: When that last changed.
+                          maxLength: 64
                           type: string
                       required:
                         - hash
@@ -564,7 +566,7 @@ spec:
         status: {}
 {{- end }}
 {{- end }}
-{{- if $form := include "lockwarden.crdForm" (list . "lockpolicies.lockwarden.dev" "7d2581696daaf5e6") }}
+{{- if $form := include "lockwarden.crdForm" (list . "lockpolicies.lockwarden.dev" "92b8c5b39f14b171") }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -933,9 +935,11 @@ spec:
                       properties:
                         hash:
                           description: A hash of the `spec` without its messages.
+                          maxLength: 64
                           type: string
                         since:
                           description: When that last changed.
+                          maxLength: 64
                           type: string
                       required:
                         - hash

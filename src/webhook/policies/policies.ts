@@ -28,6 +28,7 @@ import { generationOf, lastValidGenerationOf, readPolicyObject } from '../../pol
 import type { CommonDependencyKeys, PickDependencies } from '../replica/context.ts';
 import type { LockWatches } from '../replica/lock-watch.ts';
 import { readTestMarks, withoutExpiredMarks } from './test-marks.ts';
+import { savedChecksOf } from '../../policy/checks.ts';
 
 export interface WatchedPolicy {
   /** Reduced to generation and status, because a tenant could put hundreds of kilobytes into the other fields. */
@@ -314,7 +315,10 @@ const statusLengthMax = 65_536;
 function withoutContent(watched: WatchedObject<LockPolicyObject>): WatchedObject<LockPolicyObject> {
   const { object } = watched;
   const generation = lastValidGenerationOf(object);
-  const lastValid = object.status?.lastValid === undefined ? {} : { lastValid: { generation, spec: '' } };
+  const lastValid =
+    object.status?.lastValid === undefined
+      ? {}
+      : { lastValid: { generation, spec: '', checks: savedChecksOf(object) } };
   const status = { ...object.status, ...lastValid };
   const kept = JSON.stringify(status).length > statusLengthMax ? { ...status, conditions: [] } : status;
   return { ...watched, object: { metadata: { generation: generationOf(object) }, status: kept } };

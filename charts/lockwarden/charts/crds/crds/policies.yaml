@@ -7,7 +7,7 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
     kustomize.toolkit.fluxcd.io/prune: disabled
-    lockwarden.dev/digest: 7d2581696daaf5e6
+    lockwarden.dev/digest: 92b8c5b39f14b171
     meta.helm.sh/release-name: lockwarden
     meta.helm.sh/release-namespace: lockwarden-system
   labels:
@@ -506,9 +506,11 @@ spec:
                       properties:
                         hash:
                           description: A hash of the `spec` without its messages.
+                          maxLength: 64
                           type: string
                         since:
                           description: When that last changed.
+                          maxLength: 64
                           type: string
                       required:
                         - hash
@@ -563,7 +565,7 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
     kustomize.toolkit.fluxcd.io/prune: disabled
-    lockwarden.dev/digest: 7d2581696daaf5e6
+    lockwarden.dev/digest: 92b8c5b39f14b171
     meta.helm.sh/release-name: lockwarden
     meta.helm.sh/release-namespace: lockwarden-system
   labels:
@@ -918,9 +920,11 @@ spec:
                       properties:
                         hash:
                           description: A hash of the `spec` without its messages.
+                          maxLength: 64
                           type: string
                         since:
                           description: When that last changed.
+                          maxLength: 64
                           type: string
                       required:
                         - hash
