@@ -19,11 +19,16 @@ export interface HolderStatus extends Pick<LockDisplayState, 'lease' | 'renewedA
   readonly process: HolderProcessState;
   /** How to stop the holder. If it keeps running, it competes for the lock again. */
   readonly advice: string;
+  /** It has just followed another holder, so the user may have a new leader already. */
+  readonly isNew: boolean;
   /** Why the pod is not known, if the user may not read the shared facts. */
   readonly caveat: string | null;
   /** Unparsed, for detecting a renewal between two reads. */
   readonly renewTime: string | null;
 }
+
+/** LIMIT: a person repeats a command within minutes. */
+const newForMs = 180_000;
 
 /** Null if nobody holds the lock. */
 export function holderStatusOf(found: FetchedLock): HolderStatus | null {
@@ -34,6 +39,7 @@ export function holderStatusOf(found: FetchedLock): HolderStatus | null {
     holder: record.holder,
     pod: holderPod,
     process: holderProcess,
+    isNew: record.transitions !== 0 && Math.abs(now.min - (record.acquireTime?.at ?? 0)) < newForMs,
     advice: printable(howToStop(found)),
     caveat,
     ...leaseDisplayOf(expiryOf(state, null, now, 0)),

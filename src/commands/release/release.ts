@@ -70,10 +70,13 @@ function isTakenBack({ was, nextHolder }: ReleaseOutcome): boolean {
 function nextStep(result: ReleaseOutcome, { lock, force, dryRun }: ReleaseRequest): string {
   const { outcome, was, mayComeBack = false, nextHolder = null } = result;
   const stop = was?.advice ?? stopUnknownHolder;
+  const caution = was?.isNew
+    ? 'This holder is new. If it has replaced the one that you meant, you are done.\n'
+    : '';
   if (outcome === 'Held')
     return force || result.isRetaken
       ? `Next: \`lockwarden explain ${describeLock(lock)}\` shows its holder and its rules.`
-      : `Next: for a new leader, ${stop}.\nA candidate then takes over when the lease expires. Add --force only if you know that the holder has stopped, or two may lead at once.`;
+      : `${caution}Next: for a new leader, ${stop}.\nA candidate then takes over when the lease expires. Add --force only if you know that the holder has stopped, or two may lead at once.`;
   if (isTakenBack(result))
     return `Next: it still runs, so another release would not help. To end its term, ${stop}.`;
   if (nextHolder !== null) return 'If the old holder still runs, it may work until it notices its loss.';

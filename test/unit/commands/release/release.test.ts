@@ -114,6 +114,14 @@ describe('lockwarden release', () => {
     expect((await run()).text).toContain('Next: `lockwarden explain');
   });
 
+  it.each([
+    [5_000, true],
+    [3_600_000, false],
+  ])('says whether a holder of %i ms is new', async (acquiredAgoMs, isNew) => {
+    store({ ...live, acquiredAgoMs });
+    expect((await run()).text.includes('This holder is new')).toBe(isNew);
+  });
+
   it('tries again if something else was written, and with --force if a live leader renewed', async () => {
     for (const [first, second, force] of [
       [expired, { ...expired, version: 2 }, false],
