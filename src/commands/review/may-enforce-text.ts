@@ -217,6 +217,11 @@ function writerByWriter(refused: readonly RejectedWrites[]): string {
     ...refused.slice(0, writersMax).map(showCommand),
     ...(refused.length > writersMax ? ['  (-o wide has the UIDs of the others)'] : []),
     'If a write was honest, exempt its writer: add `-o policies` to its command.',
+    ...(refused.some(({ reasons }) => reasons.includes('PrematureRecreation'))
+      ? [
+          'Do not exempt a standby for PrematureRecreation: it only has to wait until a deleted lock’s lease expires.',
+        ]
+      : []),
   ].join('\n');
 }
 

@@ -256,6 +256,11 @@ describe('a no', () => {
       afterElections([{ ...app, account: 'job' }, app], { all: onlyApp }, { all: onlyApp }),
       /^No:[^]*\nTo enforce/,
     ],
+    [
+      'a standby met a deleted lock',
+      afterRollout({ violations: [row([30], { reason: 'PrematureRecreation' })] }),
+      /Do not exempt a standby/,
+    ],
   ])('allows for this: %s', async (_, cluster, text) =>
     expect((await ask(cluster, { namespace: 'team' })).out).toMatch(text),
   );
