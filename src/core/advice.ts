@@ -5,14 +5,14 @@ import { guessPodNames } from './holder/holder-pod.ts';
 import { isSharedIdentity, serviceAccountGroups } from './holder/identity.ts';
 import { containsNodeName, containsPodName, workloadOf } from './holder/pod-names.ts';
 import { mayBeSharedIdentity, tenancyOf } from './holder/process.ts';
-import { isKubectl, isRunningElection } from './holder/running-election.ts';
+import { isKubectl, isRunningElection, showsRenewal } from './holder/running-election.ts';
 import { describeLock, type LockRef } from './lock.ts';
 import { javaClientWarning, isOfJavaClient } from './names/java-client.ts';
 import { wasLockNeverHeld } from './memory/tombstone.ts';
 import type { ViolationReason } from './reasons.ts';
 import { isReleaseCommand, mayBreakRules, type RuleContext } from './rules/context.ts';
 import type { RuleFinding } from './rules/finding.ts';
-import { isByAnotherManager } from './time/stamps.ts';
+import { isByAnotherManager, lockRecordOf } from './time/stamps.ts';
 
 export function releaseCommandLine({ kind, namespace, name }: LockRef, { force = false } = {}): string {
   return `lockwarden release ${kind.toLowerCase()}/${name} -n ${namespace}${force ? ' --force' : ''} --reason TEXT`;
@@ -54,6 +54,9 @@ export function adviceFor(
     return ['if intended, exempt it: lockwarden review --cluster'];
   if (stop !== null) return [frees ? `${stop}; ${needsForce ? byForce : byHand}` : stop];
   if (needsForce || (reason === 'PrematureRecreation' && after?.holder != null)) return [byForce];
+  // A lock that nobody renews does expire, so waiting helps.
+  const { acquireTime = null, renewTime = null } = context.before ?? {};
+  if (reason === 'PrematureTakeover' && (acquireTime ?? renewTime)?.raw === renewTime?.raw) return [''];
   return isPerson ? [byHand, 'see lockwarden release --help'] : [''];
 }
 
@@ -80,7 +83,9 @@ function howToStopHolder({ write: { before }, facts: { bindings } }: RuleContext
     !isSharedIdentity(holder, bindings) &&
     !mayBeSharedIdentity({ ...holderPod, hostNames: [] }, tenancy);
   if (isKnown) return `for a new leader: ${deletePodCommandLine(holderPod)}`;
-  return isElection ? 'for a new leader, delete its pod or stop its process' : null;
+  return isElection || showsRenewal(lockRecordOf(before))
+    ? 'for a new leader, delete its pod or stop its process'
+    : null;
 }
 
 /** A chart may bring its lock as an empty object, which `helm upgrade --force` and `kubectl replace` put in place of the live one. */

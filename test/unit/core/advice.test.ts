@@ -72,6 +72,12 @@ describe('a person who tries to unseat a leader', () => {
     );
   });
 
+  it('is told to wait only if nobody renews the lock', () => {
+    const patched = (held: RecordOptions) => messageOf(edit({ holder: 'b' }, stored(record(held), t0)), {});
+    expect(patched({})).toMatch(/expires in at most 14 s; \[/);
+    expect(patched({ acquired: t0 - 9_000, transitions: null })).toContain('delete its pod');
+  });
+
   it('is sent to `release` if the lock is no election', () => {
     for (const holder of ['alex', uuid]) {
       const message = messageOf(edit({ holder, durationS: null }, stored(record({ holder }), t0, 'script')));
