@@ -225,6 +225,7 @@ describe('serving', () => {
         transition: 'takeover',
         holder: 'alice',
         wouldBeHolder: 'bob',
+        wouldBeDurationMs: 15_000,
         requester: bob.user,
         pod: 'bob',
         podUid: bob.podUid,
