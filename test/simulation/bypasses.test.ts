@@ -71,7 +71,11 @@ test.for<[string, (stage: Stage, holder: Writer) => unknown]>([
   ['release', (stage) => bypass(stage, null)],
   ['shorten', (stage) => bypass(stage, 'holder', 1_000)],
   ['delete', (stage) => stage.cluster.api.etcd.delete(stage.stored!)],
-  ['create', (stage) => stage.delete(stage.pod('thief'), 'passes').then(() => bypass(stage, 'thief'))],
+  [
+    'create',
+    (stage) =>
+      stage.delete(stage.pod('thief'), 'warns of the reservation').then(() => bypass(stage, 'thief')),
+  ],
 ])('a `%s` that no replica was asked about is reported', ([change, write]) =>
   play(async (scenario) => {
     const { stage, holder } = await heldLock(scenario);

@@ -20,7 +20,7 @@ test.for(dialects)('a lock of $recording that was deleted, taken back and releas
       await stage.hold(holder, holder.name, 'passes');
       const [one, other] = cluster.replicas as [Replica, Replica];
       cluster.service.pinned = one;
-      await stage.delete(thief, 'passes');
+      await stage.delete(thief, 'warns of the reservation');
       cluster.protection.disturb(10_000);
       for (const watch of cluster.network.watches) watch.hold(10_000);
       cluster.service.pinned = other;

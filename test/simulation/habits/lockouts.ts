@@ -20,7 +20,7 @@ async function keepTrying(stage: Stage, candidate: Writer, answer: Answer): Prom
 export const ofLockouts: Habits = {
   'the lock of a silent holder is deleted': async (stage) => {
     await lead(stage);
-    await stage.delete(stage.person('alex'), 'passes');
+    await stage.delete(stage.person('alex'), 'warns of the reservation');
     await keepTrying(stage, stage.pod(), 'rejects for PrematureRecreation');
   },
   'a candidate does not wait for the long lease of a silent holder': async (stage) => {

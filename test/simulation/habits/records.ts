@@ -51,7 +51,7 @@ export const ofRecords: Habits = {
     await stage.applyPolicy({ candidates: { serviceAccounts: ['app'] } });
     await stage.hold(tool, '', 'passes', free);
     await stage.hold(holder, holder.name, 'passes');
-    await stage.delete(tool, 'passes');
+    await stage.delete(tool, 'warns of the reservation');
     await stage.hold(tool, '', 'passes', free);
     await stage.hold(next, next.name, 'rejects for PrematureRecreation');
     await stage.hold(holder, holder.name, 'passes');
@@ -86,7 +86,7 @@ export const ofRecords: Habits = {
     stage.betweenStepsMs = 0;
     await stage.hold(holder, holder.name, 'passes');
     stage.betweenStepsMs = 1_300;
-    await stage.delete(thief, 'passes');
+    await stage.delete(thief, 'warns of the reservation');
     await stage.hold(thief, thief.name, 'rejects for PrematureRecreation');
   },
   'a lock carries a large document': async (stage) => {
@@ -112,7 +112,7 @@ export const ofRecords: Habits = {
     const { etcd } = stage.cluster.api;
     const [holder, thief] = [stage.pod(), stage.pod()];
     await stage.hold(holder, holder.name, 'passes');
-    await stage.delete(thief, 'passes');
+    await stage.delete(thief, 'warns of the reservation');
     // For so long that some replicas know the deletion only from the others.
     for (let count = 0; count < 8; count += 1) {
       await stage.hold(thief, count % 2 === 0 ? thief.name : holder.name, 'rejects for PrematureRecreation');

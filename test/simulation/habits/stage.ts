@@ -259,6 +259,7 @@ export class Stage {
 }
 
 function reasonIn(message: string): string {
+  if (message.includes('lockwarden reserves this deleted lock')) return 'the reservation';
   if (unansweredTheftPattern.test(message)) return 'lack of an answer';
   return /\[lockwarden \w+ (\w+)/.exec(message)?.[1] ?? message;
 }
