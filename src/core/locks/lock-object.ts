@@ -39,9 +39,13 @@ export interface ClientElectionRecord {
   readonly acquireTime?: unknown;
 }
 
+export function bareLock({ kind, namespace, name }: LockRef): JsonObject {
+  return { apiVersion: apiVersionOf(kind), kind, metadata: { name, namespace } };
+}
+
 export function newLock(lock: LockRef, record: ClientElectionRecord | null, nowMs: number): JsonObject {
-  const { kind, namespace, name } = lock;
-  const bare = { apiVersion: apiVersionOf(kind), kind, metadata: { name, namespace } };
+  const { kind } = lock;
+  const bare = bareLock(lock);
   return record === null ? withRecord(kind, bare, {}) : lockObjectWithRecord(kind, bare, record, nowMs);
 }
 

@@ -7,7 +7,7 @@ import { hasRecordInAnnotation, releasedLeaseDurationMs, type LockKind, type Loc
 import { leaderAnnotation } from './annotation.ts';
 import { annotationOf } from './fields.ts';
 import { asText, fieldsOf, isObject, parseJson, type JsonObject } from './json.ts';
-import { apiVersionOf } from './lock-object.ts';
+import { bareLock } from './lock-object.ts';
 import { formatMicroTime } from './recorded-time.ts';
 
 interface Release {
@@ -36,9 +36,9 @@ export function releasePatch({ kind, object, isOfJava, atMs }: Release): JsonObj
 }
 
 /** What is released in place of a deleted lock. It stays, because some clients never create their lock again. */
-export function placeholderFor({ kind, namespace, name }: LockRef): JsonObject {
-  const bare = { apiVersion: apiVersionOf(kind), kind, metadata: { name, namespace } };
-  return hasRecordInAnnotation(kind) ? bare : { ...bare, spec: { leaseTransitions: 0 } };
+export function placeholderFor(lock: LockRef): JsonObject {
+  const bare = bareLock(lock);
+  return hasRecordInAnnotation(lock.kind) ? bare : { ...bare, spec: { leaseTransitions: 0 } };
 }
 
 /** As client-go does. A duration in another form stays, and two durations must not disagree. */

@@ -8,6 +8,7 @@ import { create, type RequestOptions } from '../../kube-client/requests.ts';
 import { subjectAccessReviews } from '../../kube-client/resources.ts';
 import type { MonotonicClock } from '../../runtime/ports.ts';
 import type { FenceEntry, LockFence } from './api.ts';
+import { serviceAccountGroups } from '../../core/holder/identity.ts';
 
 export interface FencedServiceAccount extends Pick<LockFence, 'namespace' | 'candidates'> {
   readonly writes: readonly FenceEntry[];
@@ -45,7 +46,7 @@ export function fencedUserOf({ namespace, candidates }: FencedServiceAccount): {
 } {
   return {
     user: `system:serviceaccount:${namespace}:${candidates.serviceAccount}`,
-    groups: ['system:serviceaccounts', `system:serviceaccounts:${namespace}`, 'system:authenticated'],
+    groups: serviceAccountGroups(namespace),
   };
 }
 

@@ -9,7 +9,7 @@ import type { Decision } from '../../core/decision.ts';
 import { expiryOf } from '../../core/time/expiry.ts';
 import { emptyDecisionFacts, type KnownHolderPods } from '../../core/facts.ts';
 import { identityLengthMax } from '../../core/holder/holder-pod.ts';
-import { garbageCollectorUser } from '../../core/holder/identity.ts';
+import { garbageCollectorUser, serviceAccountGroups } from '../../core/holder/identity.ts';
 import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../core/memory/lock-memory.ts';
 import {
   emptyLockRecord,
@@ -97,7 +97,7 @@ const uuid = '00000000-0000-4000-8000-000000000000';
 export function simulatedPodRequester(username: string, name: string): Requester {
   const [, namespace] = /^system:serviceaccount:([^:]+):/.exec(username) ?? [];
   if (namespace === undefined) return { username, groups: ['system:authenticated'], pod: null };
-  const groups = ['system:serviceaccounts', `system:serviceaccounts:${namespace}`, 'system:authenticated'];
+  const groups = serviceAccountGroups(namespace);
   return { username, groups, pod: { name, uid: `uid of ${name}`, node: 'another-node' } };
 }
 

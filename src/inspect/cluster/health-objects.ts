@@ -52,6 +52,7 @@ import {
 import { resultOrKubeError } from './read.ts';
 import type { ClusterReader } from './reading.ts';
 import { reinstallAdvice } from '../../runtime/reinstall.ts';
+import { serviceAccountGroups } from '../../core/holder/identity.ts';
 
 export interface HealthObjects {
   /** Where the command expects lockwarden to be installed. */
@@ -157,7 +158,7 @@ async function findLostBinding(
   // Another ClusterRoleBinding may grant the same permissions.
   const spec = {
     user: `system:serviceaccount:${serving}:${account.name ?? ''}`,
-    groups: ['system:serviceaccounts', `system:serviceaccounts:${serving}`, 'system:authenticated'],
+    groups: serviceAccountGroups(serving),
     resourceAttributes: { verb: 'get', resource: 'pods' },
   };
   const review = await create(client, subjectAccessReviews, { spec }).catch(nullOnErrorKind('forbidden'));

@@ -5,11 +5,10 @@ export const severalIdentities = '(several)';
 
 export const identityKeys = ['holder', 'wouldBeHolder'] as const;
 
-const mixed = Object.entries({
-  holder: severalIdentities,
-  wouldBeHolder: severalIdentities,
-  wouldBeDurationMs: null,
-});
+const mixed = [
+  ...identityKeys.map((key) => [key, severalIdentities] as const),
+  ['wouldBeDurationMs', null] as const,
+];
 
 /** Returns `record`, without the identities and the duration in which `other` differs. */
 export function withCommonIdentities<R extends JsonObject>(record: R, other: JsonObject): R {
