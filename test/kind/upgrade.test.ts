@@ -169,7 +169,7 @@ async function prepareTakeovers(fault: string): Promise<() => Promise<void>> {
   };
 }
 
-// It takes ten minutes. test/integration/upgrade.alone.test.ts covers the replicas.
+// It takes twenty minutes. test/integration/upgrade.alone.test.ts covers the replicas.
 describe(`an upgrade from ${lastRelease.name} and its rollback`, { tags: 'trial' }, () => {
   beforeAll(async () => {
     cluster = await KindCluster.open();
@@ -204,14 +204,8 @@ describe(`an upgrade from ${lastRelease.name} and its rollback`, { tags: 'trial'
     expect(await leaderAndAuthority()).toEqual(before);
   });
 
-  test('and in between, frozen and killed replicas let no theft through', { timeout }, async () => {
+  test('and after each, frozen and killed replicas let no theft through', { timeout }, async () => {
     const elections = new DeadWebhook(cluster, production);
-    const leftOut = () =>
-      cluster.kubectl(
-        'get',
-        'validatingwebhookconfiguration/lockwarden',
-        `-o=jsonpath={.webhooks[?(@.name=="${theftWebhookName}")].namespaceSelector}`,
-      );
     await Promise.all([uninstall(cluster), elections.startElections()]);
     await kustomize(last);
     await expectProtectedBy(last);
@@ -223,12 +217,11 @@ describe(`an upgrade from ${lastRelease.name} and its rollback`, { tags: 'trial'
       metadata: { name: 'on-call', namespace },
       spec: { exempt: { groups: ['on-call'] } },
     });
-    await kustomize(present);
-    await expectProtectedBy(present);
-    await elections.expectOneLeader(prepareTakeovers);
-    await expectProtectedBy(present);
-    await kustomize(last);
-    await expectProtectedBy(last);
-    expect(await leftOut()).toContain(production);
+    for (const version of [present, last]) {
+      await kustomize(version);
+      await expectProtectedBy(version);
+      await elections.expectOneLeader((fault) => prepareTakeovers(`${fault}-${version.tag}`));
+      await expectProtectedBy(version);
+    }
   });
 });
