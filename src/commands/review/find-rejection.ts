@@ -9,6 +9,7 @@ import { PolicyPredictor, logPredictor } from './enforcing.ts';
 import { loggedLockKey, type LockLogEntry, type LoggedViolation } from '../../inspect/logs/entry.ts';
 import { tryReadPolicies } from './may-enforce.ts';
 import { NewestLogEntries } from '../../inspect/logs/newest.ts';
+import { strangerBehind } from './story.ts';
 import { readPeriod } from './read-period.ts';
 import { mergeRepeats, isDuplicateIdentityRejection } from '../../inspect/logs/rejections.ts';
 import { logPeriodStartMs, type LogSourceOptions, type LogReaderIo } from '../../inspect/logs/source.ts';
@@ -22,7 +23,7 @@ export interface RejectionWithRemedy {
    * - `policy`: a new exception policy would let it pass.
    * - `passes`: enforcing the present policies would not reject it.
    * - `none`: only a change to an existing policy can help.
-   * - `wanted`: the rejection is intended, because it stops a second pod with the holder's identity.
+   * - `wanted`: the rejection is intended, because it stops a second pod with the holder's identity, or a standby after a deletion.
    */
   readonly wayOut: 'policy' | 'passes' | 'none' | 'wanted';
   /** The YAML of the smallest policy that lets this user write this lock. Empty unless `wayOut` is `policy`. */
@@ -63,6 +64,7 @@ export async function findRejectionByUid(
   const found = { rejection, ofLock, losses: losses.filter(({ lock }) => lock === loggedLockName(record)) };
   if (isDuplicateIdentityRejection(record)) return { ...found, wayOut: 'wanted', policy: '' };
   if (enforcing.rejectionsOf(record).length === 0) return { ...found, wayOut: 'passes', policy: '' };
+  if (strangerBehind(rejection, ofLock) !== null) return { ...found, wayOut: 'wanted', policy: '' };
   const exception = enforcing.exceptionFor([record]);
   if (exception === null) return { ...found, wayOut: 'none', policy: '' };
   return { ...found, wayOut: 'policy', policy: formatPolicyAsYaml(exception) };

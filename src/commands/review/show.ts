@@ -28,7 +28,7 @@ const [lineMin, lineMax] = [30, 110];
 
 const withoutPolicy = {
   passes: 'this write needs no policy, because enforcing would not reject it',
-  wanted: 'this rejection is wanted, because an exception would let two pods lead again',
+  wanted: 'this rejection is wanted, because an exception would let two pods lead',
   none: 'no new policy can let this write pass; `lockwarden explain LOCK` names the policy to change',
 };
 

@@ -69,7 +69,7 @@ export function explainRejection(
       { title: 'Rule', sentences: [...rule(rejection)] },
       { title: 'Policy', sentences: [policy] },
       { title: 'How often', sentences: [...frequency(rejection, timeline)] },
-      { title: 'If wrong', sentences: advice(rejection), lines: [...commands(rejection)] },
+      { title: 'If wrong', sentences: advice(rejection, entries), lines: [...commands(rejection)] },
     ],
     record,
   };
@@ -142,7 +142,8 @@ function nextChange(atMs: number, outcomes: readonly LoggedWrite[]): string {
   if (next?.kind !== 'change') return 'These logs tell of no change of holder after it.';
   const when = `${duration(next.atMs - atMs)} later, at ${formatRfc3339Seconds(next.atMs)}`;
   if (doubt === 'raced') return `${when}, several writers raced for the lock.`;
-  const { newHolder, requester, releaseReason } = next.record;
+  const { newHolder, requester, releaseReason, operation } = next.record;
+  if (operation === 'DELETE' && releaseReason === null) return `${when}, the lock was deleted.`;
   const event =
     newHolder === null ? 'the lock became free' : `${quoteUntrustedText(newHolder)} took the lock`;
   const cause =
@@ -213,7 +214,28 @@ const adviceByReason = {
     'lockwarden could not check the write in time, or an expression failed: look at its log and its load first.',
 } satisfies Record<RequirementReason, string> & Partial<Record<ViolationReason, string>>;
 
-function advice({ record }: LoggedViolation): readonly string[] {
+/** The other user who had deleted or emptied the lock, if that is the only reason against a pod's write. */
+export function strangerBehind(
+  { record, lastMs }: LoggedViolation,
+  entries: readonly LockLogEntry[],
+): string | null {
+  if (record.reason !== 'PrematureRecreation' || record.alsoViolated.length > 0 || record.pod === null)
+    return null;
+  const [last] = entries
+    .filter((each) => each.kind === 'change' && each.record.newHolder === null)
+    .filter((each) => each.record.holder === record.holder && each.atMs <= lastMs)
+    .sort((a, b) => b.atMs - a.atMs);
+  const user = last?.record.requester ?? '';
+  return user === '' || user === record.requester ? null : user;
+}
+
+function advice(rejection: LoggedViolation, entries: readonly LockLogEntry[]): readonly string[] {
+  const { record } = rejection;
+  const stranger = strangerBehind(rejection, entries);
+  if (stranger !== null)
+    return [
+      `This standby only had to wait: ${shortUsername(stranger)} had deleted or emptied the lock while it was held.`,
+    ];
   if (isDuplicateIdentityRejection(record))
     return [`The policy keeps this pod a standby, so that only one leads. ${sharedIdentityRemedy}`];
   return [textAt(adviceByReason, record.reason) || 'These commands show more:'];

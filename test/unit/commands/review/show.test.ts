@@ -64,6 +64,37 @@ describe('lockwarden review show', () => {
     expect(chapters['If wrong']).not.toMatch(/exempt|Warn|release/);
   });
 
+  describe('after a deletion', () => {
+    const deletion = (clock: string, fields = {}): string =>
+      changeLine(clock, 'a-0', null, { operation: 'DELETE', ...fields });
+    const jane = { requester: 'jane' };
+    const byJane = deletion('03:12:02', jane);
+    const standby = (fields = {}): string => rejection({ reason: 'PrematureRecreation', ...fields });
+
+    it('names the deleter, and offers no exemption for the standby', async () => {
+      const log = [byJane, standby()];
+      expect((await chaptersOf(...log))['If wrong']).toContain('only had to wait: jane had deleted');
+      expect(await show(log, {})).not.toContain('-o policies');
+      await expect(show(log, { output: 'policies' })).rejects.toThrow('this rejection is wanted');
+    });
+
+    it.each([
+      ['the writer deleted the lock itself', [deletion('03:12:02'), deletion('03:00:00', jane), standby()]],
+      ['the deletion came later', [standby(), deletion('03:20:00', jane)]],
+      ['the lock had another holder then', [deletion('03:00:00', { ...jane, holder: 'x' }), standby()]],
+      ['the writer is no pod', [byJane, standby({ pod: null })]],
+      ['the write broke another rule too', [byJane, standby({ alsoViolated: ['StaleRenewTime'] })]],
+      ['the write was a takeover', [byJane, rejection()]],
+    ])('still offers a policy if %s', async (_, log) =>
+      expect(await show(log, { output: 'policies' })).toContain('kind: LockPolicy'),
+    );
+
+    it('does not call the reserved lock free', async () =>
+      expect((await chaptersOf(rejection(), deletion('03:13:03', jane)))['Held by']).toMatch(
+        /Z, the lock was deleted\.$/,
+      ));
+  });
+
   it('gives the reason of a `lockwarden release`, whether it came later or was the write itself', async () => {
     const release = { requester: 'jane', releaseReason: 'it hung' };
     expect(
