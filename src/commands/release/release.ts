@@ -71,7 +71,7 @@ function nextStep(result: ReleaseOutcome, { lock, force, dryRun }: ReleaseReques
   const { outcome, was, mayComeBack = false, nextHolder = null } = result;
   const stop = was?.advice ?? stopUnknownHolder;
   const caution = was?.isNew
-    ? 'This holder is new. If it has replaced the one that you meant, you are done.\n'
+    ? 'This holder is new. If it has replaced the one that you meant, even under the same name, you are done.\n'
     : '';
   if (outcome === 'Held')
     return force || result.isRetaken
