@@ -9,9 +9,8 @@ import { PolicyPredictor, logPredictor } from './enforcing.ts';
 import { loggedLockKey, type LockLogEntry, type LoggedViolation } from '../../inspect/logs/entry.ts';
 import { tryReadPolicies } from './may-enforce.ts';
 import { NewestLogEntries } from '../../inspect/logs/newest.ts';
-import { strangerBehind } from './story.ts';
 import { readPeriod } from './read-period.ts';
-import { mergeRepeats, isDuplicateIdentityRejection } from '../../inspect/logs/rejections.ts';
+import { mergeRepeats, isDuplicateIdentityRejection, strangerBehind } from '../../inspect/logs/rejections.ts';
 import { logPeriodStartMs, type LogSourceOptions, type LogReaderIo } from '../../inspect/logs/source.ts';
 
 export interface RejectionWithRemedy {

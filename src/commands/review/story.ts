@@ -21,6 +21,7 @@ import {
   isReplayed,
   describeOutcome,
   shortUsername,
+  strangerBehind,
 } from '../../inspect/logs/rejections.ts';
 import type { LockLoss } from '../../features/diagnosis/evidence.ts';
 import { outcomesOf, type LoggedWrite } from '../../inspect/logs/outcomes.ts';
@@ -213,21 +214,6 @@ const adviceByReason = {
   CouldNotJudge:
     'lockwarden could not check the write in time, or an expression failed: look at its log and its load first.',
 } satisfies Record<RequirementReason, string> & Partial<Record<ViolationReason, string>>;
-
-/** The other user who had deleted or emptied the lock, if that is the only reason against a pod's write. */
-export function strangerBehind(
-  { record, lastMs }: LoggedViolation,
-  entries: readonly LockLogEntry[],
-): string | null {
-  if (record.reason !== 'PrematureRecreation' || record.alsoViolated.length > 0 || record.pod === null)
-    return null;
-  const [last] = entries
-    .filter((each) => each.kind === 'change' && each.record.newHolder === null)
-    .filter((each) => each.record.holder === record.holder && each.atMs <= lastMs)
-    .sort((a, b) => b.atMs - a.atMs);
-  const user = last?.record.requester ?? '';
-  return user === '' || user === record.requester ? null : user;
-}
 
 function advice(rejection: LoggedViolation, entries: readonly LockLogEntry[]): readonly string[] {
   const { record } = rejection;

@@ -79,3 +79,18 @@ export function isDuplicateIdentityRejection(record: Violation): boolean {
     !asStringList(record.neverRefusedFor).includes('DuplicateIdentity');
   return isSecondPodViolation(record) || (record.enforcement === 'Deny' && isSecondary);
 }
+
+/** The other user who had deleted or emptied the lock, if that is the only reason against a pod's write. */
+export function strangerBehind(
+  { record, lastMs }: LoggedViolation,
+  entries: readonly LockLogEntry[],
+): string | null {
+  if (record.reason !== 'PrematureRecreation' || record.alsoViolated.length > 0 || record.pod === null)
+    return null;
+  const [last] = entries
+    .filter((each) => each.kind === 'change' && each.record.newHolder === null)
+    .filter((each) => each.record.holder === record.holder && each.atMs <= lastMs)
+    .sort((a, b) => b.atMs - a.atMs);
+  const user = last?.record.requester ?? '';
+  return user === '' || user === record.requester ? null : user;
+}
