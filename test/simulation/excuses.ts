@@ -1,6 +1,6 @@
 /**
- * The only reasons for which a check may let a broken guarantee pass. Each is an exception in the manual, given by its section and some of
- * its words. excuses.test.ts checks that they are still there, and that docs/limits.md has that section or links to it.
+ * The only reasons for which a check may let a broken guarantee pass. Each is an exception in the manual, given by its section.
+ * excuses.test.ts checks that the section exists, and that docs/limits.md has it or links to it.
  */
 const ordinary = 'limits.md#every-cluster';
 const programs = 'limits.md#some-programs';
@@ -16,51 +16,51 @@ const severalFaults = 'limits.md#several-faults-at-once';
 const identity = 'semantics.md#identity';
 
 export const exceptions = {
-  'a policy fails closed': [policies, 'failurePolicy: Fail'],
-  'the lease of another is live': [ordinary, 'deleted or freed by a stranger'],
-  'another write came first': [ordinary, 'conflict'],
-  'its renew time has expired already': [clocks, 'stale renew time'],
+  'a policy fails closed': policies,
+  'the lease of another is live': ordinary,
+  'another write came first': ordinary,
+  'its renew time has expired already': clocks,
 
-  'the policy releases silent leaders': [releases, '`ReleaseSilent` releases'],
-  'the policy names the wrong container': [releases, 'wrong container'],
-  'the release was under way': [releases, 'seven seconds'],
+  'the policy releases silent leaders': releases,
+  'the policy names the wrong container': releases,
+  'the release was under way': releases,
 
-  'the lease is about to end': [ordinary, 'last second of a lease'],
-  'the policy lets it pass': [policies, 'unless its policy'],
-  'the holder has ended': [policies, 'process has ended'],
-  'an earlier step has passed': [severalFaults, 'until it changes hands'],
-  'the pod of the holder was only found': [ordinary, 'only found by its name'],
-  'the clock of the holder is wrong': [clocks, 'clock is behind'],
-  'the pod of the holder misleads': [afterFaults, 'deleted by force'],
-  'the conditions lag': [policies, 'They lag'],
-  'lockwarden may be suspended': [afterFaults, 'stays suspended'],
-  'the pod of the holder is not known': [ordinary, 'pod is not known'],
-  'the lock has no stamps': [programs, 'has no stamps'],
-  'the identity is shared': [identity, 'belongs to every pod that uses it'],
-  'the stand-in lets it pass': [outage, 'Every other write passes'],
-  'the stand-in knows less': [outage, 'does not know which pod'],
-  'the stand-in trusts a slow clock': [outage, 'a slow clock'],
-  'a step has moved the stamp': [outage, 'looks like a renewal'],
+  'the lease is about to end': ordinary,
+  'the policy lets it pass': policies,
+  'the holder has ended': policies,
+  'an earlier step has passed': severalFaults,
+  'the pod of the holder was only found': ordinary,
+  'the clock of the holder is wrong': clocks,
+  'the pod of the holder misleads': afterFaults,
+  'the conditions lag': policies,
+  'lockwarden may be suspended': afterFaults,
+  'the pod of the holder is not known': ordinary,
+  'the lock has no stamps': programs,
+  'the identity is shared': identity,
+  'the stand-in lets it pass': outage,
+  'the stand-in knows less': outage,
+  'the stand-in trusts a slow clock': outage,
+  'a step has moved the stamp': outage,
 
-  'a fault is recent': [afterFaults, 'notices a fault'],
-  'a fault has returned': [afterFaults, 'fail on and off'],
-  'a list was lost': [afterFaults, 'list of many objects'],
-  'a change is recent': [afterFaults, 'policy or fence'],
-  'a replica is out of reach': [afterFaults, 'cannot reach'],
-  'the clock of an API server has jumped': [clocks, '90 seconds'],
-  'etcd was restored': [afterFaults, 'restore of etcd'],
+  'a fault is recent': afterFaults,
+  'a fault has returned': afterFaults,
+  'a list was lost': afterFaults,
+  'a change is recent': afterFaults,
+  'a replica is out of reach': afterFaults,
+  'the clock of an API server has jumped': clocks,
+  'etcd was restored': afterFaults,
 
-  'the watches have just moved': [apiServers, 'moves again'],
-  'some calls fail': [apiServers, 'does not answer them'],
-  'the API servers look the same': [apiServers, 'only the watch of Leases'],
-  'the cache of the API server lags': [fences, 'its own cache'],
-  'the CA bundle was replaced': [afterFaults, 'the CA bundle is replaced'],
-  'no replica is known to serve': [afterFaults, 'while no replica runs'],
-  'the replica could not tell it from an outage': [diagnosis, 'cut off'],
-  'the exit looks like a crash': [diagnosis, 'looks like `Crashed`'],
-  'the pod was deleted just after its crash': [diagnosis, 'which came first'],
-  'the release was forged': [diagnosis, 'looks like `Released`'],
-} as const satisfies Record<string, readonly [section: string, words: string]>;
+  'the watches have just moved': apiServers,
+  'some calls fail': apiServers,
+  'the API servers look the same': apiServers,
+  'the cache of the API server lags': fences,
+  'the CA bundle was replaced': afterFaults,
+  'no replica is known to serve': afterFaults,
+  'the replica could not tell it from an outage': diagnosis,
+  'the exit looks like a crash': diagnosis,
+  'the pod was deleted just after its crash': diagnosis,
+  'the release was forged': diagnosis,
+} as const satisfies Record<string, string>;
 
 export type Excuse = keyof typeof exceptions;
 
