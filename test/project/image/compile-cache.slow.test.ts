@@ -37,7 +37,7 @@ it('an installation keeps one folder, which is closed to others', () => {
   expect(cacheOf()).toBe(folder);
 });
 
-it.each(['LOCKWARDEN_CACHE', 'XDG_CACHE_HOME'])('%s moves it', (name) => {
+it.each(['LOCKWARDEN_CACHE', 'XDG_CACHE_HOME'])('%s moves the cache', (name) => {
   expect(dirname(cacheOf({ [name]: join(home, 'other') }) ?? '')).toBe(
     join(home, 'other/lockwarden/compiled'),
   );
@@ -55,7 +55,7 @@ it.each(['missing', 'program.mjs'])('does without a cache if the home is `%s`', 
 });
 
 it.each([{ HOME: '' }, { XDG_CACHE_HOME: 'relative' }])(
-  'puts none into the working folder with %j',
+  'puts no cache into the working folder with %j',
   (env) => {
     expect(cacheOf(env)).toBeNull();
   },

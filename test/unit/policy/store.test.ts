@@ -62,14 +62,17 @@ describe('PolicyStore', () => {
   it('knows the name label of a namespace that it has not seen', () =>
     expect(takeover(selecting({ 'kubernetes.io/metadata.name': 'team' }))).toBe('Warn'));
 
-  it.each(['Audit', 'misspelled'])('rejects only by policy if its own namespace is labelled %s', (value) => {
-    const store = storeWith(team({ match: { names: ['strict'] }, enforcement: 'Deny' }));
-    const locks = [{}, { namespace: 'istio-system', name: 'istio-leader' }, { name: 'strict' }];
-    store.putNamespace(ownNamespace, { 'lockwarden.dev/enforcement': value });
-    expect(locks.map((each) => takeover(store, each))).toEqual(['Audit', 'Audit', 'Deny']);
-    store.putNamespace(ownNamespace, {});
-    expect(locks.map((each) => takeover(store, each))).toEqual(['Deny', 'Warn', 'Deny']);
-  });
+  it.each(['Audit', 'misspelled'])(
+    'makes Audit the default with the label %s, and still applies Deny',
+    (value) => {
+      const store = storeWith(team({ match: { names: ['strict'] }, enforcement: 'Deny' }));
+      const locks = [{}, { namespace: 'istio-system', name: 'istio-leader' }, { name: 'strict' }];
+      store.putNamespace(ownNamespace, { 'lockwarden.dev/enforcement': value });
+      expect(locks.map((each) => takeover(store, each))).toEqual(['Audit', 'Audit', 'Deny']);
+      store.putNamespace(ownNamespace, {});
+      expect(locks.map((each) => takeover(store, each))).toEqual(['Deny', 'Warn', 'Deny']);
+    },
+  );
 
   it('keeps the last valid version of a policy', () => {
     const store = storeWith(warning);
@@ -168,12 +171,12 @@ describe('classifyNamespaces', () => {
     expect(classesOf(...policies).special.flatMap(({ namespaces }) => namespaces)).toEqual(expected),
   );
 
-  it('protects a named system namespace without options, and never its own', () => {
+  it('lets a policy cover kube-system, but not fail closed there or cover lockwarden’s namespace', () => {
     const classes = classesOf(cluster('p', { ...on, match: { namespaces: ['kube-system', ownNamespace] } }));
     expect(classes).toEqual({ unguarded: unguarded.filter((name) => name !== 'kube-system'), special: [] });
   });
 
-  it('sends a known non-lock only if a policy names it', () => {
+  it('lets Kyverno’s health Lease skip the webhook unless a policy names it', () => {
     expect(ignoredLeases(storeWith(cluster('all', {})))).toHaveLength(2);
     const named = storeWith(local('kyverno', 'p', { match: { names: ['kyverno-health'] } }));
     expect(ignoredLeases(named)).toEqual([{ name: 'kyvernopre-lock' }]);

@@ -14,16 +14,37 @@ describe('explain', () => {
   });
   const unreadable = { ...held, reading: { kind: 'unreadable', why: 'it is not JSON' } } as const;
 
-  it.each<[string, Situation]>([
-    ['\nFences: lockfence/team/operator (Deny).\n', { fences }],
-    ['\nFences: lockfence/team/operator (Deny).\n', { fences, namespace: 'kube-system' }],
-    ['While lockwarden is down, the stand-in rejects', {}],
-    ['\nA replica that has seen the last renewal may know better', { afterMs: 14_500 }],
-    ['While lockwarden is down, a policy fails closed', { whileDown: 'Closed' }],
-    ['While lockwarden is down, whoever may', { whileDown: 'Nothing', rejectsAtOnce: false }],
-    ['although no stand-in covers the lock', { whileDown: 'Nothing', rejectsAtOnce: true }],
-    ['Its record cannot be read (it is not JSON)', { state: unreadable }],
+  it.each<[string, string, Situation]>([
+    ['names the fences of a lock', '\nFences: lockfence/team/operator (Deny).\n', { fences }],
     [
+      'names the fences of an excluded lock',
+      '\nFences: lockfence/team/operator (Deny).\n',
+      { fences, namespace: 'kube-system' },
+    ],
+    ['says that the stand-in covers an outage', 'While lockwarden is down, the stand-in rejects', {}],
+    [
+      'is unsure in the last second of a lease',
+      '\nA replica that has seen the last renewal may know better',
+      { afterMs: 14_500 },
+    ],
+    [
+      'says that a policy fails closed in an outage',
+      'While lockwarden is down, a policy fails closed',
+      { whileDown: 'Closed' },
+    ],
+    [
+      'warns if nothing covers an outage',
+      'While lockwarden is down, whoever may',
+      { whileDown: 'Nothing', rejectsAtOnce: false },
+    ],
+    [
+      'says that some thefts fail in an outage without the stand-in',
+      'although no stand-in covers the lock',
+      { whileDown: 'Nothing', rejectsAtOnce: true },
+    ],
+    ['says why a record is unreadable', 'Its record cannot be read (it is not JSON)', { state: unreadable }],
+    [
+      'advises a forced release for a lock that a stranger deleted',
       'If the holder is dead: lockwarden release lease/election -n team --force --reason TEXT',
       {
         state: null,
@@ -31,27 +52,48 @@ describe('explain', () => {
         tombstone: { state: held, observation: null, holderPod: null, attribution: 'other' },
       },
     ],
-    ['\nBut no holder of it is known', { state: null, protection: enforcing }],
-    ['\nThe pod is known once', open('HolderUnknown')],
     [
+      'says that a missing lock has no known holder',
+      '\nBut no holder of it is known',
+      { state: null, protection: enforcing },
+    ],
+    ['says when the holder’s pod will be known', '\nThe pod is known once', open('HolderUnknown')],
+    [
+      'gives the command for a lock without stamps',
       `echo '{"apiVersion":"coordination.k8s.io/v1","kind":"Lease","metadata":{"namespace":"team","name":"election"}}' | kubectl apply --server-side`,
       open('NoStamps'),
     ],
-    ['\nFences are not known.\n', { limits: [{ consequence: 'fences are not known', error: null }] }],
-    [`\nIts holder’s process has ended, so free it: ${command}\n`, { holderProcess: 'ended' }],
-  ])('says %j', (text, situation) =>
+    [
+      'says that it could not read the fences',
+      '\nFences are not known.\n',
+      { limits: [{ consequence: 'fences are not known', error: null }] },
+    ],
+    [
+      'advises a release if the holder’s process has ended',
+      `\nIts holder’s process has ended, so free it: ${command}\n`,
+      { holderProcess: 'ended' },
+    ],
+  ])('%s', (_, text, situation) =>
     expect(renderExplanation(explained([], situation), 'table')).toContain(text),
   );
 
-  it.each<[RegExp | string, Situation]>([
-    ['Fences', {}],
-    ['may know better', { afterMs: 20_000 }],
-    ['If its holder died now', { holderProcess: 'ended' }],
-    [/Nobody holds it|anybody may acquire/, { state: unreadable }],
-    ['While lockwarden is down', { whileDown: 'Unknown' }],
-    [command, {}],
-    [command, { afterMs: 20_000 }],
-  ])('omits %s', (text, situation) =>
+  it.each<[string, RegExp | string, Situation]>([
+    ['mentions no fences if there are none', 'Fences', {}],
+    ['has no doubt about an expired lease', 'may know better', { afterMs: 20_000 }],
+    [
+      'does not predict the death of a holder that has ended',
+      'If its holder died now',
+      { holderProcess: 'ended' },
+    ],
+    ['does not call an unreadable lock free', /Nobody holds it|anybody may acquire/, { state: unreadable }],
+    [
+      'says nothing about outages if their protection is unknown',
+      'While lockwarden is down',
+      { whileDown: 'Unknown' },
+    ],
+    ['advises no release of a live lease', command, {}],
+    ['advises no release of an expired lease', command, { afterMs: 20_000 }],
+  ])('%s', (_, text, situation) =>
     expect(renderExplanation(explained([], situation), 'table')).not.toMatch(text),
   );
 
@@ -81,7 +123,7 @@ describe('renderExplanation', () => {
 
   const explanation = explained([local('team', 'p', { message: 'ask the storage team' })]);
 
-  it('draws a table under sentences', () => {
+  it('prints the summary, and then the settings', () => {
     const text = renderExplanation(explanation, 'table');
     const [, , first, second] = text.split('\n');
     expect(first).toBe('It is held by `a`.');

@@ -89,7 +89,7 @@ describe('the log of a candidate', () => {
     expect(incidentsOf([acquired, read(17, denied), gaveUp])).toMatchObject([{ cause: 'Unknown' }]);
   });
 
-  it('shows a candidate that never had the permission to stand', () => {
+  it('reports Forbidden for a candidate that could never read its lock', () => {
     const lines: Lines = [
       [0, 'attempting to acquire leader lease team/orders...'],
       read(1, denied),
