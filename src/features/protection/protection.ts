@@ -268,8 +268,8 @@ export function exemptsAnyAccount({ exempt }: Pick<Settings, 'exempt'>): boolean
 }
 
 /**
- * An exempt candidate, if there is any. Candidates are the users that a policy names, or else the other pods of the holder's
- * ServiceAccount. If that is not known, it may be any in the holder's namespace.
+ * An exempt candidate, if there is any. Candidates are the users that a policy names, and the other pods of the holder's ServiceAccount,
+ * because an exempt user need not be named. If that ServiceAccount is not known, it may be any in the holder's namespace.
  */
 export function likeliestThiefOf(
   target: TheftTarget,
@@ -287,7 +287,7 @@ export function likeliestThiefOf(
       ? exempt.usernames.map(asThief).filter((each) => serviceAccountOf(each)?.namespace === namespace)
       : [{ ...asThief(holder.username), groups: holder.groups }];
   const ordinary = asThief(`system:serviceaccount:${namespace}:${anonymousAccount}`);
-  const all = [...(candidates.usernames?.map(asThief) ?? peers), ordinary];
+  const all = [...(candidates.usernames?.map(asThief) ?? []), ...peers, ordinary];
   return all.find((each) => isExempt(each, exempt)) ?? all[0] ?? ordinary;
 }
 

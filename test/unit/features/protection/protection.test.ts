@@ -149,6 +149,14 @@ describe('a theft now', () => {
       { spec: exempting, holder: simulatedPodRequester(account, 'a') },
     ],
     [
+      'if they are, although a policy lists other candidates',
+      'WarningOnly Exempt',
+      {
+        spec: { ...exempting, candidates: { serviceAccounts: ['renamed'] } },
+        holder: simulatedPodRequester(account, 'a'),
+      },
+    ],
+    [
       'if only the operator that named the holder is',
       `Partial SharedIdentity ${twoSteps}`,
       namedByOperator(`${account}-db`),
