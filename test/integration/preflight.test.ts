@@ -188,7 +188,8 @@ describe('a rogue that takes a lock', () => {
     );
     expect(watched.denied).toBe(1);
     expect(report.conclusion).toMatchObject({ startWith: 'audit-only', denied: 1, deniedLocks: 1 });
-    expect(report.suggestedPolicies).toContain('reason: PrematureTakeover');
+    expect(report.suggestedPolicies).toBe('');
+    expect(report.withoutPolicy.join()).toContain('No policy for an unknown writer');
     expect(report.limits.join()).toContain('not who wrote it');
 
     const read = await startPreflight({

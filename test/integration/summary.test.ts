@@ -77,9 +77,13 @@ function record(holderIdentity: string, leaseTransitions: number): JsonObject {
 let takeovers = 0;
 
 /** Resolves to the status of the answer. */
-async function take(person: string, lock: string): Promise<number | null> {
+async function take(
+  person: string,
+  lock: string,
+  prefix = `${person} on laptop, process `,
+): Promise<number | null> {
   takeovers += 1;
-  const spec = record(`${person} on laptop, process ${takeovers}`, takeovers);
+  const spec = record(`${prefix}${takeovers}`, takeovers);
   const write = people.get(person)!.put('leases', lock, (object) => withSpec(object, spec));
   return (await failureOf(write))?.status ?? 200;
 }
@@ -132,26 +136,27 @@ test('the printed policy lets this writer pass on this lock, and nothing else', 
 
   const [{ reviewUid }] = report['refused'] as [{ reviewUid: string }];
   const shown = await lockwarden('review', 'show', reviewUid, '--cluster', '-o', 'policies');
-  expect(shown.stdout).toBe(report['policies']);
+  // The writer is a candidate, so only the question about one takeover gives a policy.
+  expect(report['policies']).toBe('');
   for (const policy of objectsIn(shown.stdout)) await apply(policy);
   await vi.waitFor(async () => expect(await take('one', 'deployment')).toBe(200), patience);
   expect([await take('two', 'deployment'), await take('one', 'other')]).toEqual([403, 403]);
 });
 
-test('preflight’s policy for an audit log does the same', { timeout }, async () => {
+test('preflight’s policy for an audit log exempts an operator, and not the holder', { timeout }, async () => {
   const spec = { match: { names: ['audited'] }, enforcement: 'Audit' };
   const metadata = { name: 'for-a-moment', namespace: namespace.name };
   const auditOnly = { apiVersion: 'lockwarden.dev/v1alpha1', kind: 'LockPolicy', metadata, spec };
-  await people.get('two')!.post('leases', 'audited', { spec: record('two on laptop, process 0', 0) });
+  await people.get('one')!.post('leases', 'audited', { spec: record('db-0', 0) });
   await apply(auditOnly);
-  await vi.waitFor(async () => expect(await take('two', 'audited')).toBe(200), patience);
+  await vi.waitFor(async () => expect(await take('two', 'audited', 'db-')).toBe(200), patience);
   await new Applier(client).delete(auditOnly);
-  await vi.waitFor(async () => expect(await take('two', 'audited')).toBe(403), patience);
+  await vi.waitFor(async () => expect(await take('two', 'audited', 'db-')).toBe(403), patience);
 
   const log = ['--audit-log', controlPlane.auditLog ?? '', '-n', namespace.name];
   const { stdout } = await runLockwarden(['preflight', ...log, '-o', 'json']);
   const { suggestedPolicies } = JSON.parse(stdout) as { suggestedPolicies: string };
   for (const policy of objectsIn(suggestedPolicies)) await apply(policy);
-  await vi.waitFor(async () => expect(await take('two', 'audited')).toBe(200), patience);
+  await vi.waitFor(async () => expect(await take('two', 'audited', 'db-')).toBe(200), patience);
   expect(await take('one', 'audited')).toBe(403);
 });

@@ -129,7 +129,7 @@ function remarksAbout(history: LockHistory, settings: Settings, needsPolicy: boo
     needsPolicy && `${camelExplanation}: it would be denied without the policy below`,
     client?.name === 'Istio' &&
       settings.enforcement.PrematureTakeover === 'Deny' &&
-      `${client.name} takes live locks by rules of its own: it would be denied unless a policy exempts it, as policies/deliberate-stealers does`,
+      `${client.name} takes live locks by rules of its own: it would be denied, because PrematureTakeover is set to Deny for this lock`,
   ].filter((remark) => typeof remark === 'string');
 }
 

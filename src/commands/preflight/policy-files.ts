@@ -30,7 +30,7 @@ export async function writePolicyFiles(report: PreflightReport): Promise<string>
   const lines = [
     `The recommended policies are in ${folder}. They change only the locks that they name.`,
     report.suggestedPolicies !== '' &&
-      'The exceptions let every rejected writer pass, also a thief. Keep only those whose writes were right.',
+      'A rejected writer may be a thief. Keep only the exceptions for those whose writes were right.',
     report.strictPolicies !== '' && 'The profile Strict rejects more than the defaults do.',
   ];
   return `${report.conclusion.sentence}

@@ -50,8 +50,10 @@ export interface PreflightReport {
   readonly policies: readonly string[];
   readonly locks: readonly PreflightLock[];
   readonly incidents?: readonly LockLossIncident[];
-  /** The YAML of exceptions for the clients that would be rejected. Empty if none is needed. */
+  /** The YAML of exceptions for the clients that would be rejected. Empty if none is needed or safe. */
   readonly suggestedPolicies: string;
+  /** A sentence for each rejected writer that gets no exception. */
+  readonly withoutPolicy: readonly string[];
   /** The YAML that turns on the profile `Strict` for the locks whose clients would pass it. */
   readonly strictPolicies: string;
 }
@@ -81,7 +83,7 @@ export function preflightReport(
     limits: source.kind === 'watch' && needsRequester ? [...caveats, requesterUnknown] : caveats,
     policies: policies.map(({ ref }) => describePolicy(ref)),
     locks,
-    suggestedPolicies: suggestExceptions(locks, store),
+    ...suggestExceptions(locks, history),
     strictPolicies: suggestStrictPolicies(locks, store),
   };
 }

@@ -53,8 +53,10 @@ export async function runPreflightCommand(
   const report = await (auditLog === undefined
     ? fromCluster(options, forMs, scope, io)
     : fromLogs(auditLog, output, scope, io));
-  if (output === 'policies') io.stdout.write(await writePolicyFiles(report));
-  else if (isData(output)) io.stdout.write(formatData(report, output));
+  if (output === 'policies') {
+    io.stdout.write(await writePolicyFiles(report));
+    for (const line of report.withoutPolicy) io.stderr.write(`lockwarden: ${line}\n`);
+  } else if (isData(output)) io.stdout.write(formatData(report, output));
   else {
     const layout = {
       wide: output === 'wide',

@@ -2,50 +2,51 @@
  * Builds the policies that `lockwarden preflight` suggests: exceptions for clients that would have been rejected, and the profile `Strict`
  * for those that behave like client-go. Each has a comment with its reason, and passes `lockwarden lint`.
  */
-import { hasRecordInAnnotation } from '../../core/lock.ts';
+import { describeLock, hasRecordInAnnotation } from '../../core/lock.ts';
 import { enforcementSeverity } from '../../core/reasons.ts';
 import type { ClusterLockPolicySpec } from '../../policy/api.ts';
 import type { PolicyRef } from '../../policy/policy-ref.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import { isSecondPodViolation } from '../../features/diagnosis/shared-identity.ts';
+import { isServiceAccount } from '../../inspect/locks/candidacy.ts';
 import {
   camelExplanation,
-  describeExceptionRisks,
-  settingsToAllow,
-  auditTakeoverSettings,
-  everyWriterNote,
+  camelTakeoverBy,
+  describeLeftOut,
   exemptionsToKeep,
   formatPolicyAsYaml,
 } from '../../inspect/locks/exception.ts';
+import { generatedPatternOf, propose } from '../../inspect/locks/proposal.ts';
+import type { PastWriteChecker } from '../../inspect/past-writes/past-write-checker.ts';
 import type { PreflightLock } from './lock-report.ts';
-import type { RuleViolations } from '../../inspect/locks/verdicts.ts';
 
-interface Proposal {
+interface Suggestion {
+  readonly lock: PreflightLock;
   readonly comments: readonly string[];
   readonly settings: ClusterLockPolicySpec;
 }
 
 /** LIMIT: the most lock names that the policy API allows in one policy. */
 const namesMax = 64;
-/**
- * LIMIT: the longest `tolerance` that is suggested. A client that is even earlier has a bug, not bad luck. The policy API itself allows 10
- * s.
- */
-const toleranceMaxMs = 3_000;
-/** LIMIT: a suggested `tolerance` is at most this share of the lease, so that most of it stays protected. */
-const toleranceShareMax = 0.25;
-const toleranceStepMs = 500;
 
-const strictProfile: Proposal = {
+const strictProfile: Omit<Suggestion, 'lock'> = {
   comments: ['These locks always changed hands as client-go does it, so the profile Strict fits.'],
   settings: { profile: 'Strict' },
 };
 
-export function suggestExceptions(locks: readonly PreflightLock[], store: PolicyStore): string {
+export function suggestExceptions(
+  locks: readonly PreflightLock[],
+  history: PastWriteChecker,
+): { readonly suggestedPolicies: string; readonly withoutPolicy: readonly string[] } {
+  const { store } = history.options;
   const denied = locks.filter((lock) => lock.guarded && (lock.denied > 0 || lock.needsPolicy));
-  return policiesFor(denied, store, 'preflight', (lock) =>
-    keepingExemptions(exceptionFor(lock), lock, store),
+  const proposals = denied.map((lock) => proposalFor(lock, denied, history));
+  const suggestions = proposals.flatMap(({ settings, ...rest }) =>
+    settings === null ? [] : keepingExemptions({ ...rest, settings }, store),
   );
+  return {
+    suggestedPolicies: policiesFor(suggestions, store, 'preflight'),
+    withoutPolicy: proposals.flatMap(({ lock, leftOut }) => describeLeftOut(describeLock(lock), leftOut)),
+  };
 }
 
 export function suggestStrictPolicies(locks: readonly PreflightLock[], store: PolicyStore): string {
@@ -54,46 +55,37 @@ export function suggestStrictPolicies(locks: readonly PreflightLock[], store: Po
   const nameOf = ({ namespace, name }: PreflightLock): string => `${namespace}/${name}`;
   const older = new Set(locks.filter(({ kind }) => hasRecordInAnnotation(kind)).map(nameOf));
   const suitable = locks.filter((lock) => suitsStrict(lock) && !older.has(nameOf(lock)));
-  return policiesFor(suitable, store, 'preflight-strict', () => strictProfile);
+  return policiesFor(
+    suitable.map((lock) => ({ lock, ...strictProfile })),
+    store,
+    'preflight-strict',
+  );
 }
 
-function exceptionFor(lock: PreflightLock): Proposal {
-  const denials = lock.offences.filter((each) => each.enforcement === 'Deny' && !isSecondPodViolation(each));
-  if (lock.needsPolicy && denials.length === 0)
-    return {
-      comments: [`${camelExplanation}.`, ...describeExceptionRisks(auditTakeoverSettings), everyWriterNote],
-      settings: auditTakeoverSettings,
-    };
-  // Apache Camel gets no `tolerance`, because its next takeover may come even earlier.
-  const toleranceMs = lock.needsPolicy ? null : toleranceFor(lock, denials);
-  if (toleranceMs !== null) {
-    const tolerance = `${toleranceMs / 1_000}s`;
-    const why = `Their clients take over less than ${tolerance} early. This much tolerance lets them pass.`;
-    return { comments: [why], settings: { tolerance } };
-  }
-  const reasons = [...new Set(denials.map(({ reason }) => reason))].sort();
-  const rejected = `Writes to these locks would have been rejected: ${reasons.join(', ')}.`;
-  if (denials.every(({ users }) => users !== null)) {
-    const writers = denials.flatMap(({ users, reason }) =>
-      (users ?? []).map((user) => ({ user, reasons: [reason] })),
-    );
-    const settings = settingsToAllow(writers);
-    return { comments: [rejected, ...describeExceptionRisks(settings)], settings };
-  }
-  const comments = [
-    rejected,
-    'The writers are not known, so these rules are only recorded, whoever breaks them.',
-  ];
-  return { comments, settings: { rules: reasons.map((reason) => ({ reason, enforcement: 'Audit' })) } };
+function proposalFor(lock: PreflightLock, denied: readonly PreflightLock[], history: PastWriteChecker) {
+  const { holders, rejected } = history.locks.open(lock).writers;
+  const gone = denied.filter(({ exists, namespace }) => !exists && namespace === lock.namespace);
+  const expected = lock.needsPolicy ? [camelTakeoverBy(holders.findLast(isServiceAccount) ?? '')] : [];
+  const { comments, ...proposal } = propose([...rejected, ...expected], {
+    holders,
+    isEarlyByDesign: lock.needsPolicy,
+    hasEveryWrite: true,
+    pattern: generatedPatternOf(
+      lock.name,
+      gone.map(({ name }) => name),
+    ),
+  });
+  return { ...proposal, lock, comments: lock.needsPolicy ? [`${camelExplanation}.`, ...comments] : comments };
 }
 
 /** Only one policy's `exempt` applies to a lock, and that may be the new policy or an existing one. */
-function keepingExemptions(proposal: Proposal, lock: PreflightLock, store: PolicyStore): Proposal {
-  const { comments, settings } = proposal;
+function keepingExemptions(suggestion: Suggestion, store: PolicyStore): Suggestion {
+  const { lock, comments, settings } = suggestion;
   const kept = exemptionsToKeep(store.resolve(lock)?.settings).exempt;
-  if (settings.exempt === undefined || kept === undefined) return proposal;
+  if (settings.exempt === undefined || kept === undefined) return suggestion;
   const users = [...new Set([kept, settings.exempt].flatMap((each) => each.users ?? []))];
   return {
+    lock,
     comments: [
       ...comments,
       'It repeats the exemptions of an existing policy, because they do not add up.',
@@ -101,18 +93,6 @@ function keepingExemptions(proposal: Proposal, lock: PreflightLock, store: Polic
     ],
     settings: { ...settings, exempt: { ...kept, users } },
   };
-}
-
-/** The `tolerance` that would have allowed all rejected writes. Null if it would be too long, or if some had other reasons. */
-function toleranceFor({ leaseDurationMs }: PreflightLock, denials: readonly RuleViolations[]): number | null {
-  let earlyMs = 0;
-  for (const denial of denials) {
-    if (denial.reason !== 'PrematureTakeover' || denial.earlyMs === null) return null;
-    earlyMs = Math.max(earlyMs, denial.earlyMs);
-  }
-  const neededMs = Math.ceil(earlyMs / toleranceStepMs) * toleranceStepMs;
-  const mostMs = Math.min(toleranceMaxMs, (leaseDurationMs ?? 0) * toleranceShareMax);
-  return denials.length > 0 && neededMs <= mostMs ? neededMs : null;
 }
 
 /** Whether the client writes like client-go, and the holder has changed without a warning. */
@@ -126,26 +106,21 @@ function suitsStrict(lock: PreflightLock): boolean {
 }
 
 /** Locks of one namespace and kind that need the same settings share a policy. */
-function policiesFor(
-  locks: readonly PreflightLock[],
-  store: PolicyStore,
-  prefix: string,
-  propose: (lock: PreflightLock) => Proposal,
-): string {
-  const groups = Map.groupBy(locks, (lock) =>
-    JSON.stringify([lock.namespace, lock.kind, needsLockPolicy(lock), propose(lock)]),
+function policiesFor(suggestions: readonly Suggestion[], store: PolicyStore, prefix: string): string {
+  const groups = Map.groupBy(suggestions, ({ lock, comments, settings }) =>
+    JSON.stringify([lock.namespace, lock.kind, needsLockPolicy(lock), comments, settings]),
   );
   const documents = new Map<string, string>();
   for (const group of groups.values()) {
     for (const [index, first] of group.entries()) {
       if (index % namesMax !== 0) continue;
-      const lockNames = group.slice(index, index + namesMax).map(({ name }) => name);
+      const lockNames = group.slice(index, index + namesMax).map(({ lock }) => lock.name);
       // Replacing an existing policy would change the locks that it names.
       const isTaken = (name: string): boolean =>
-        documents.has(name) || store.get(refOf(name, first)) !== undefined;
-      let name = `${prefix}-${first.namespace}`;
-      for (let suffix = 2; isTaken(name); suffix += 1) name = `${prefix}-${first.namespace}-${suffix}`;
-      documents.set(name, documentOf(name, first, lockNames.sort(), propose(first)));
+        documents.has(name) || store.get(refOf(name, first.lock)) !== undefined;
+      let name = `${prefix}-${first.lock.namespace}`;
+      for (let suffix = 2; isTaken(name); suffix += 1) name = `${prefix}-${first.lock.namespace}-${suffix}`;
+      documents.set(name, documentOf(name, lockNames.sort(), first));
     }
   }
   return [...documents.values()].join('---\n');
@@ -162,12 +137,7 @@ function refOf(name: string, lock: PreflightLock): PolicyRef {
     : { kind: 'ClusterLockPolicy', namespace: '', name };
 }
 
-function documentOf(
-  name: string,
-  first: PreflightLock,
-  names: string[],
-  { comments, settings }: Proposal,
-): string {
+function documentOf(name: string, names: string[], { lock: first, comments, settings }: Suggestion): string {
   const { kind, namespace } = first;
   const isLocal = needsLockPolicy(first);
   return formatPolicyAsYaml({

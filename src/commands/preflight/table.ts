@@ -52,6 +52,7 @@ export function renderPreflightReport(report: Report, { wide, colour, width }: P
     ...lostLeadersSection(report.incidents, colour),
     seenLine(report),
     caveatsParagraph(caveats),
+    report.withoutPolicy.join('\n'),
     suggestedPolicies && exemptions(suggestedPolicies, wide),
     strictPolicies && strictSuggestion(strictPolicies, wide),
     nextStep(report),
@@ -150,7 +151,7 @@ function suggestion(title: string, yaml: string): string {
 
 /** The policies are printed only with `-o wide`, because one of the rejected writers may really be a thief. */
 function exemptions(yaml: string, wide: boolean): string {
-  if (wide) return suggestion('Policies that let every such writer pass, also a thief', yaml);
+  if (wide) return suggestion('Policies that let rejected writers pass, perhaps a thief too', yaml);
   return 'Look at one writer at a time, and let it pass only if its write was right (-o wide shows the policies).';
 }
 

@@ -91,7 +91,7 @@ function nextStep({ judged, notJudged, wouldBe: { refused, warned, recorded } }:
   if (refused + warned + recorded === 0)
     return 'Next: takeovers are rare, so check that the log covers a rollout before you enforce.';
   const details = 'Next: add `--records | lockwarden review` to see the details.';
-  return refused === 0 ? details : `${details} Repair these clients, or exempt them with a policy.`;
+  return refused === 0 ? details : `${details} There, \`review show UID\` says what helps.`;
 }
 
 function notJudgedParagraph(counts: NotJudged): string {

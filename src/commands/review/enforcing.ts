@@ -11,11 +11,15 @@ import {
   exceptionPolicyFor,
   exceptionRefFor,
   exemptionsToKeep,
-  settingsToAllow,
   type ExceptionPolicy,
-  type ExceptionSettings,
-  type RejectedWriter,
 } from '../../inspect/locks/exception.ts';
+import {
+  propose,
+  type ExceptionSettings,
+  type LockFacts,
+  type Proposal,
+  type RejectedWrite,
+} from '../../inspect/locks/proposal.ts';
 import type { LogSourceOptions } from '../../inspect/logs/source.ts';
 import { parsePolicy, type Policy } from '../../policy/policy.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
@@ -28,11 +32,18 @@ type Violation = LoggedViolation['record'];
 /** Without a namespace, the whole cluster would enforce. */
 type Scope = Pick<LogSourceOptions, 'namespace'>;
 
+type Rejected = Violation & RejectedWrite;
+
+interface Exception extends Pick<Proposal<Rejected>, 'leftOut'> {
+  /** Null if no write may pass, or no new policy can achieve that. */
+  readonly policy: ExceptionPolicy | null;
+}
+
 export interface RejectionPredictor {
   /** The rules that would reject the write. Empty if it would pass. */
   rejectionsOf(record: Violation): readonly string[];
-  /** A policy that lets these rejected writes to one lock pass. Null if no new policy can do that. */
-  exceptionFor(records: readonly Violation[]): ExceptionPolicy | null;
+  /** What may be proposed for these rejected writes to one lock. */
+  exceptionFor(records: readonly Violation[], facts: LockFacts): Exception;
 }
 
 /**
@@ -45,25 +56,26 @@ export const logPredictor: RejectionPredictor = {
     return record.enforcement === 'Deny' ? [...new Set([record.reason, ...rejected])] : rejected;
   },
 
-  exceptionFor(records) {
+  exceptionFor(records, facts) {
     const [lock, policy] = [lockOf(records[0]), records.at(-1)?.policy ?? ''];
-    const writers = writersOf(records, (record) => logPredictor.rejectionsOf(record));
-    if (lock === null || writers === null) return null;
-    const settings = settingsToAllow(writers);
+    const writes = withReasons(records, logPredictor);
+    const proposal = propose(writes, facts);
+    const { settings, leftOut } = proposal;
+    if (lock === null || settings === null) return withoutPolicy(writes, proposal);
     // Suggest a LockPolicy only where it is likely to work. A floor may cancel a LockPolicy's exemptions, but any LockPolicy may override
     // the rules of a ClusterLockPolicy.
     const isLocal =
       !policy.includes('/') ||
       policy === describePolicy(exceptionRefFor('LockPolicy', lock)) ||
       (policy.startsWith('lockpolicy/') && settings.exempt === undefined);
-    const exception = exceptionPolicyFor(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings);
+    const exception = exceptionPolicyFor(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, proposal);
     const doubt = 'The cluster was not read. If a policy exempts somebody from this lock, add those here.';
     // A record names only the policy that set the violated rule, so an unknown one may override the exception.
     const rival = isLocal ? 'A floor' : 'A LockPolicy';
     const caveat = policy.includes('/')
       ? [`${rival} may override this policy. With --cluster, review checks that it works.`]
       : [];
-    return { ...exception, comments: [...exception.comments, doubt, ...caveat] };
+    return { policy: { ...exception, comments: [...exception.comments, doubt, ...caveat] }, leftOut };
   },
 };
 
@@ -94,19 +106,25 @@ export class PolicyPredictor implements RejectionPredictor {
     return this.#rejectionsBy(lock, record);
   }
 
-  exceptionFor(records: readonly Violation[]): ExceptionPolicy | null {
-    const lock = lockOf(records[0]);
-    const writers = writersOf(records, (record) => this.rejectionsOf(record));
-    if (lock === null || writers === null) return null;
+  exceptionFor(records: readonly Violation[], known: LockFacts): Exception {
+    const [lock, writes] = [lockOf(records[0]), withReasons(records, this)];
+    const listed = (lock && this.enforcedFor(lock)?.settings.candidates.usernames) ?? [];
+    const facts = { ...known, holders: [...known.holders, ...listed] };
+    const proposal = propose(writes, facts);
+    const { settings, leftOut } = proposal;
+    if (lock === null || settings === null) return withoutPolicy(writes, proposal);
     // A LockPolicy comes first, because a tenant can apply it without an administrator.
-    const candidates = (['LockPolicy', 'ClusterLockPolicy'] as const).map((kind) =>
-      exceptionPolicyFor(kind, lock, settingsToAllow(writers, this.#replacedBy(kind, lock))),
+    const drafts = (['LockPolicy', 'ClusterLockPolicy'] as const).map((kind) =>
+      exceptionPolicyFor(kind, lock, propose(writes, { ...facts, kept: this.#replacedBy(kind, lock) })),
     );
-    const works = (candidate: ExceptionPolicy): boolean => {
-      const policy = policyOf(candidate);
-      return policy !== null && records.every((each) => this.#rejectionsBy(lock, each, policy).length === 0);
-    };
-    return candidates.find(works) ?? null;
+    const policy = drafts.find((draft) => {
+      const added = policyOf(draft);
+      return (
+        added !== null &&
+        writes.every((each) => leftOut.has(each) || this.#rejectionsBy(lock, each, added).length === 0)
+      );
+    });
+    return policy === undefined ? withoutPolicy(writes, proposal) : { policy, leftOut };
   }
 
   /**
@@ -142,16 +160,16 @@ export class PolicyPredictor implements RejectionPredictor {
   }
 }
 
-/** Null if a record names no user, or the log has cut or escaped the name. */
-function writersOf(
-  records: readonly Violation[],
-  rejectionsOf: (record: Violation) => readonly string[],
-): readonly RejectedWriter[] | null {
-  if (records.some(({ requester }) => requester === '' || /…$|\\u\{/.test(requester))) return null;
-  return records.map((record) => ({
-    user: record.requester,
-    reasons: rejectionsOf(record).filter(isViolationReason),
+function withReasons(records: readonly Violation[], predictor: RejectionPredictor): readonly Rejected[] {
+  return records.map((each) => ({
+    ...each,
+    reasons: predictor.rejectionsOf(each).filter(isViolationReason),
   }));
+}
+
+function withoutPolicy(writes: readonly Rejected[], { leftOut }: Proposal<Rejected>): Exception {
+  const why = 'no new policy can let this write pass; `lockwarden explain LOCK` names the policy to change';
+  return { policy: null, leftOut: new Map(writes.map((each) => [each, leftOut.get(each) ?? { why }])) };
 }
 
 function policyOf({ ref, spec }: ExceptionPolicy): Policy | null {

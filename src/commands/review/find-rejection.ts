@@ -9,8 +9,13 @@ import { PolicyPredictor, logPredictor } from './enforcing.ts';
 import { loggedLockKey, type LockLogEntry, type LoggedViolation } from '../../inspect/logs/entry.ts';
 import { tryReadPolicies } from './may-enforce.ts';
 import { NewestLogEntries } from '../../inspect/logs/newest.ts';
+import { readLockFacts } from './lock-facts.ts';
+import { withScope } from './read-holders.ts';
+import { SeenClients } from './seen-clients.ts';
+import { candidacyOf } from '../../inspect/locks/candidacy.ts';
+import { priceOfExemption, type LockFacts } from '../../inspect/locks/proposal.ts';
 import { readPeriod } from './read-period.ts';
-import { mergeRepeats, isDuplicateIdentityRejection, strangerBehind } from '../../inspect/logs/rejections.ts';
+import { mergeRepeats, isDuplicateIdentityRejection } from '../../inspect/logs/rejections.ts';
 import { logPeriodStartMs, type LogSourceOptions, type LogReaderIo } from '../../inspect/logs/source.ts';
 
 export interface RejectionWithRemedy {
@@ -21,12 +26,14 @@ export interface RejectionWithRemedy {
    * How the rejected write could be allowed.
    * - `policy`: a new exception policy would let it pass.
    * - `passes`: enforcing the present policies would not reject it.
-   * - `none`: only a change to an existing policy can help.
-   * - `wanted`: the rejection is intended, because it stops a second pod with the holder's identity, or a standby after a deletion.
+   * - `none`: no new policy is known to be safe and to work.
+   * - `wanted`: the rejection is intended, because it stops a second pod with the holder's identity, or another candidate.
    */
   readonly wayOut: 'policy' | 'passes' | 'none' | 'wanted';
   /** The YAML of the smallest policy that lets this user write this lock. Empty unless `wayOut` is `policy`. */
   readonly policy: string;
+  /** Why there is no policy, or else its price if it may exempt the candidates. */
+  readonly note: string;
 }
 
 /** @throws LockwardenError unless exactly one logged uid starts with `uid` */
@@ -57,16 +64,69 @@ export async function findRejectionByUid(
   const ofLock = [...all.entries(), ...summarised].filter(
     (each) => loggedLockKey(each.record) === loggedLockKey(record),
   );
-  const scope = { ...sources, namespace: record.namespace };
-  const store = sources.cluster ? ((await tryReadPolicies(scope, io))?.store ?? null) : null;
-  const enforcing = store === null ? logPredictor : new PolicyPredictor(store, scope);
-  const found = { rejection, ofLock, losses: losses.filter(({ lock }) => lock === loggedLockName(record)) };
-  if (isDuplicateIdentityRejection(record)) return { ...found, wayOut: 'wanted', policy: '' };
-  if (enforcing.rejectionsOf(record).length === 0) return { ...found, wayOut: 'passes', policy: '' };
-  if (strangerBehind(rejection, ofLock) !== null) return { ...found, wayOut: 'wanted', policy: '' };
-  const exception = enforcing.exceptionFor([record]);
-  if (exception === null) return { ...found, wayOut: 'none', policy: '' };
-  return { ...found, wayOut: 'policy', policy: formatPolicyAsYaml(exception) };
+  const wayOut = await findWayOut(rejection, ofLock, { ...sources, namespace: record.namespace }, io);
+  return {
+    rejection,
+    ofLock,
+    losses: losses.filter(({ lock }) => lock === loggedLockName(record)),
+    ...wayOut,
+  };
+}
+
+async function findWayOut(
+  rejection: LoggedViolation,
+  ofLock: readonly LockLogEntry[],
+  sources: LogSourceOptions,
+  io: LogReaderIo,
+): Promise<Pick<RejectionWithRemedy, 'wayOut' | 'policy' | 'note'>> {
+  const { record } = rejection;
+  const store = sources.cluster ? ((await tryReadPolicies(sources, io))?.store ?? null) : null;
+  const enforcing = store === null ? logPredictor : new PolicyPredictor(store, sources);
+  const wanted = 'this rejection is wanted';
+  if (isDuplicateIdentityRejection(record))
+    return { wayOut: 'wanted', policy: '', note: `${wanted}, because an exception would let two pods lead` };
+  if (enforcing.rejectionsOf(record).length === 0)
+    return {
+      wayOut: 'passes',
+      policy: '',
+      note: 'this write needs no policy, because enforcing would not reject it',
+    };
+  const { policy, leftOut } = enforcing.exceptionFor(
+    [record],
+    await factsOf([rejection], ofLock, sources, io),
+  );
+  if (policy !== null) {
+    const note = policy.comments.includes(priceOfExemption) ? priceOfExemption : '';
+    return { wayOut: 'policy', policy: formatPolicyAsYaml(policy), note };
+  }
+  const [omission] = leftOut.values();
+  return omission?.isWanted
+    ? { wayOut: 'wanted', policy: '', note: `${wanted}, and its writer gets no policy: ${omission.why}` }
+    : { wayOut: 'none', policy: '', note: `this writer gets no policy: ${omission?.why}` };
+}
+
+async function factsOf(
+  asked: readonly [LoggedViolation],
+  ofLock: readonly LockLogEntry[],
+  sources: LogSourceOptions,
+  io: LogReaderIo,
+): Promise<LockFacts> {
+  const [clients, [{ record }]] = [new SeenClients(), asked];
+  for (const entry of ofLock) if (entry.kind === 'change') clients.addChange(entry);
+  const read = sources.cluster
+    ? await withScope(sources, io, (scope) => readLockFacts(scope, [asked], clients))
+    : null;
+  const facts = read?.get(asked) ?? { holders: [...clients.electedTo(record).keys()] };
+  const contenders = ofLock.filter(
+    (each) => each.kind === 'rejection' && candidacyOf(each.record, []) === 'candidate',
+  );
+  const isContender = contenders.some((each) => each.record.requester === record.requester);
+  // Only the user knows whether this one takeover was meant to be early.
+  return {
+    ...facts,
+    ...(isContender && { holders: [record.requester] }),
+    isEarlyByDesign: record.requester !== '',
+  };
 }
 
 function singleMatch(uid: string, matches: readonly LoggedViolation[]): LoggedViolation {

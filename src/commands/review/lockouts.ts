@@ -1,14 +1,15 @@
-/** Finds the clients that enforcing would reject although no violation may be recorded, because their last write is older than a policy. Pure. */
+/** Finds the clients that enforcing would keep from being elected, also if their last write is older than a policy. Pure. */
 import { isExempt } from '../../core/holder/identity.ts';
 import { describeLock, type RecordWithRequester, type Requester } from '../../core/lock.ts';
 import { quoteUntrustedText } from '../../core/message.ts';
-import { reasonDescriptions } from '../../core/reasons.ts';
+import { hasTrait, isViolationReason, reasonDescriptions } from '../../core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../core/settings.ts';
 import { checkReelection, type Reelection } from '../../features/lint/lock-out.ts';
-import type { LoggedHolderChange } from '../../inspect/logs/entry.ts';
+import type { LoggedHolderChange, LoggedViolation } from '../../inspect/logs/entry.ts';
 import { shortUsername } from '../../inspect/logs/rejections.ts';
+import { loggedLockName } from '../../features/diagnosis/checked-writes.ts';
 import { lockOf } from '../../features/enforcing/rejections.ts';
-import type { PolicyPredictor } from './enforcing.ts';
+import type { PolicyPredictor, RejectionPredictor } from './enforcing.ts';
 import {
   checkRequirements,
   mayBeExempt,
@@ -77,4 +78,17 @@ export function lockoutOfChange(
     policy: unmet.policy,
     message: `${lock}: ${shortUsername(record.requester)} could not ${write}: ${why}${unlessExempt(requesterOf(record), enforced.settings)}`,
   };
+}
+
+/** For a write by a holder's user. A program that writes odd values does so every time, so waiting does not help it. */
+export function lockoutOfViolation(
+  { record }: LoggedViolation,
+  enforcing: RejectionPredictor,
+): Lockout | null {
+  const reasons = enforcing.rejectionsOf(record).filter(isViolationReason);
+  const reason = reasons.find((each) => hasTrait(each, 'aboutRenewals'));
+  if (reason === undefined) return null;
+  const lock = loggedLockName(record);
+  const message = `${lock} may have no leader, because its candidates break a rule: ${reasonDescriptions[reason]} [${reason}]`;
+  return { lock, policy: record.policy, message, isHolder: true };
 }

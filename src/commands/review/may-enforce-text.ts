@@ -67,7 +67,8 @@ export function renderMayEnforce(answer: MayEnforceReport, { colour, width }: Ma
       ...(answer.droppedAllowed
         ? ['Dropped to make room: records of writes that the policies allowed.']
         : []),
-      ...(answer.answer === 'yes' ? [...untriedLines(answer), hiddenFencesNote] : []),
+      ...(answer.answer === 'not known' ? [] : untriedLines(answer)),
+      ...(answer.answer === 'yes' ? [hiddenFencesNote] : []),
     ].join('\n'),
     table.print(refused).trimEnd(),
     findingLines(answer)
@@ -93,8 +94,10 @@ function findingLines({
   unknownHolders,
   leftOutPolicies,
   unwatched,
+  withoutPolicy,
 }: MayEnforceReport): readonly string[] {
   return [
+    ...withoutPolicy,
     ...lockouts.map(({ policy, message }) => `Under ${policy}, ${message}`),
     ...(unknownHolders ?? []).map(
       (lock) => `Not checked: the holder of ${lock}, whose user or groups are not known.`,
@@ -159,7 +162,7 @@ function waysOn(report: MayEnforceReport): readonly string[] {
   const { refused, heldBackBy } = report;
   const repair =
     refused.length > 0
-      ? writerByWriter(refused)
+      ? writerByWriter(report)
       : 'If a client is honest, change it or the policy, and ask again.';
   if (heldBackBy === null) return [repair];
   const obstacle = whyNotToEnforce(report);
@@ -211,17 +214,16 @@ function howToEnforce({ namespace, leftOutPolicies }: MayEnforceReport, heldBack
   return `To enforce, apply this policy with \`kubectl apply\`${printable(edit)}.`;
 }
 
-function writerByWriter(refused: readonly RejectedWrites[]): string {
+function writerByWriter({ refused, policies }: MayEnforceReport): string {
   return [
     'To see why, look at one writer at a time:',
     ...refused.slice(0, writersMax).map(showCommand),
     ...(refused.length > writersMax ? ['  (-o wide has the UIDs of the others)'] : []),
-    'If a write was honest, exempt its writer: add `-o policies` to its command.',
-    ...(refused.some(({ reasons }) => reasons.includes('PrematureRecreation'))
-      ? [
-          'Do not exempt a standby for PrematureRecreation: it only has to wait until a deleted lock’s lease expires.',
-        ]
-      : []),
+    ...(policies === ''
+      ? []
+      : [
+          'If writes must pass, repeat --may-enforce with `-o policies`, and apply the policies for their writers.',
+        ]),
   ].join('\n');
 }
 

@@ -219,7 +219,8 @@ async function answer(options: ReviewCommandOptions, io: ReviewIo): Promise<numb
   const result = await checkMayEnforce(sources, printingCaveats(io));
   if (output === 'policies') {
     io.stdout.write(result.policies);
-    io.stderr.write(`lockwarden: ${mayEnforceHeadline(result)}\n`);
+    for (const line of [mayEnforceHeadline(result), ...result.withoutPolicy])
+      io.stderr.write(`lockwarden: ${line}\n`);
   } else if (output === 'json' || output === 'yaml')
     io.stdout.write(formatData({ ...result, coverage: coverageAsJson(result.coverage) }, output));
   else io.stdout.write(renderMayEnforce(result, layoutOf(output, io)));

@@ -1,5 +1,6 @@
 /** Collects what the logged changes of holder and the stored locks say about the clients of each lock. */
 import type { LockRecord, LockRef, Requester } from '../../core/lock.ts';
+import { builtInDefaults } from '../../core/settings.ts';
 import { loggedLockKey, type LoggedHolderChange, type LoggedLockName } from '../../inspect/logs/entry.ts';
 import { keptEntriesMax } from '../../inspect/logs/newest.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
@@ -8,6 +9,7 @@ import { requesterOf } from '../../features/enforcing/requirements.ts';
 export class SeenClients {
   readonly #lastByUser = new Map<string, LoggedHolderChange>();
   readonly #takenByIdentity = new Map<string, LoggedHolderChange>();
+  readonly #elected = new Map<string, Map<string, string>>();
   readonly #ended = new Map<string, LoggedHolderChange>();
   readonly #durations = new Map<string, { readonly atMs: number; readonly ms: number | null }>();
 
@@ -21,6 +23,13 @@ export class SeenClients {
     const { holder, newHolder, requester, leaseDurationMs } = record;
     keepNewest(this.#lastByUser, keyOf(record, requester, newHolder === null), change);
     if (newHolder !== null) keepNewest(this.#takenByIdentity, keyOf(record, newHolder), change);
+    if (newHolder !== null && !isEarly(change))
+      setInLruMap(
+        this.#elected,
+        keyOf(record),
+        this.electedTo(record).set(requester, newHolder),
+        keptEntriesMax,
+      );
     if (holder !== null) keepNewest(this.#ended, keyOf(record), change);
     // A line has the lease of the holder that it replaces.
     if (holder !== null) keepNewest(this.#durations, keyOf(record, holder), { atMs, ms: leaseDurationMs });
@@ -31,6 +40,11 @@ export class SeenClients {
       atMs: Infinity,
       ms: leaseDurationMs,
     });
+  }
+
+  /** The users that took the lock when it was free or expired, each with one of its identities. */
+  electedTo(lock: LoggedLockName): Map<string, string> {
+    return this.#elected.get(keyOf(lock)) ?? new Map<string, string>();
   }
 
   hasChangedHands(lock: LockRef): boolean {
@@ -45,6 +59,11 @@ export class SeenClients {
     const change = this.#takenByIdentity.get(keyOf({ ...lock, lockKind: lock.kind }, identity));
     return change === undefined ? null : requesterOf(change.record);
   }
+}
+
+function isEarly({ record: { transition, elapsedMaxMs, leaseDurationMs } }: LoggedHolderChange): boolean {
+  const leftMs = (leaseDurationMs ?? 0) - (elapsedMaxMs ?? Infinity);
+  return transition === 'takeover' && leftMs > builtInDefaults.toleranceMs;
 }
 
 function keyOf(lock: LoggedLockName, ...more: readonly unknown[]): string {

@@ -26,12 +26,6 @@ const margin = 11;
 /** LIMIT: shorter or longer lines are hard to read. */
 const [lineMin, lineMax] = [30, 110];
 
-const withoutPolicy = {
-  passes: 'this write needs no policy, because enforcing would not reject it',
-  wanted: 'this rejection is wanted, because an exception would let two pods lead',
-  none: 'no new policy can let this write pass; `lockwarden explain LOCK` names the policy to change',
-};
-
 /** @throws LockwardenError unless exactly one logged UID starts with `options.uid` */
 export async function runReviewShowCommand(
   options: ReviewShowOptions,
@@ -50,14 +44,18 @@ export async function runReviewShowCommand(
   const found = { ...explainRejection(rejection, ofLock, losses), ...wayOut };
   if (output === 'text') io.stdout.write(`${renderStory(found, io)}\n${wayOutText(found)}`);
   else if (output !== 'policies') io.stdout.write(formatData(found, output));
-  else if (found.wayOut === 'policy') io.stdout.write(found.policy);
-  else throw new LockwardenError('StorageFailed', withoutPolicy[found.wayOut]);
+  else if (found.wayOut === 'policy') {
+    io.stdout.write(found.policy);
+    if (found.note !== '') io.stderr.write(`lockwarden: ${found.note}\n`);
+  } else throw new LockwardenError('StorageFailed', found.note);
   return 0;
 }
 
 /** Only `-o policies` prints the policy, because the writer may be a thief. */
-function wayOutText({ wayOut }: Pick<RejectionWithRemedy, 'wayOut'>): string {
-  if (wayOut !== 'policy') return `${capitalised(withoutPolicy[wayOut])}.\n`;
+function wayOutText({ wayOut, note }: Pick<RejectionWithRemedy, 'wayOut' | 'note'>): string {
+  if (wayOut !== 'policy') return `${capitalised(note)}.\n`;
+  if (note !== '')
+    return `A candidate only has to wait. Only if this takeover was early by design: \`-o policies\` prints an exemption for its user.\n${note}\n`;
   return 'Only if the write was right: `-o policies` prints a policy that lets this writer pass. Read it before you apply it.\n';
 }
 

@@ -22,6 +22,7 @@ import type { LeadershipTerm } from '../../features/history/term.ts';
 import { detectClient, type ElectionClient, type ClientEvidence } from './client-form.ts';
 import { ClockOffsetEstimator, clockOffsetOf } from './clock-offset.ts';
 import { RenewalStatistics } from './lock-renewals.ts';
+import { LockWriters } from './lock-writers.ts';
 import type { OnTimeRenewal } from './routine.ts';
 import type { AuditedRequest, KnownLockState, ObservedLockWrite } from './seen-write.ts';
 import { ViolationCounts } from './verdicts.ts';
@@ -44,6 +45,7 @@ export class LockHistory {
   readonly renewals = new RenewalStatistics();
   readonly offset = new ClockOffsetEstimator();
   readonly verdicts = new ViolationCounts();
+  readonly writers = new LockWriters();
   /** The user agents and field managers of the holders. */
   readonly agents = new Set<string>();
   /** Null if the lock was deleted, or its last write was missed. */

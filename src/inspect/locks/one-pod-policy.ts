@@ -25,7 +25,7 @@ export function onePodPolicyYaml(lock: LockRef, store: PolicyStore): string | nu
   if (endangersOthers(lock, store)) return null;
   for (const kind of ['LockPolicy', 'ClusterLockPolicy'] as const) {
     const ref = exceptionRefFor(kind, lock, 'one-pod');
-    const spec = { ...exceptionPolicyFor(kind, lock, {}).spec, ...settings };
+    const { spec } = exceptionPolicyFor(kind, lock, { settings, comments });
     const parsed = parsePolicy({ ref, generation: 1, spec });
     if (parsed.ok && rejectsSecondPod(store.resolverWith(parsed.policy)(lock)))
       return formatPolicyAsYaml({

@@ -217,6 +217,7 @@ export class PastWriteChecker {
           ? decideAfterwards(write, facts, { ...settings, enforcement: auditAll })
           : decision;
       if (effect !== null) history.entry.apply({ kind: 'admitted', effect, at: seen.arrivedAt });
+      if (!isDenied || isPlain) history.writers.addAllowed(write, decision);
     }
     if (this.options.onlyViolations === true) history.routine = onTimeRenewalOf(seen, change, decision);
     else this.#compare({ write, change, facts, settings, shows: seen.shows }, decision, isPlain);
@@ -260,11 +261,13 @@ export class PastWriteChecker {
     const manager = managerOf(write);
     const at = new Date(this.locks.serverTimeAt(arrivedAt)?.min ?? 0).toISOString();
     const user = request?.requester.username ?? null;
-    this.locks.open(lock).verdicts.add(decision, describeWriter(request, manager), at, user);
+    const { verdicts, writers } = this.locks.open(lock);
+    verdicts.add(decision, describeWriter(request, manager), at, user);
     const { auditId = '', agent = '' } = request ?? {};
     const review = { reviewUid: auditId, instance: replayReplicaName, atMs: Math.floor(arrivedAt) };
     const record = buildRejectionRecord(write, decision, review);
     if (record === null) return;
+    if (!this.options.onlyViolations) writers.addViolation({ ...record, requester: user ?? '' }, decision);
     this.records.add({ ...record, agent: printable(agent, agentMax), manager: printable(manager, agentMax) });
   }
 

@@ -103,23 +103,35 @@ describe('the recordings of real clients', () => {
     }
   });
 
-  it.each(recordings())('%s: a theft between two renewals would be denied, and gets an exception', (name) => {
-    const writes = withTheft(name);
-    for (const report of bothReports(writes)) {
-      expect(denials(report)).toEqual(['U15 PrematureTakeover']);
-      expect(report.conclusion).toMatchObject({ startWith: 'audit-only', denied: 1, deniedLocks: 1 });
-      expect(report.conclusion.sentence).toContain('would have denied 1 takeover on 1 lock');
-      expectToFit(report.suggestedPolicies, writes);
-      const theft = report.locks[0]?.offences[0];
-      expect(theft?.by).toHaveLength(1);
-      expect(theft?.by[0]).toMatch(report.source.kind === 'watch' ? /^field manager / : /^eve$/);
-      expect(theft?.message).toContain('[lockwarden U15 PrematureTakeover, ');
-    }
-  });
+  it.each(recordings())(
+    '%s: a theft between two renewals would be denied, and only a known writer gets an exception',
+    (name) => {
+      const writes = withTheft(name);
+      for (const report of bothReports(writes)) {
+        expect(denials(report)).toEqual(['U15 PrematureTakeover']);
+        expect(report.conclusion).toMatchObject({ startWith: 'audit-only', denied: 1, deniedLocks: 1 });
+        expect(report.conclusion.sentence).toContain('would have denied 1 takeover on 1 lock');
+        if (report.source.kind === 'watch')
+          expect(report).toMatchObject({
+            suggestedPolicies: '',
+            withoutPolicy: [expect.stringContaining('No policy for an unknown writer')],
+          });
+        else expectToFit(report.suggestedPolicies, writes);
+        const theft = report.locks[0]?.offences[0];
+        expect(theft?.by).toHaveLength(1);
+        expect(theft?.by[0]).toMatch(report.source.kind === 'watch' ? /^field manager / : /^eve$/);
+        expect(theft?.message).toContain('[lockwarden U15 PrematureTakeover, ');
+      }
+    },
+  );
 });
 
-describe('the policies from a watch', () => {
-  const writes = withTheft('go-lease');
+describe('the policies from a watch of Camel', () => {
+  const writes = replaced(
+    withTheft('go-lease'),
+    '"metadata":{',
+    '"metadata":{"labels":{"provider":"camel"},',
+  );
 
   it('do not replace those of an earlier run, which name other locks', () => {
     const earlier = watchReport(writes).suggestedPolicies.replace(/- lock$/m, '- other');

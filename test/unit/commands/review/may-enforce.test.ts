@@ -224,7 +224,7 @@ it.each([
 });
 
 describe('a no', () => {
-  const stolen = afterRollout({ violations: [row([30])] });
+  const stolen = afterRollout({ violations: [row([30], { requester: 'jane', pod: null })] });
   const holding = { lease: lock.name, written: { holder: 'app-0', durationS: 600 } };
   const lastLine = ({ out }: { out: string }) => out.trimEnd().split('\n').at(-1);
 
@@ -259,7 +259,7 @@ describe('a no', () => {
     [
       'a standby met a deleted lock',
       afterRollout({ violations: [row([30], { reason: 'PrematureRecreation' })] }),
-      /Do not exempt a standby/,
+      /^(?![^]*-o policies)[^]*No policy for .*it only has to wait/,
     ],
   ])('allows for this: %s', async (_, cluster, text) =>
     expect((await ask(cluster, { namespace: 'team' })).out).toMatch(text),

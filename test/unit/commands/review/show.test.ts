@@ -84,10 +84,13 @@ describe('lockwarden review show', () => {
       ['the lock had another holder then', [deletion('03:00:00', { ...jane, holder: 'x' }), standby()]],
       ['the writer is no pod', [byJane, standby({ pod: null })]],
       ['the write broke another rule too', [byJane, standby({ alsoViolated: ['StaleRenewTime'] })]],
-      ['the write was a takeover', [byJane, rejection()]],
-    ])('still offers a policy if %s', async (_, log) =>
-      expect(await show(log, { output: 'policies' })).toContain('kind: LockPolicy'),
-    );
+    ])('blames no other user, and offers no policy either, if %s', async (_, log) => {
+      expect((await chaptersOf(...log))['If wrong']).not.toContain('jane');
+      await expect(show(log, { output: 'policies' })).rejects.toThrow('could let two pods lead');
+    });
+
+    it('still offers a policy if the write was a takeover', async () =>
+      expect(await show([byJane, rejection()], { output: 'policies' })).toContain('kind: LockPolicy'));
 
     it('does not call the reserved lock free', async () =>
       expect((await chaptersOf(rejection(), deletion('03:13:03', jane)))['Held by']).toMatch(

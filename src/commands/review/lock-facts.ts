@@ -1,0 +1,57 @@
+/** Finds what a proposal must know about the locks of rejected writes, in the log and in the cluster. */
+import { resolveHolderPod } from '../../core/holder/holder-pod.ts';
+import type { LockRef } from '../../core/lock.ts';
+import { lockOf } from '../../features/enforcing/rejections.ts';
+import { LockLoader, podsGuessedMessage } from '../../inspect/cluster/lock-loader.ts';
+import { currentHolderOf } from '../../inspect/cluster/pods/holder.ts';
+import type { ReadScope } from '../../inspect/cluster/read.ts';
+import { ClusterReader } from '../../inspect/cluster/reading.ts';
+import { isServiceAccount } from '../../inspect/locks/candidacy.ts';
+import { hasCamelLabel } from '../../inspect/locks/client-form.ts';
+import { generatedPatternOf, type LockFacts } from '../../inspect/locks/proposal.ts';
+import type { LoggedViolation } from '../../inspect/logs/entry.ts';
+import { readUser } from './read-holders.ts';
+import type { SeenClients } from './seen-clients.ts';
+
+type Violations = readonly LoggedViolation[];
+
+/** Gives the facts for each group of one lock's violations. What the user may not read stays unknown. @throws KubeError */
+export async function readLockFacts(
+  scope: ReadScope,
+  byLock: readonly Violations[],
+  clients: SeenClients,
+): Promise<ReadonlyMap<Violations, LockFacts>> {
+  const reading = await ClusterReader.begin(scope);
+  const loader = new LockLoader(reading);
+  await loader.list(reading);
+  await reading.attempt(podsGuessedMessage, loader.addFacts(reading));
+  const isGone = (lock: LockRef) => !loader.unlisted.includes(lock.kind) && !loader.locks.get(lock)?.last;
+  const gone = byLock.flatMap(([first]) => lockOf(first?.record) ?? []).filter(isGone);
+  const facts = new Map<Violations, LockFacts>();
+  for (const violations of byLock) {
+    const last = violations.at(-1)?.record;
+    const lock = lockOf(last);
+    if (last === undefined || lock === null) continue;
+    const history = loader.locks.get(lock);
+    const present = history && currentHolderOf(history, null);
+    // The pod that an identity names comes first, because an operator may have written it.
+    const userOf = async (identity?: string | null) =>
+      (await readUser(reading, resolveHolderPod(lock, identity ?? '')))?.username;
+    const holders = [
+      await userOf(last.holder),
+      present &&
+        ((await userOf(present.identity)) ??
+          (await readUser(reading, present.judged?.pod ?? null))?.username ??
+          ''),
+    ];
+    for (const [user, identity] of clients.electedTo(last))
+      holders.push(isServiceAccount(user) ? ((await userOf(identity)) ?? user) : user);
+    const neighbours = gone.filter(({ namespace }) => namespace === lock.namespace).map(({ name }) => name);
+    facts.set(violations, {
+      holders: holders.filter((each) => each != null),
+      isEarlyByDesign: lock.kind === 'Lease' && hasCamelLabel(history?.last?.object),
+      pattern: generatedPatternOf(lock.name, neighbours),
+    });
+  }
+  return facts;
+}

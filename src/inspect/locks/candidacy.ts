@@ -1,0 +1,37 @@
+/** Tells the candidates of a lock from the people and operators who only move it. Pure. */
+import { guessPodNames } from '../../core/holder/holder-pod.ts';
+import { containsPodName, uuidsIn, workloadOf } from '../../core/holder/pod-names.ts';
+import type { RejectionRecord } from '../../webhook/log/record-schema.ts';
+
+/** `requester` is empty if it is not known. */
+export type Write = Pick<RejectionRecord, 'requester' | 'pod' | 'holder' | 'wouldBeHolder' | 'transition'>;
+
+export function isServiceAccount(user: string): boolean {
+  return user.startsWith('system:serviceaccount:');
+}
+
+/**
+ * Says what a write shows about its user. `holders` are the users that have held the lock. A program counts as an outsider only if those
+ * are known, because a node's name in an identity can look like that of another workload's pod.
+ */
+export function candidacyOf(write: Write, holders: readonly string[]): 'candidate' | 'outsider' | 'unknown' {
+  const { requester, pod, holder, wouldBeHolder, transition } = write;
+  if (requester === '') return 'unknown';
+  if (holders.includes(requester) || areSiblings(pod, holder)) return 'candidate';
+  if (containsPodName(wouldBeHolder ?? '', pod ?? '')) return 'candidate';
+  const isProgram = isServiceAccount(requester);
+  const setsHolder = ['create-held', 'acquire', 'takeover'].includes(transition);
+  // A candidate with a kubeconfig is never rejected for a release, because nothing tells it from the holder.
+  if (!isProgram && !setsHolder) return 'outsider';
+  const areInPods = holders.some(isServiceAccount);
+  if (!setsHolder || areSiblings(wouldBeHolder, holder)) return areInPods ? 'outsider' : 'unknown';
+  // The identity is new to this lock. People do not make up UUIDs.
+  const isByHand = !isProgram && uuidsIn(wouldBeHolder ?? '').length === 0;
+  return isByHand && (areInPods || holders.length === 0) ? 'outsider' : 'unknown';
+}
+
+/** Whether both texts name pods of one workload. */
+function areSiblings(...identities: readonly [string | null, string | null]): boolean {
+  const [a, b] = identities.map((each) => workloadOf(guessPodNames(each ?? '')[0] ?? '')?.name);
+  return a !== undefined && a === b;
+}

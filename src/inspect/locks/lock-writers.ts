@@ -1,0 +1,47 @@
+/** Collects from one lock's past writes what a proposal needs: who held the lock, and which writes would have been rejected. */
+import type { Decision } from '../../core/decision.ts';
+import { isKubectl } from '../../core/holder/running-election.ts';
+import type { LockWrite } from '../../core/lock.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
+import { isSecondPodViolation } from '../../features/diagnosis/shared-identity.ts';
+import { setInLruMap } from '../../runtime/lru.ts';
+import type { RejectionRecord } from '../../webhook/log/record-schema.ts';
+import type { RejectedWrite } from './proposal.ts';
+
+/** LIMIT: the latest of each are kept. A lock has far fewer users than that. */
+const keptMax = 64;
+
+export class LockWriters {
+  readonly #userByIdentity = new Map<string, string>();
+  readonly #rejected = new Map<string, RejectedWrite>();
+
+  get holders(): readonly string[] {
+    return [...this.#userByIdentity.values()];
+  }
+
+  get rejected(): readonly RejectedWrite[] {
+    return [...this.#rejected.values()];
+  }
+
+  /** The program that renews an identity replaces the operator that has appointed it. */
+  addAllowed({ after, requester, manager, dryRun }: LockWrite, { transition }: Decision): void {
+    const identity = lockRecordOf(after)?.holder;
+    if (identity == null || dryRun || transition === 'unchanged') return;
+    if (this.#userByIdentity.has(identity) && (transition !== 'renew' || isKubectl(manager))) return;
+    setInLruMap(this.#userByIdentity, identity, requester.username, keptMax);
+  }
+
+  /** Of a writer's repeats, keeps the one that came earliest in its lease. */
+  addViolation(record: RejectionRecord, { violations }: Decision): void {
+    const denied = violations.filter(({ enforcement }) => enforcement === 'Deny');
+    if (
+      denied.length === 0 ||
+      violations.some((each) => isSecondPodViolation({ ...each, rule: each.clause }))
+    )
+      return;
+    const reasons = denied.map(({ reason }) => reason);
+    const key = JSON.stringify([record.requester, record.pod, reasons]);
+    if ((record.remainingMaxMs ?? 0) >= (this.#rejected.get(key)?.remainingMaxMs ?? 0))
+      setInLruMap(this.#rejected, key, { ...record, reasons }, keptMax);
+  }
+}

@@ -1,0 +1,169 @@
+/**
+ * Decides which settings a command may propose for the rejected writes to one lock. Pure.
+ *
+ * INVARIANT: a proposal never exempts a user that may be a candidate, and never relaxes a rule against theft for an unknown writer. All
+ * candidates usually share one user, so the lock would have no protection left. The only exception is a takeover that is early by design.
+ */
+import { withoutUuids } from '../../core/holder/pod-names.ts';
+import { hasTrait, type ViolationReason } from '../../core/reasons.ts';
+import type { ClusterLockPolicySpec } from '../../policy/api.ts';
+import { requirements } from '../../policy/values.ts';
+import { joinWords } from '../../text/print/words.ts';
+import type { RejectionRecord } from '../../webhook/log/record-schema.ts';
+import { candidacyOf, isServiceAccount, type Write } from './candidacy.ts';
+
+export interface RejectedWrite
+  extends Write, Partial<Pick<RejectionRecord, 'remainingMaxMs' | 'leaseDurationMs'>> {
+  readonly reasons: readonly ViolationReason[];
+}
+
+export type ExceptionSettings = Pick<ClusterLockPolicySpec, 'exempt' | 'rules' | 'tolerance'>;
+
+export interface LockFacts {
+  /** The users that have held the lock. An empty name stands for a holder without a known pod. */
+  readonly holders: readonly string[];
+  /** The lock is Camel's, or the user asks about one takeover. */
+  readonly isEarlyByDesign?: boolean;
+  /** The earliest takeover is among the writes. lockwarden's own records keep only the first of several. */
+  readonly hasEveryWrite?: boolean;
+  /** Set if the lock's name was generated, and will not be used again. */
+  readonly pattern?: string | null;
+  /** The settings in force that the new policy replaces, and must therefore repeat. */
+  readonly kept?: ExceptionSettings;
+}
+
+export interface Omission {
+  /** Says what helps instead, or that nothing is needed. */
+  readonly why: string;
+  /** The rejection protects the lock from a candidate. */
+  readonly isWanted?: true;
+}
+
+export interface Proposal<W> {
+  /** Null if no write may pass. */
+  readonly settings: ExceptionSettings | null;
+  /** Say what the settings allow. */
+  readonly comments: readonly string[];
+  /** The writes that stay rejected. */
+  readonly leftOut: ReadonlyMap<W, Omission>;
+}
+
+interface Remedy {
+  readonly comment: string;
+  readonly user?: string;
+  readonly rules?: ExceptionSettings['rules'];
+  readonly toleranceS?: number;
+}
+
+export const priceOfExemption =
+  'If the candidates share the exempt user, as they usually do, any standby can take the live lock, and two pods may lead.';
+
+const auditTakeovers: Remedy = {
+  rules: [{ reason: 'PrematureTakeover', enforcement: 'Audit' }],
+  comment:
+    'Every writer can then take the live lock, because the holder’s ServiceAccount is not known. While a holder’s pod runs, `lockwarden locks` prints a narrower policy.',
+};
+
+export function propose<W extends RejectedWrite>(writes: readonly W[], facts: LockFacts): Proposal<W> {
+  const [remedies, leftOut] = [new Array<Remedy>(), new Map<W, Omission>()];
+  // An exemption is for a user, so one write of a candidate counts for all its writes.
+  for (const ofUser of Map.groupBy(writes, ({ requester }) => requester).values()) {
+    const roles = new Set(ofUser.map((write) => candidacyOf(write, facts.holders)));
+    const role = roles.has('candidate') ? 'candidate' : roles.has('unknown') ? 'unknown' : 'outsider';
+    for (const write of ofUser) {
+      const remedy = remedyFor(write, role, facts);
+      if ('why' in remedy) leftOut.set(write, remedy);
+      else if (facts.pattern) leftOut.set(write, { why: whyNotByName(facts.pattern) });
+      else remedies.push(remedy);
+    }
+  }
+  const settings = remedies.length === 0 ? null : settingsOf(remedies, facts.kept ?? {});
+  for (const write of leftOut.keys())
+    if (settings?.exempt?.users?.includes(write.requester)) leftOut.delete(write);
+  return { settings, comments: distinct(remedies.map(({ comment }) => comment)), leftOut };
+}
+
+function remedyFor(
+  write: RejectedWrite,
+  role: ReturnType<typeof candidacyOf>,
+  { isEarlyByDesign, hasEveryWrite }: LockFacts,
+): Remedy | Omission {
+  const { requester: user, reasons } = write;
+  // A record cuts a long name, and escapes an odd one.
+  if (reasons.length === 0 || /…$|\\u\{/.test(user)) return { why: 'its record cannot be read in full' };
+  const grave = reasons.filter((reason) => !hasTrait(reason, 'harmless'));
+  if (grave.length === 0) {
+    const comment = `Writes that break ${joinWords(reasons)} only get a warning.`;
+    return { comment, rules: reasons.map((reason) => ({ reason, enforcement: 'Warn' })) };
+  }
+  const toleranceS = isEarlyByDesign ? null : toleranceFor(write);
+  if (toleranceS !== null && hasEveryWrite && user !== '')
+    return { toleranceS, comment: 'Any candidate may take the lock this much before its lease expires.' };
+  const fields = requirements.filter(({ reason }) => grave.includes(reason)).map(({ path }) => path);
+  if (fields.length === grave.length)
+    return {
+      why: `if it is honest, change \`${fields[0]}\` in the policy that \`lockwarden explain\` names`,
+    };
+  if (role === 'outsider') {
+    const who = isServiceAccount(user) ? 'Every pod of an exempt ServiceAccount' : 'An exempt user';
+    return { user, comment: `${who} can take, empty or delete the live lock. Others are still rejected.` };
+  }
+  if (isEarlyByDesign && grave.includes('PrematureTakeover'))
+    return user === '' ? auditTakeovers : { user, comment: priceOfExemption };
+  const narrower = toleranceS === null ? '' : `; \`tolerance: ${toleranceS}s\` would let it pass`;
+  const risk = 'so an exception could let two pods lead';
+  if (role === 'unknown') return { why: `it may be a candidate, ${risk}${narrower}` };
+  return { why: `it is a candidate, ${risk}; ${adviceFor(grave)}${narrower}`, isWanted: true };
+}
+
+function adviceFor(reasons: readonly ViolationReason[]): string {
+  if (reasons.includes('PrematureRecreation')) return 'it only has to wait until the last lease expires';
+  if (reasons.includes('PrematureTakeover'))
+    return 'it must wait until the lease expires, so check its clock and its lease duration';
+  return reasons.includes('CouldNotJudge')
+    ? 'look for the failed check in lockwarden’s log'
+    : 'it is wrong to change the lock of another holder';
+}
+
+function whyNotByName(pattern: string): string {
+  return `the lock is gone, and the next will have another name; if the write must pass, write a policy with \`match.names: ['${pattern}']\``;
+}
+
+/** The pattern of a generated name, such as `job-*`, or null. `gone` has the names of the namespace's deleted locks. */
+export function generatedPatternOf(name: string, gone: readonly string[]): string | null {
+  if (!gone.includes(name)) return null;
+  const fixed = withoutUuids(name);
+  if (fixed !== name) return fixed.replaceAll('_', '*');
+  const prefix = name.slice(0, name.lastIndexOf('-') + 1);
+  return prefix !== '' && gone.some((each) => each !== name && each.startsWith(prefix)) ? `${prefix}*` : null;
+}
+
+/** LIMIT: a client that is earlier than this has a bug, not bad luck. The policy API itself allows 10 s. */
+const toleranceMaxMs = 3_000;
+/** LIMIT: a proposed `tolerance` is at most this share of the lease, so that most of it stays protected. */
+const toleranceShareMax = 0.25;
+const toleranceStepMs = 500;
+
+/** The `tolerance` in seconds that lets a takeover pass. Null if it would be too long, or if the write broke other rules. */
+function toleranceFor({ reasons, remainingMaxMs, leaseDurationMs }: RejectedWrite): number | null {
+  const neededMs = Math.ceil(((remainingMaxMs ?? Infinity) + 1) / toleranceStepMs) * toleranceStepMs;
+  const mostMs = Math.min(toleranceMaxMs, (leaseDurationMs ?? 0) * toleranceShareMax);
+  return reasons.join() === 'PrematureTakeover' && neededMs <= mostMs ? neededMs / 1_000 : null;
+}
+
+function settingsOf(remedies: readonly Remedy[], kept: ExceptionSettings): ExceptionSettings {
+  const all = [kept, ...remedies].flatMap((each) => each.rules ?? []);
+  const rules = [...new Map(all.map((rule) => [rule.reason, rule])).values()];
+  const added = remedies.flatMap(({ user }) => user ?? []);
+  const exempt = { ...kept.exempt, users: distinct([...(kept.exempt?.users ?? []), ...added]).sort() };
+  const toleranceS = Math.max(...remedies.map((each) => each.toleranceS ?? 0));
+  return {
+    ...(rules.length > 0 && { rules }),
+    ...((added.length > 0 || kept.exempt !== undefined) && { exempt }),
+    ...(toleranceS > 0 && { tolerance: `${toleranceS}s` }),
+  };
+}
+
+function distinct(items: readonly string[]): string[] {
+  return [...new Set(items)];
+}

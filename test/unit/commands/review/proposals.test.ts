@@ -1,0 +1,199 @@
+/** What the commands propose for the writes of a story, checked with the real `decide`. */
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { logPredictor, PolicyPredictor } from '../../../../src/commands/review/enforcing.ts';
+import type { MayEnforceReport } from '../../../../src/commands/review/may-enforce.ts';
+import {
+  camelPolicyYaml,
+  exceptionPolicyFor,
+  formatPolicyAsYaml,
+} from '../../../../src/inspect/locks/exception.ts';
+import { LockWriters } from '../../../../src/inspect/locks/lock-writers.ts';
+import { generatedPatternOf, priceOfExemption, propose } from '../../../../src/inspect/locks/proposal.ts';
+import { isTrial } from '../../../support/effort.ts';
+import { lock } from '../../../support/locks.ts';
+import { storeOf } from '../../inspect/support/reports.ts';
+import { afterRollout, install, row, type Installation } from './support/installation.ts';
+import { acts, casts, Story, type Act, type Cast } from './support/stories.ts';
+
+const thefts: readonly Act[] = ['a standby takes over', 'a standby releases', 'a standby recreates'];
+const [allActs, allCasts] = [Object.keys(acts) as Act[], Object.keys(casts) as Cast[]];
+
+const policyOf = (kind: string, spec: object): string =>
+  `${JSON.stringify({ apiVersion: 'lockwarden.dev/v1alpha1', kind, metadata: { name: 'ours', ...(kind === 'LockPolicy' && { namespace: 'team' }) }, spec })}\n`;
+const policiesInForce = [
+  policyOf('ClusterLockPolicy', {}),
+  policyOf('ClusterLockPolicy', { floor: { enforcement: 'Deny' } }),
+  policyOf('ClusterLockPolicy', { profile: 'Strict' }),
+  policyOf('LockPolicy', { exempt: { users: ['sam'] }, leaseDuration: { max: '60s' } }),
+];
+
+/** The policy of one source of writes, and the acts that it is meant for. */
+function proposalOf(source: string, story: Story, played: readonly Act[], isElectionSeen: boolean) {
+  const all = played.map((act) => story.play(act)).filter(({ decision }) => decision.outcome === 'Deny');
+  if (source === 'audit log' || source === 'watch') {
+    const writers = new LockWriters();
+    const { write, decision } = story.play('the leader is elected');
+    if (isElectionSeen && source !== 'watch') writers.addAllowed(write, decision);
+    const hidden = source === 'watch' && { requester: '', pod: null };
+    for (const each of all) writers.addViolation({ ...each.record!, ...hidden }, each.decision);
+    const proposal = propose(writers.rejected, { holders: writers.holders, hasEveryWrite: true });
+    const helped = writers.rejected.filter((each) => !proposal.leftOut.has(each));
+    const policy = proposal.settings && exceptionPolicyFor('ClusterLockPolicy', lock, proposal);
+    return { policy, meant: played.filter((act) => JSON.stringify(helped).includes(`"${act}"`)) };
+  }
+  const predictor = source === 'log' ? logPredictor : new PolicyPredictor(storeOf(story.policies), {});
+  const holders = isElectionSeen ? [story.leader.username] : [];
+  const records = all.map(({ record }) => record!);
+  const { policy, leftOut } = predictor.exceptionFor(records, { holders });
+  return {
+    policy,
+    meant: played.filter((act) => [...leftOut.keys()].every((each) => each.reviewUid !== act)),
+  };
+}
+
+it('a proposed policy lets its writes pass, and no theft of a standby', () => {
+  const situation = fc.record({
+    cast: fc.constantFrom(...allCasts),
+    played: fc.shuffledSubarray(allActs, { minLength: 1, maxLength: 4 }),
+    source: fc.constantFrom('cluster', 'log', 'audit log', 'watch'),
+    inForce: fc.constantFrom(...policiesInForce),
+    isElectionSeen: fc.boolean(),
+  });
+  const helped = new Set<Act>();
+  const property = fc.property(situation, ({ cast, played, source, inForce, isElectionSeen }) => {
+    // Only a cluster shows the policies in force.
+    const before = new Story(cast, source === 'cluster' ? inForce : policiesInForce[0]);
+    const { policy, meant } = proposalOf(source, before, played, isElectionSeen);
+    if (policy === null) return;
+    const after = before.with(formatPolicyAsYaml(policy));
+    expect(after.rejected(meant)).toEqual([]);
+    expect(after.rejected(thefts)).toEqual(before.rejected(thefts));
+    if (source === 'watch') expect(Object.keys(policy.spec)).toEqual(['match', 'rules']);
+    for (const act of before.rejected(meant)) helped.add(act);
+  });
+  fc.assert(property, { numRuns: isTrial ? 10_000 : 500 });
+  expect([...helped]).toEqual(
+    expect.arrayContaining([
+      'a person moves the lock',
+      'a person empties the lock',
+      'an operator switches over',
+      'a standby has a slow clock',
+      'a standby is two seconds early',
+    ]),
+  );
+});
+
+it.each([
+  ['a team’s exemption', [3]],
+  ['a floor', [1]],
+  ['both', [1, 3]],
+])('Camel’s policy works under %s, and has its price', (_, chosen) => {
+  const story = new Story('pod names', chosen.map((index) => policiesInForce[index]).join('---\n'));
+  const object = { metadata: { labels: { provider: 'camel' } } };
+  const policy = camelPolicyYaml(lock, object, storeOf(story.policies).effectiveFor(lock), story.leader)!;
+  expect(policy).toContain(priceOfExemption);
+  expect(story.with(policy).rejected(['a standby takes over', 'a person steals'])).toEqual([
+    'a person steals',
+  ]);
+});
+
+async function gateOf(installation: Installation): Promise<MayEnforceReport> {
+  const { out } = await (await install(installation)).review({ mayEnforce: true, output: 'json' });
+  return JSON.parse(out) as MayEnforceReport;
+}
+
+describe.each(allCasts)('candidates with %s', (cast) => {
+  const story = new Story(cast);
+  const after = (...played: Act[]) => afterRollout({}, story.log('the leader is elected', ...played));
+
+  it('are left out, while a person is exempted', async () => {
+    const { review } = await install(after(...thefts, 'a person empties the lock'));
+    const { out, err } = await review({ mayEnforce: true, output: 'policies' });
+    // Nothing tells two processes with one kubeconfig apart.
+    const guarded = thefts.filter((act) => story.leader.pod !== null || act !== 'a standby releases');
+    expect(story.with(out).rejected([...thefts, 'a person empties the lock'])).toEqual(guarded);
+    expect(err).toContain(`No policy for ${story.leader.username} on lease/team/election: it is a candidate`);
+  });
+
+  it('are exempted only for one takeover that is asked about, which has its price', async () => {
+    const { show } = await install(after(...thefts));
+    const { out, err } = await show('a standby takes over', { output: 'policies' });
+    expect(story.with(out).rejected(['a standby takes over'])).toEqual([]);
+    for (const text of [out, err, (await show('a standby takes over')).out])
+      expect(text).toContain(priceOfExemption);
+    for (const act of story.rejected(thefts.slice(1)))
+      expect(await show(act, { output: 'policies' })).toMatchObject({ code: 1, out: '' });
+  });
+});
+
+describe('if no log shows who was elected', () => {
+  const cluster = {
+    ...afterRollout({}, new Story('pod names').log('an operator switches over')),
+    lease: lock.name,
+    written: { holder: 'orders-1' },
+  };
+
+  it.each([
+    ['app', ''],
+    ['operator', 'it is a candidate'],
+    ['', 'it may be a candidate'],
+  ])('the holder’s ServiceAccount %s decides about the operator', async (account, why) => {
+    const { policies, withoutPolicy, refused } = await gateOf({ ...cluster, account });
+    expect([policies.includes('team:operator'), refused[0]?.hasPolicy]).toEqual([why === '', why === '']);
+    expect(withoutPolicy).toEqual(why === '' ? [] : [expect.stringContaining(why)]);
+  });
+});
+
+it('exempts no user with a kubeconfig who takes over from a holder without a pod', async () => {
+  const violations = [row([30], { requester: 'orders', pod: null, holder: 'alpha', wouldBeHolder: 'beta' })];
+  const cluster = { ...afterRollout({ violations }), lease: 'orders', written: { holder: 'beta' } };
+  expect(await gateOf(cluster)).toMatchObject({ answer: 'no', policies: '' });
+});
+
+it.each([
+  [{ reason: 'CandidateNotAllowed' }, 'change `candidates.serviceAccounts`', ['team/other']],
+  [{ remainingMaxMs: 1_800 }, '`tolerance: 2s` would let it pass', undefined],
+] as const)('names the narrower setting for %j', async (fields, setting, serviceAccounts) => {
+  const policies = { all: { candidates: { serviceAccounts } } };
+  expect(await gateOf({ ...afterRollout({ violations: [row([30], fields)] }), policies })).toMatchObject({
+    policies: '',
+    withoutPolicy: [expect.stringContaining(setting)],
+  });
+});
+
+it('does not offer to enforce a rule that the candidates break at every election', async () => {
+  const story = new Story('pod names', policiesInForce[2]);
+  const answerAfter = async (act: Act) => {
+    const cluster = afterRollout({}, story.log('the leader is elected', act));
+    const { review } = await install({ ...cluster, policies: { ours: { profile: 'Strict' } } });
+    return (await review({ mayEnforce: true })).out;
+  };
+  expect(await answerAfter('a standby does not count')).toMatch(/TransitionsOdd\][^]*Do not enforce yet/);
+  expect(await answerAfter('a person steals')).toMatch(/TransitionsOdd[^]*\nTo enforce/);
+});
+
+describe('generated names', () => {
+  const uuid = '1b4e28ba-2fa1-41d2-883f-0016d3cca427';
+
+  it.each([
+    [`job-${uuid}`, [`job-${uuid}`], 'job-*'],
+    ['job-17', ['job-17', 'job-18'], 'job-*'],
+    [`job-${uuid}`, [], null],
+    ['db-migration', ['db-migration', 'orders'], null],
+  ])('%s, if %j are gone, has the pattern %s', (name, gone, pattern) =>
+    expect(generatedPatternOf(name, gone)).toBe(pattern),
+  );
+
+  it('get no policy, which would only turn the answer into a yes', async () => {
+    const release = {
+      requester: 'jane',
+      pod: null,
+      transition: 'release',
+      reason: 'ForeignRelease',
+    } as const;
+    const violations = ['job-1', 'job-2'].map((name, index) => row([400 + index], { ...release, name }));
+    const { policies, withoutPolicy } = await gateOf(afterRollout({ violations }));
+    expect([policies, withoutPolicy[0]]).toEqual(['', expect.stringContaining("['job-*']")]);
+  });
+});
