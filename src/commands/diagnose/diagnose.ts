@@ -82,7 +82,7 @@ function scopeOf({
   return { ...named, kind: named.kind?.toLowerCase() ?? unknownLockName.kind };
 }
 
-/** docs/diagnose.md describes these keys. */
+/** docs/diagnose-reference.md describes these keys. */
 function dataOf({
   sinceMs,
   incidents,

@@ -41,7 +41,7 @@ it('every relative link and anchor in the documents resolves', () => {
 });
 
 it('a link to a missing file or heading is found', () => {
-  const links = linksOf('[a](docs/none.md) [b](docs/concepts.md#none) [c](docs/concepts.md#the-stand-in)');
+  const links = linksOf('[a](docs/none.md) [b](docs/concepts.md#none) [c](docs/concepts.md#the-webhook)');
   expect(links.map((link) => resolves('README.md', link))).toEqual([false, false, true]);
 });
 
