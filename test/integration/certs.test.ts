@@ -143,7 +143,7 @@ test(
         asked: 'authority',
       });
       const text = JSON.stringify(findings);
-      for (const part of ['trusts no authority', 'no replica has told of itself']) {
+      for (const part of ['trusts no authority', 'no replica has reported']) {
         expect(text).toContain(part);
       }
     }, patience);

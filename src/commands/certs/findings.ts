@@ -92,11 +92,11 @@ export function* certificateProblemsIn(facts: CertsFacts): Generator<string> {
 function* aboutTrust({ entries, external, state, nowMs }: CertsFacts): Generator<string> {
   if (entries === null) return;
   if (entries.length === 0) {
-    yield `the webhook configuration \`${webhookConfigurationName}\` does not exist or has no entries, so nothing is protected: where it exists, the leader fills it in once it can serve, and its log says what keeps it; where it does not, ${reinstallAdvice()}`;
+    yield `the webhook configuration \`${webhookConfigurationName}\` does not exist or has no entries, so nothing is protected: where it exists, the leader fills it in once it can serve, and its log says what blocks it; where it does not, ${reinstallAdvice()}`;
   }
   const advice =
     external === null
-      ? 'the leader mends this within seconds; when it does not, its log says why'
+      ? 'the leader repairs this within seconds; when it does not, its log says why'
       : `put the authority of the certificate into \`ca.crt\` of ${external}`;
   // The bundle need not contain the next CA, because the leader may not have added it yet.
   const inUse = state === null ? '' : caBundleOfState({ ...state, next: null }, nowMs);
@@ -154,7 +154,7 @@ function* aboutReplicas(facts: CertsFacts): Generator<string> {
   if (alive.length === 0) {
     const last = Math.max(...replicas.map(({ saidAtMs }) => saidAtMs));
     const since = replicas.length === 0 ? '' : ` for ${formatTimeSpan(nowMs - last)}`;
-    yield `no replica has told of itself in \`configmap/${replicasConfigMapName}\`${since}, so none serves: see \`kubectl -n ${namespace} get pods\``;
+    yield `no replica has reported in \`configmap/${replicasConfigMapName}\`${since}, so none serves: see \`kubectl -n ${namespace} get pods\``;
   }
   for (const replica of facts.staying) {
     const problems = replica.brought === undefined ? aboutOwn(replica, facts) : aboutExternal(replica, nowMs);
@@ -172,16 +172,25 @@ function* aboutOwn(replica: ReplicaReport, facts: CertsFacts): Generator<string>
 
 /** Never advises a restart, because the last good certificate exists only in the replica's memory. */
 function* aboutExternal(replica: ReplicaReport, nowMs: number): Generator<string> {
-  const { brought: source = '', servesLeaf, leafNotAfterMs, endsWith, hesitates, failures = [] } = replica;
+  const {
+    brought: source = '',
+    servesLeaf,
+    leafNotAfterMs,
+    endsWith,
+    hesitates: certificateProblem,
+    failures = [],
+  } = replica;
   const failure = failures.find(({ task }) => task === 'CertificateSource' || task === 'Certificates');
-  const isRejected = servesLeaf === null || hesitates !== null;
+  const isRejected = servesLeaf === null || certificateProblem !== null;
   if (failure !== undefined) {
     const advice = isRejected ? '' : '; it serves the last good one, so correct that before any restart';
     yield `cannot use the certificate from ${source}: ${failure.reason}${advice}`;
   } else if (isRejected) {
     const blocker = findBlockingFailure(failures, 'calls');
     const why =
-      blocker === undefined ? (hesitates ?? 'it has not read one yet') : `it ${describeFailure(blocker)}`;
+      blocker === undefined
+        ? (certificateProblem ?? 'it has not read one yet')
+        : `it ${describeFailure(blocker)}`;
     yield `has no certificate from ${source} that API servers accept: ${why}`;
   }
   if (isRejected || leafNotAfterMs === null) return;
@@ -191,15 +200,17 @@ function* aboutExternal(replica: ReplicaReport, nowMs: number): Generator<string
 }
 
 function replicaProblem(
-  { servesLeaf, leafNotAfterMs, hesitates }: ReplicaReport,
+  { servesLeaf, leafNotAfterMs, hesitates: certificateProblem }: ReplicaReport,
   facts: CertsFacts,
 ): string | null {
   const { state, phase, nowMs, secretWrittenAtMs } = facts;
   const advice = 'its log says more, and restarting it does no harm';
-  if (servesLeaf === null) return `serves nothing: ${hesitates ?? 'it has no certificate yet'}; ${advice}`;
+  if (servesLeaf === null)
+    return `serves nothing: ${certificateProblem ?? 'it has no certificate yet'}; ${advice}`;
   if (leafNotAfterMs !== null && leafNotAfterMs <= nowMs)
     return `serves a leaf that expired at ${formatRfc3339Seconds(leafNotAfterMs)}; ${advice}`;
-  if (hesitates !== null) return `serves a leaf that API servers reject: ${hesitates}; ${advice}`;
+  if (certificateProblem !== null)
+    return `serves a leaf that API servers reject: ${certificateProblem}; ${advice}`;
   const leaf = state?.leaf?.certificate.fingerprint;
   if (leaf === undefined || leaf === servesLeaf || phase === 'Switched') return null;
   if (secretWrittenAtMs !== null && nowMs - secretWrittenAtMs < catchUpMs) return null;
@@ -210,7 +221,7 @@ function* aboutRotation({ leading, state, phase, alive, nowMs }: CertsFacts): Ge
   if (leading?.plan !== undefined) {
     const { what, atMs, why } = leading.plan.next;
     if (atMs !== null && nowMs - atMs > overdueMs)
-      yield `the step \`${what}\` has been due for ${formatTimeSpan(nowMs - atMs)} (${why}): the log of the leader, \`${leading.name}\`, says what keeps it`;
+      yield `the step \`${what}\` has been due for ${formatTimeSpan(nowMs - atMs)} (${why}): the log of the leader, \`${leading.name}\`, says what blocks it`;
   }
   if (phase !== 'Switched' || state?.switchedAtMs == null) return;
   const waitedMs = nowMs - state.switchedAtMs;

@@ -127,12 +127,12 @@ function replicaTable({ replicas, at }: CertsStatus, table: Tables): string {
     ['REPORTED', ({ saidAt }) => ago(saidAt, at)],
     [
       'NOTE',
-      ({ leads, lives, leaves = false, hesitates, endsWith = leafDescription }) =>
+      ({ leads, lives, leaves = false, hesitates: certificateProblem, endsWith = leafDescription }) =>
         notes(
           leads && 'leads',
           leaves && (lives ? 'shuts down' : 'has shut down'),
           !lives && !leaves && 'no recent report; presumed dead',
-          hesitates,
+          certificateProblem,
           endsWith !== leafDescription && `ends with ${endsWith}`,
         ),
     ],

@@ -114,7 +114,8 @@ export class PodWriteCollector {
     { own }: PodElectionRole,
   ): CandidatePodWrite['role'] {
     const renewal = this.#renewals.get(pod.id);
-    const restartMs = this.#election.restartsMs.get(pod.name) ?? NaN;
+    const restartMs = this.#election.restartsMs.get(pod.name) ?? Infinity;
+    // A container that has restarted since its last renewal is a standby again.
     if (renewal === undefined || (renewal.atMs < restartMs && restartMs <= arrivedMs)) return 'standby';
     const term = own.find(({ lock, seenMs }) => lock === this.#lock && seenMs === renewal.term.seenMs);
     if (term !== undefined && arrivedMs <= term.endedMs) return 'holder';
@@ -134,7 +135,7 @@ export class PodWriteCollector {
     }
     if (pod === holder && !Number.isNaN(sinceMs)) return firstMs < sinceMs ? 'standby' : 'holder';
     // A candidate reads the lock before it acquires it, so a write before the pod's first read is a standby's.
-    if (firstMs < (this.#firstReadsMs.get(pod) ?? NaN)) return 'standby';
+    if (firstMs < (this.#firstReadsMs.get(pod) ?? -Infinity)) return 'standby';
     if (pod === holder) return 'holder';
     return lastMs < sinceMs ? null : 'standby';
   }

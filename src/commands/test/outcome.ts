@@ -81,7 +81,7 @@ function reasonsIn(message: string): StepVerdict['reasons'] {
   return stepReasons.filter((reason) => reason === name);
 }
 
-/** @param seesAudit if false, an allowed write meets the expectation `audit`, which live/rehearsal.ts has checked */
+/** @param seesAudit false in a cluster, where an audited write looks like an allowed one. live/rehearsal.ts checks `audit` instead */
 export function meetsExpectation(
   actual: StepOutcome,
   expected: ExpectedStepVerdict,

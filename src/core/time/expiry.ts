@@ -137,7 +137,7 @@ function narrow(bounds: readonly Interval[], toleranceMs: number): Interval {
   let narrowed = unboundedAge;
   for (const [index, bound] of bounds.entries()) {
     const both = intersect(narrowed, bound) ?? gap(narrowed, bound, toleranceMs);
-    // The estimates that have agreed so far count as one. Otherwise one without a maximum would undo the maximum of the others.
+    // On a contradiction, widen the result so far to cover the remaining estimates. Starting over would lose the maximum that it has.
     if (both === null) return bounds.slice(index).reduce(enclosingInterval, narrowed);
     narrowed = both;
   }

@@ -71,11 +71,11 @@ export interface LockLossDiagnosis {
 type Failure = DiagnosisFactOfKind<'failed'>;
 
 interface Explained {
-  readonly around: Circumstances;
+  readonly circumstances: Circumstances;
   readonly incidents: readonly LockLossIncident[];
 }
 
-const unknownSite: RemedyLookups = {
+const noLookups: RemedyLookups = {
   ownNamespace: 'lockwarden-system',
   candidateOf: () => null,
   leaseMsOf: () => null,
@@ -97,7 +97,7 @@ export function incidentsIn(evidence: DiagnosisEvidence): readonly LockLossIncid
 export function diagnoseLockLosses(
   found: DiagnosisEvidence,
   sinceMs = 0,
-  site = unknownSite,
+  lookups = noLookups,
 ): LockLossDiagnosis & { readonly whyAbandoned: ReadonlyMap<string, string> } {
   const evidence = withPodsCorrected(withLocksCompleted(found));
   const pods = new KnownPods(evidence);
@@ -108,11 +108,13 @@ export function diagnoseLockLosses(
   const bypassed = lossesFromBypasses(facts, seen).map((loss) =>
     circumstancesOf(pods.completed(loss), index),
   );
-  const explained = [...seen, ...bypassed].map((around) => ({
-    around,
-    incidents: incidentsOf(around, site),
+  const explained = [...seen, ...bypassed].map((circumstances) => ({
+    circumstances,
+    incidents: incidentsOf(circumstances, lookups),
   }));
-  const incidents = toldOnce(explained).sort((a, b) => Number(a.time > b.time) - Number(a.time < b.time));
+  const incidents = withoutDuplicates(explained).sort(
+    (a, b) => Number(a.time > b.time) - Number(a.time < b.time),
+  );
   return {
     incidents: withOutagesGrouped(incidents.filter((each) => !isOnlyAbandoned(each))),
     abandoned: incidents.filter(isOnlyAbandoned),
@@ -139,22 +141,25 @@ function withoutLastTimeouts(
 }
 
 /** If a blocked candidate's failures also explain why a lock stayed free, only the candidate's incident is kept, because it names the pod. */
-function toldOnce(all: readonly Explained[]): LockLossIncident[] {
-  const byLock = Map.groupBy(all, ({ around: { loss } }) => `${loss.lock} ${loss.ending === 'blocked'}`);
-  return all.flatMap(({ around, incidents }) => {
-    const isBlocked = around.loss.ending === 'blocked';
-    const opposite = byLock.get(`${around.loss.lock} ${!isBlocked}`) ?? [];
+function withoutDuplicates(all: readonly Explained[]): LockLossIncident[] {
+  const byLock = Map.groupBy(
+    all,
+    ({ circumstances: { loss } }) => `${loss.lock} ${loss.ending === 'blocked'}`,
+  );
+  return all.flatMap(({ circumstances, incidents }) => {
+    const isBlocked = circumstances.loss.ending === 'blocked';
+    const opposite = byLock.get(`${circumstances.loss.lock} ${!isBlocked}`) ?? [];
     if (isBlocked) return incidents.map((each) => withVacancy(each, opposite));
     return incidents.filter(
-      (each) => !opposite.some((other) => other.incidents.some((one) => explains(one, each, around))),
+      (each) => !opposite.some((other) => other.incidents.some((one) => explains(one, each, circumstances))),
     );
   });
 }
 
-/** The time without a leader counts once: if the end of the previous term is an incident too, that one carries it. */
+/** Adds the time without a leader to a blocked candidate's incident, unless the incident of the previous term already has it. */
 function withVacancy(blocked: LockLossIncident, vacancies: readonly Explained[]): LockLossIncident {
-  for (const { around, incidents } of vacancies) {
-    const same = incidents.find((each) => explains(blocked, each, around));
+  for (const { circumstances, incidents } of vacancies) {
+    const same = incidents.find((each) => explains(blocked, each, circumstances));
     if (same)
       return {
         ...blocked,
@@ -165,11 +170,15 @@ function withVacancy(blocked: LockLossIncident, vacancies: readonly Explained[])
   return blocked;
 }
 
-function explains(blocked: LockLossIncident, vacancy: LockLossIncident, around: Circumstances): boolean {
+function explains(
+  blocked: LockLossIncident,
+  vacancy: LockLossIncident,
+  circumstances: Circumstances,
+): boolean {
   const { cause, time, ledAgain } = vacancy;
   const isAtOnce =
     (blocked.failedUntil ?? blocked.time) >= time && blocked.time <= (ledAgain ?? blocked.time);
-  return blocked.cause === cause && isAtOnce && cause !== rootCauseOf(around);
+  return blocked.cause === cause && isAtOnce && cause !== rootCauseOf(circumstances);
 }
 
 function otherFailuresOf(
@@ -200,21 +209,21 @@ function otherFailuresOf(
 }
 
 /** The holder's failures, and those of other candidates with the same error. */
-function failuresToldBy({ around, incidents }: Explained): readonly Failure[] {
+function failuresToldBy({ circumstances, incidents }: Explained): readonly Failure[] {
   if (incidents.length === 0) return [];
-  const { failures, aftermath, rejections } = around;
-  const errors = new Set([...failures, errorBehindTimeouts(around)].map((each) => each?.error));
+  const { failures, aftermath, rejections } = circumstances;
+  const errors = new Set([...failures, errorBehindTimeouts(circumstances)].map((each) => each?.error));
   const costly = rejections.filter((each) => incidents.some(({ cause }) => cause === causeProvenBy(each)));
   return [...failures, ...aftermath.filter(({ error }) => errors.has(error)), ...costly];
 }
 
-export function incidentsOf(around: Circumstances, site = unknownSite): readonly LockLossIncident[] {
-  const { lock, holder, pod, next, vacantMs, failing, atMs } = around.loss;
-  const stoppedMs = stoppedLeadingMs(around);
-  const abandoned = around.abandonment;
+export function incidentsOf(circumstances: Circumstances, lookups = noLookups): readonly LockLossIncident[] {
+  const { lock, holder, pod, next, vacantMs, failing, atMs } = circumstances.loss;
+  const stoppedMs = stoppedLeadingMs(circumstances);
+  const abandoned = circumstances.abandonment;
   const untilMs = abandoned === null ? (next?.atMs ?? vacantMs) : null;
   const advice = 'Nothing: this is no outage, and the lock may be deleted.';
-  return causesOfLockLoss(around).map((cause) => ({
+  return causesOfLockLoss(circumstances).map((cause) => ({
     lock,
     cause,
     time: iso(stoppedMs ?? next?.atMs ?? atMs),
@@ -226,7 +235,7 @@ export function incidentsOf(around: Circumstances, site = unknownSite): readonly
     leaderlessMs:
       stoppedMs === null || untilMs === null ? null : Math.max(0, Math.round(untilMs - stoppedMs)),
     ongoing: !next && untilMs !== null,
-    ...wordsOf(cause, focusOn(cause, around), site),
+    ...wordsOf(cause, focusOn(cause, circumstances), lookups),
     ...(abandoned !== null && { abandoned, ...(plainEnds.includes(cause) && { advice }) }),
   }));
 }
@@ -236,25 +245,27 @@ export function isOnlyAbandoned({ abandoned, cause }: LockLossIncident): boolean
 }
 
 /** If only the candidates' later failures show the cause, the incident describes those instead of the holder's. */
-function focusOn(cause: LockLossCause, around: Circumstances): Circumstances {
-  const { loss, lastFailure, rejections } = around;
+function focusOn(cause: LockLossCause, circumstances: Circumstances): Circumstances {
+  const { loss, lastFailure, rejections } = circumstances;
   const shows = (failure: Failure | null) => failure !== null && causeProvenBy(failure) === cause;
   const failures = (loss.vacantMs !== null && lastFailure ? [lastFailure] : rejections).filter(shows);
-  return failures.length > 0 && !shows(clearestFailure(around)) ? { ...around, failures } : around;
+  return failures.length > 0 && !shows(clearestFailure(circumstances))
+    ? { ...circumstances, failures }
+    : circumstances;
 }
 
-function wordsOf(cause: LockLossCause, around: Circumstances, site: RemedyLookups) {
-  const { loss, bypass, abandonment } = around;
-  const advice = bypass ? bypassAdvice : adviceByCause[cause](around);
-  const evidence = [...describeLossEvidence(cause, around)];
-  const hasWorkedOn = site.hasWorkedOn?.(loss) === true;
+function wordsOf(cause: LockLossCause, circumstances: Circumstances, lookups: RemedyLookups) {
+  const { loss, bypass, abandonment } = circumstances;
+  const advice = bypass ? bypassAdvice : adviceByCause[cause](circumstances);
+  const evidence = [...describeLossEvidence(cause, circumstances)];
+  const hasWorkedOn = lookups.hasWorkedOn?.(loss) === true;
   if (hasWorkedOn) evidence.push('The pod went on writing after it had lost the lock: see FormerLeader.');
   // Neither longer durations nor an early release would stop a pod that works without the lock, or help a lock that nobody needs.
   const isFutile = bypass !== null || abandonment !== null || hasWorkedOn;
-  const isInDoubt = cause === 'ControlPlaneUnavailable' && mayBeAuditGap(around);
-  const remedy = isFutile || isInDoubt ? null : remedyFor(cause, around, site);
+  const isInDoubt = cause === 'ControlPlaneUnavailable' && mayBeAuditGap(circumstances);
+  const remedy = isFutile || isInDoubt ? null : remedyFor(cause, circumstances, lookups);
   return {
-    group: groupOf(cause, around),
+    group: groupOf(cause, circumstances),
     evidence,
     // Events and log lines show only the advice, so it repeats the remedy's summary.
     advice: [advice, remedy?.summary].filter((each) => each != null).join(' '),
@@ -281,11 +292,11 @@ function stoppedLeadingMs({ loss, end, leaseMs, bypass }: Circumstances): number
   return Number.isFinite(firstMs) && !gaveUpAfterTakeover(loss) ? firstMs : null;
 }
 
-function groupOf(cause: LockLossCause, around: Circumstances): string {
-  const { loss, nodeSilence } = around;
+function groupOf(cause: LockLossCause, circumstances: Circumstances): string {
+  const { loss, nodeSilence } = circumstances;
   if (cause === 'NodeLost') return `the node ${nodeSilence?.node ?? ''}`;
   if (cause === 'Released' && loss.wasAskedToLeave) return 'on request of a coordinated election';
-  return (cause === 'BlockedByAdmission' ? blockerOf(around) : null) ?? loss.lock;
+  return (cause === 'BlockedByAdmission' ? blockerOf(circumstances) : null) ?? loss.lock;
 }
 
 /** LIMIT: closer losses belong to the same outage. Leaders give up within a lease, and few leases are longer. */

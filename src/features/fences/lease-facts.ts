@@ -86,19 +86,20 @@ export function fenceLockHolderOf(
   if (stored?.holder == null) return null;
   const { state, holder: identity } = stored;
   const hasRunOut = expiryOf(state, age.observation, age.now, 0).verdict === 'expired';
+  // Null if the holder was written with a token that names no pod, and undefined if no write was seen.
   const author = holderPodsOf(stored, known.asserted).at(-1);
   // If different field managers own the holder and the renew time, the client that wrote the holder has only appointed it, as coordinated
   // leader election does. That client's credentials then say nothing about the holder's.
   const renewsItself = state.stamps.entries.some(
     ({ ownsHolder, ownsRenewTime }) => ownsHolder && ownsRenewTime,
   );
-  // The credentials in a write that the webhook has seen decide. The pod's volumes are weaker evidence, because a program can load other
-  // credentials than the mounted ones.
-  const isSeen = author === null ? renewsItself : author !== undefined && author.isFound !== true;
+  // Go by the token of the holder's own write, if the webhook has seen one. Otherwise guess from the pod's volumes, although a program
+  // can load other credentials than the mounted ones.
+  const isTokenSeen = author === null ? renewsItself : author !== undefined && author.isFound !== true;
   return {
     identity,
     username: account.username,
-    lacksPodToken: isSeen ? author === null : account.lacksPodToken,
+    lacksPodToken: isTokenSeen ? author === null : account.lacksPodToken,
     expiredRenewal: hasRunOut ? lockRecordOf(state)?.renewTime?.raw : undefined,
   };
 }

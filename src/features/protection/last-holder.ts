@@ -1,5 +1,5 @@
 /**
- * A theft needs a live holder, so a lock that has none is tried as its last holder left it. Pure.
+ * Rebuilds a free or expired lock as its last holder had it, because thefts can only be tried against a live holder. Pure.
  *
  * INVARIANT: a lock does not look safer because its leader is down. Only if no holder is known do the settings alone decide.
  */
@@ -24,8 +24,8 @@ import { isTheftTargetHeld, lacksManagedFields, timeAt, type TheftTarget } from 
 /** LIMIT: a release erases the duration of the lease. This is client-go's default. */
 const usualLeaseMs = 15_000;
 
-/** Opens no gap by itself, so every theft that passes is due to the settings. */
-const flawless: Holder = { identity: 'any-0', pods: [{ namespace: '', name: 'any-0', uid: 'any' }] };
+/** Stands for an unknown holder. Its pod is known, so any theft that passes is due to the settings. */
+const placeholderHolder: Holder = { identity: 'any-0', pods: [{ namespace: '', name: 'any-0', uid: 'any' }] };
 
 interface Holder {
   readonly identity: string;
@@ -47,7 +47,7 @@ export function lastHolderOf(memory: LockMemory): Holder | null {
   return last === undefined ? null : { identity: last.holder, pods: last.pod === null ? [] : [last.pod] };
 }
 
-/** Nothing shows that it will ever have a lease. Some programs lock by creating such an object, and unlock by deleting it. */
+/** Whether the lock has never had a holder or a duration. Some programs lock by creating such an object, and unlock by deleting it. */
 export function isBlankLock({ memory }: TheftTarget): boolean {
   const record = lockRecordOf(memory.stored?.state ?? null);
   return record?.leaseDurationMs === null && wasLockNeverHeld(record) && lastHolderOf(memory) === null;
@@ -60,7 +60,7 @@ export function victimRecordOf(target: TheftTarget): LockRecord {
   if (isTheftTargetHeld(target)) return record;
   // Some clients leave their identity in a lock that they release.
   if (record.holder !== null && record.leaseDurationMs !== releasedLeaseDurationMs) return record;
-  const held = { ...record, holder: (lastHolderOf(memory) ?? flawless).identity };
+  const held = { ...record, holder: (lastHolderOf(memory) ?? placeholderHolder).identity };
   // A program that leaves an acquire time without a duration, as Pekko does, writes none while it holds the lock either.
   if (record.acquireTime !== null && record.leaseDurationMs === null && record.renewTime === null)
     return held;
@@ -70,7 +70,7 @@ export function victimRecordOf(target: TheftTarget): LockRecord {
 /** The lock as it would be if its last holder had just renewed it. A held or blank lock is returned as it is. */
 export function withLastHolder(target: TheftTarget): TheftTarget {
   if (isTheftTargetHeld(target) || isBlankLock(target)) return target;
-  const { identity: holder, pods } = lastHolderOf(target.memory) ?? flawless;
+  const { identity: holder, pods } = lastHolderOf(target.memory) ?? placeholderHolder;
   const [victim, atMs] = [victimRecordOf(target), target.now?.max ?? 0];
   const last = lastHeldOf(target.memory)?.state ?? null;
   const wasRunning = last === null ? victim.renewTime !== null : isRunningElection(last);
@@ -100,10 +100,7 @@ export function withLastHolder(target: TheftTarget): TheftTarget {
   return { ...target, memory, now: { min: atMs, max: atMs }, holderProcess: 'running' };
 }
 
-/**
- * Most clusters have leases that had expired before lockwarden was installed. Nobody has looked for the pods of their holders, so that none
- * is known says nothing about them.
- */
+/** Ignores a lease that expired before the installation, because its holder's pod was never looked up. */
 export function withoutLeftover(target: TheftTarget, installedAtMs = 0): TheftTarget {
   const { stored, known } = target.memory;
   if (known.asserted.length > 0) return target;

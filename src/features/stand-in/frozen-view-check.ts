@@ -35,7 +35,7 @@ interface Options extends PickDependencies<CommonDependencyKeys | 'nowMs', 'name
 const gapMs = { inDoubt: 2_500, settled: 60_000 };
 /** LIMIT: a tick sends requests only when a check is due. */
 const tickMs = 500;
-/** Opened through the load balancer for each check, beside one for each known address. `quiet` applies while no cache is suspected. */
+/** How many connections a check opens through the load balancer, besides those to known addresses. `quiet`: no cache is suspected. */
 const connections = { usual: 4, quiet: 2 };
 
 export class FrozenViewDetector implements LeaderTask {

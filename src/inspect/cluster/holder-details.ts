@@ -16,7 +16,7 @@ import type { PolicyStore } from '../../policy/store.ts';
 /** LIMIT: the lookup of a deleted pod may take a second. The processes of further holders count as unknown. */
 const lookupsMax = 30;
 
-/** A holder whose pod is listed runs, so only the live locks of the others need a request. */
+/** Looks up the holders of live locks whose pods are missing from the list of pods. */
 export async function readMissingHolders(
   reading: ClusterReader,
   loader: LockLoader,

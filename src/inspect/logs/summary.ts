@@ -52,8 +52,8 @@ export async function readStoredLockLosses(
 }
 
 /**
- * The time since the heartbeat has expired or was released, if that lasts. Replicas that are stalled or cut off can neither save nor log
- * it. Empty if the heartbeat may not be read. @throws KubeError
+ * Reads an ongoing outage from the heartbeat, because replicas that are stalled or cut off can neither save nor log it.
+ * Empty if the heartbeat may not be read. @throws KubeError
  */
 export async function readPresentOutage(
   client: KubeClient,

@@ -15,8 +15,7 @@ export function checkerCaveats({ counts, locks, records: { dropped } }: PastWrit
   const { podLookups, writes, elsewhere } = counts;
   return [
     writes === 0 && elsewhere > 0 && otherNamespaces(elsewhere),
-    podLookups > 0 &&
-      `${countWithNoun(podLookups, 'time')} lockwarden would have asked whether the holder’s pod still ran, which nobody can tell any more: it was taken to have run`,
+    podLookups > 0 && `${countWithNoun(podLookups, 'check')} assumed that the holder’s pod was running`,
     locks.evictions > 0 &&
       `there were more locks than are kept: ${locks.evictions} times one was forgotten, and its next write not checked; look at namespaces one by one, with -n`,
     dropped.records > 0 &&
@@ -44,7 +43,7 @@ export function auditLogCaveats(read: AuditLogCounts, history: PastWriteChecker)
     read.isFromGke &&
       'the log of GKE names neither pods nor groups, so writes by the wrong pod are not found, and exemptions of groups do not apply',
     read.withoutObjects.size > 0 &&
-      `writes were recorded without what could be checked (${levelsOf(read)}): ${lacksOnlyConfigMaps(read) ? 'if any of them are locks,' : `${levelAdvice}, or`} watch the cluster with \`lockwarden preflight\``,
+      `writes were logged without their objects (${levelsOf(read)}): ${lacksOnlyConfigMaps(read) ? 'if any of them are locks,' : `${levelAdvice}, or`} watch the cluster with \`lockwarden preflight\``,
     sentOnly > 0 &&
       `of ${countWithNoun(sentOnly, 'write')} the log has only what was sent: the times in managedFields, and what the API server or other webhooks changed, were not checked; ${levelAdvice}`,
     withoutStamps > 0 &&
@@ -124,7 +123,7 @@ function whyNothingJudged(read: AuditLogCounts, history: PastWriteChecker): stri
   return `${describeUncheckedWrites(read, history) ?? 'every write to a lock in it failed'}; ${next}`;
 }
 
-/** A good log has ConfigMaps without their objects too. */
+/** The recommended audit policy omits the bodies of ConfigMaps, so that alone is no fault. */
 function isLevelTooLow(read: AuditLogCounts, { counts, hasUnseenLeases }: PastWriteChecker): boolean {
   return hasUnseenLeases || (read.withoutObjects.size > 0 && counts.writes + counts.elsewhere === 0);
 }

@@ -200,7 +200,7 @@ export class ReplicaCertificates implements LeaderTask {
     if (served !== null) return;
     const replicas = this.#options.roster.living();
     // If a replica has an external certificate and none has a plan, the leader does not manage lockwarden's own CA.
-    if (replicas.some(({ brought }) => brought) && !replicas.some(({ plan }) => plan))
+    if (replicas.some(({ brought: externalSource }) => externalSource) && !replicas.some(({ plan }) => plan))
       this.#rotator?.stepAsFollower();
   }
 

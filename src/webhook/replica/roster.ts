@@ -182,8 +182,14 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     // A replica that cannot read its certificate has no state, and must still publish its failures.
     const state = failures.length > 0 ? { ...this.#state, failures } : this.#state;
     if (state === null || saidAtMs === null) return null;
-    const brought = describeExternal(this.options.config.certificates);
-    return { ...state, brought, saidAtMs, saved: this.saved, ...(this.#isLeaving && { leaves: true }) };
+    const externalSource = describeExternal(this.options.config.certificates);
+    return {
+      ...state,
+      brought: externalSource,
+      saidAtMs,
+      saved: this.saved,
+      ...(this.#isLeaving && { leaves: true }),
+    };
   }
 }
 

@@ -70,7 +70,7 @@ describe('the state of certificates', () => {
     [/^`u` may not get secrets$/, { secret: { kind: 'unread', why: '`u` may not get secrets' } }],
     [/nobody leads: `a_uid` has not renewed .* for 1m/, { lease: leaseOf('a_uid', 60 * second) }],
     [/nobody leads: nobody holds/, { lease: missing }],
-    [/no replica has told of itself .* for 2m/, { replicas: replicasOf({ a: { agoMs: 120 * second } }) }],
+    [/no replica has reported .* for 2m/, { replicas: replicasOf({ a: { agoMs: 120 * second } }) }],
     [
       /`b` serves nothing: no way/,
       { replicas: replicasOf({ a: {}, b: { servesLeaf: null, hesitates: 'no way' } }) },
@@ -183,7 +183,7 @@ describe('the state of certificates', () => {
     ],
     ['may not be read', { servesLeaf: null, failures: failures('Certificates') }, /from secret\/x: why$/],
     ['has expired', { servesLeaf: null, hesitates: 'it expired' }, /that API servers accept: it expired$/],
-    ['is served by no replica any more', { agoMs: 120 * second }, /^no replica has told of itself/],
+    ['is served by no replica any more', { agoMs: 120 * second }, /^no replica has reported/],
   ])('has only the right finding if an external certificate %s', (_, report, finding) => {
     const replicas = replicasOf({ a: { brought: 'secret/x', ...report } });
     expect(status({ secret: missing, replicas }).findings).toEqual(

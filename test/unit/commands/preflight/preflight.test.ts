@@ -138,7 +138,7 @@ describe('lockwarden preflight --audit-log', () => {
     const mixed = linesOf([...atMetadata.slice(0, 2), ...eventsOf('python-lease')]);
     const { exitCode, text } = await run({ auditLog: [fileOf(mixed)] });
     expect(exitCode).toBe(0);
-    expect(text).toContain('writes were recorded without what could be checked (1 of leases at Metadata)');
+    expect(text).toContain('writes were logged without their objects (1 of leases at Metadata)');
   });
 
   describe('with one write at the level Metadata', () => {
