@@ -22,6 +22,7 @@ import {
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';
+import { strangersComparedWithWebhook } from './support/stand-in-strangers.ts';
 import { comparedWithWebhook } from './support/stand-in-table.ts';
 import { bindClusterRole } from './support/requests.ts';
 import { changeStandIn, installStandIn, ownNamespace, scopeOfTenants } from './support/stand-in.ts';
@@ -359,6 +360,9 @@ describe('while awake, the stand-in', () => {
 });
 
 describe('compared with the webhook, the awake stand-in', () => comparedWithWebhook(() => ns, 'known-'));
+
+describe('against strangers, the awake stand-in', () =>
+  strangersComparedWithWebhook(() => ({ locks: ns, kubeconfig: controlPlane.kubeconfig }), 'known-'));
 
 describe('with arbitrary writes', () => {
   const text = fc.oneof(

@@ -1,17 +1,18 @@
 /** Finds pod names, node names and UUIDs in a holder's identity, and infers a pod's workload from its name. */
 
-const uuidPattern = /[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}/gi;
+export const uuidPattern = '[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}';
+const uuids = new RegExp(uuidPattern, 'g');
 
 /** In lower case. */
 export function uuidsIn(text: string): readonly string[] {
-  return (text.match(uuidPattern) ?? []).map((each) => each.toLowerCase());
+  return (text.match(uuids) ?? []).map((each) => each.toLowerCase());
 }
 
 export function withoutUuids(text: string): string {
-  return text.replace(uuidPattern, '_');
+  return text.replace(uuids, '_');
 }
 
-const hostAndUuid = new RegExp(`^(.+)_${uuidPattern.source}$`, 'i');
+const hostAndUuid = new RegExp(`^(.+)_${uuidPattern}$`);
 
 /**
  * The host in an identity of the form `HOST_UUID`, or null. Such an identity always belongs to one process.
@@ -22,8 +23,10 @@ export function hostInIdentity(holder: string): string | null {
 }
 
 /** LIMIT: a host name has at most 63 characters, so a longer pod name is cut. */
+export const hostNameLengthMax = 63;
+
 export function hostNameOf(podName: string): string {
-  return podName.slice(0, 63);
+  return podName.slice(0, hostNameLengthMax);
 }
 
 /** No letter or digit may stand next to the name: `web-1` is in `web-1.shop.svc`, but not in `web-10`. */
@@ -58,19 +61,21 @@ export interface Workload {
   readonly name: string;
 }
 
-const suffixes = [
-  ['Deployment', new RegExp(`-${deploymentPodSuffixPattern}$`)],
+/** The first match counts. */
+export const podNameSuffixes: readonly { kind: Workload['kind']; suffix: string; nameLength?: number }[] = [
+  { kind: 'Deployment', suffix: `-${deploymentPodSuffixPattern}` },
   // If a Deployment's name is long, its pods' names have a truncated pod-template hash, and no dash before the random characters.
-  ['Deployment', new RegExp(`(?<=^.{47,57})-[4-9bcdf]{0,10}${randomPodSuffixPattern}(?<=^.{63})$`)],
-  ['Generated', new RegExp(`-${randomPodSuffixPattern}$`)],
-  ['StatefulSet', new RegExp(`-${statefulSetOrdinalPattern}$`)],
-] as const;
+  { kind: 'Deployment', suffix: `-[4-9bcdf]{0,10}${randomPodSuffixPattern}`, nameLength: hostNameLengthMax },
+  { kind: 'Generated', suffix: `-${randomPodSuffixPattern}` },
+  { kind: 'StatefulSet', suffix: `-${statefulSetOrdinalPattern}` },
+];
+const suffixes = podNameSuffixes.map((each) => ({ ...each, suffix: new RegExp(`${each.suffix}$`) }));
 
 /** Null if no workload gives such a name to its pods. */
 export function workloadOf(podName: string): Workload | null {
-  for (const [kind, suffix] of suffixes) {
+  for (const { kind, suffix, nameLength = podName.length } of suffixes) {
     const at = podName.search(suffix);
-    if (at > 0) return { kind, name: podName.slice(0, at) };
+    if (at > 0 && podName.length === nameLength) return { kind, name: podName.slice(0, at) };
   }
   return null;
 }

@@ -3,11 +3,13 @@ import { emptyLockRecord, type LockRecord, type LockState } from '../lock.ts';
 import { lockRecordOf, renewTimeStampOf } from '../time/stamps.ts';
 
 /** LIMIT: without a pod, nothing proves that the holder has died, so candidates may wait this long. OpenShift's operators use 137 s. */
-const electionLeaseMaxMs = 180_000;
+export const electionLeaseMaxMs = 180_000;
 
-/** It has a field manager for each of its commands. */
+/** kubectl has a field manager for each of its commands. */
+export const kubectlPrefix = 'kubectl';
+
 export function isKubectl(manager = ''): boolean {
-  return manager.startsWith('kubectl');
+  return manager.startsWith(kubectlPrefix);
 }
 
 export function hasElectionLease(record: LockRecord | null): boolean {
@@ -29,7 +31,7 @@ export function isRunningElection(state: LockState): boolean {
 }
 
 /** LIMIT: a client that takes a lock may read its clock once for each time, so a smaller difference proves no renewal. */
-const renewedAfterMs = 1_000;
+export const renewedAfterMs = 1_000;
 
 export function showsRenewal(record: LockRecord | null): boolean {
   return (record?.renewTime?.at ?? -Infinity) - (record?.acquireTime?.at ?? Infinity) >= renewedAfterMs;

@@ -176,7 +176,7 @@ function lockPolicy({ scope, ownNamespace, frozenViews = [] }: StandInOptions): 
         expression: not('variables.isRefused'),
         reason: 'Forbidden',
         message: "lockwarden is down, and the holder's lease has not expired",
-        messageExpression: `'lockwarden is down: ' + ${messageStart} + (variables.takes ? ${celString(reasonDescriptions.PrematureTakeover)} : ${celString(reasonDescriptions.ForeignRelease)}) + '; held by ' + ${printableNameCel('oldObject.spec.holderIdentity')} + '; free in at most ' + ${leaseSecondsLeftCel} + ' s; ' + (variables.takes ? ${messageEnd('U15 PrematureTakeover')} : ${messageEnd('U6 ForeignRelease')})`,
+        messageExpression: `'lockwarden is down: ' + ${messageStart} + (variables.takes ? ${celString(reasonDescriptions.PrematureTakeover)} : ${celString(reasonDescriptions.ForeignRelease)}) + '; held by ' + ${printableNameCel('oldObject.spec.holderIdentity')} + '; free in at most ' + ${leaseSecondsLeftCel} + ' s; ' + (variables.takes ? ${messageEnd('U15 PrematureTakeover')} : ${howToFree} + (variables.shortens ? ${messageEnd('U6 ForeignRelease')} : ${messageEnd('U11 ForeignRelease')}))`,
       },
     ],
   };
@@ -258,6 +258,9 @@ function inNamespaces(operator: 'In' | 'NotIn', names: readonly string[]): Admis
 }
 
 const messageStart = "'lease/' + request.namespace + '/' + request.name + ': '";
+
+const howToFree =
+  "'for a new leader, delete its pod or stop its process; if it is dead: lockwarden release lease/' + request.name + ' -n ' + request.namespace + ' --reason TEXT; '";
 
 const howToStop = 'to stop such rejections: lockwarden suspend';
 

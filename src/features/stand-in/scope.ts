@@ -8,7 +8,7 @@ import { matchesPattern } from '../../policy/pattern.ts';
 export interface StandInSettings {
   readonly toleranceMs: number;
   readonly exempt: Settings['exempt'];
-  /** Whether only the holder may shorten a lease (`ForeignRelease`). */
+  /** Whether only the holder may release or shorten a lease (`ForeignRelease`). */
   readonly shortening: boolean;
   /** Whether a lease's times and managedFields are protected (`StrippedTiming`, `EvidenceTampered`). */
   readonly stamps: boolean;
