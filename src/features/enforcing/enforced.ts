@@ -7,7 +7,7 @@ import type { PolicyStore } from '../../policy/store.ts';
 import { restrictsCandidates } from '../lint/lock-out.ts';
 import type { EnforcedLock } from './requirements.ts';
 import { checksOf, shortHashOf } from '../../policy/checks.ts';
-import { selectorAsRequirements, type Labels } from '../../policy/selector.ts';
+import { selectorAsRequirements, selectorMatches, type Labels } from '../../policy/selector.ts';
 
 /**
  * Null if the lock is excluded.
@@ -34,9 +34,16 @@ export function enforcedLockOf(
 /** A deleted namespace had the labels that its policy selects, and so will the next one like it. */
 function formerLabels(store: PolicyStore, { namespace }: LockRef, named: string): Labels {
   const policy = store.inForceIn('').find(({ ref }) => describePolicy(ref) === named);
-  const labels = selectorAsRequirements(policy?.spec.match?.namespaceSelector ?? {})
+  const requirements = selectorAsRequirements(policy?.spec.match?.namespaceSelector ?? {});
+  const valueOf = (key: string): string => {
+    const matchExpressions = requirements.filter((each) => each.key === key);
+    const values = [...matchExpressions.flatMap((each) => each.values ?? []), ''];
+    // `?` is not a valid value, so no `NotIn` lists it.
+    return values.find((value) => selectorMatches({ matchExpressions }, { [key]: value })) ?? '?';
+  };
+  const labels = requirements
     .filter(({ operator }) => operator === 'In' || operator === 'Exists')
-    .map(({ key, values }) => [key, values?.[0] ?? ''] as const);
+    .map(({ key }) => [key, valueOf(key)] as const);
   return { ...Object.fromEntries(labels), ...store.labelsOf(namespace) };
 }
 
