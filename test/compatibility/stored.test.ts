@@ -24,6 +24,7 @@ import { fenceObjects } from '../../src/features/fences/objects.ts';
 import { parseFence } from '../../src/features/fences/parse.ts';
 import { readSuspension, suspensionRoleBinding } from '../../src/webhook/judge/suspension.ts';
 import { defaultEnforcementOf } from '../../src/policy/built-in.ts';
+import { checksSinceOf } from '../../src/policy/checks.ts';
 import type { Labels } from '../../src/policy/selector.ts';
 import { PolicyStore } from '../../src/policy/store.ts';
 import { testMarkPrefix } from '../../src/policy/test-namespaces.ts';
@@ -282,5 +283,15 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
     const former = annotationOf(stored, defaultsKey);
     const live = { ...stored, spec: { ...objectAt(stored, 'spec'), ...edit } };
     expect(mergeEdits({ former, live, wanted: former }).edits).toMatchObject([{ path }]);
+  });
+
+  if (format < 14) return;
+
+  it('an edited policy, whose week of evidence goes on because its hash still fits', () => {
+    const stored = object('LockPolicy-team-edited');
+    const ref = { kind: 'LockPolicy', namespace: 'team', name: 'team' } as const;
+    const parsed = parsePolicy({ ref, generation: 2, spec: stored['spec'] });
+    const since = textAt(stored, 'status', 'lastValid', 'checks', 'since');
+    expect(parsed.ok && checksSinceOf(parsed.policy, stored)).toBe(since);
   });
 });
