@@ -93,6 +93,25 @@ describe('an external certificate', () => {
     });
   });
 
+  it('is followed if its folder is changed, and changed back', async () => {
+    const folder = await mkdtemp(join(tmpdir(), 'lockwarden-tls-'));
+    const [time, onChange] = [new ManualTime(), vi.fn()];
+    const source = folderSource(folder, { sleep: time.sleep, logger: new RecordingLogger(), onChange });
+    onTestFinished(() => source.stop().then(() => rm(folder, { recursive: true })));
+    source.start();
+    await time.asleep(2_000, 2_000);
+    onChange.mockClear();
+    for (const state of [own, other, own, own]) {
+      const leaf = state.leaf!;
+      const files = { 'tls.crt': leaf.certificate.pem, 'tls.key': leaf.keyPem, 'ca.crt': bundle(state) };
+      for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), text);
+      time.advance(2_000);
+      await time.asleep(2_000, 2_000);
+      expect(source.read(factsOf(state, t0))).toEqual({ leaf, caPem: bundle(state) });
+    }
+    expect(onChange).toHaveBeenCalledTimes(3);
+  });
+
   const passphrase = { cipher: 'aes-256-cbc', passphrase: 'secret' };
   const encrypted =
     '`tls.key` is encrypted, and lockwarden has no passphrase: decrypt it, for example with `openssl pkey`';

@@ -81,6 +81,13 @@ describe('the serving certificate', () => {
     expect(logger.lines).toEqual(['info serving certificate loaded', 'info serving certificate replaced']);
   });
 
+  it('follows a source that is changed back', async () => {
+    for (const state of [first, switched, first, switched]) {
+      expect(await check(offer(state))).toEqual(['reload', 'ok']);
+      expect(reload.mock.lastCall?.[0].certPem).toBe(chainPemOf(state.leaf!));
+    }
+  });
+
   it('is replaced if an issuer renews it with the same key', async () => {
     nowMs = chains.nowMs;
     const root = chains.authority('root', null);

@@ -47,6 +47,40 @@ describe('the file of client CAs', () => {
     fileOf(second.authority, 'followed.crt');
     await expect.poll(() => changes, soon).toEqual([second.authority.trim()]);
   });
+
+  const contents = {
+    A: first.authority,
+    B: second.authority,
+    AB: `${first.authority}\n${second.authority}`,
+    empty: '',
+  };
+  type Content = keyof typeof contents;
+
+  it.each<[string, Content[], Content[], number]>([
+    ['follows a change back to the first CA', ['B', 'A', 'B'], ['B', 'A', 'B'], 0],
+    ['follows a rotation that is rolled back', ['AB', 'A'], ['AB', 'A'], 0],
+    ['reports each change once', ['A', 'B', 'B'], ['B'], 0],
+    ['follows a change back after damage', ['B', 'empty', 'A'], ['B', 'A'], 1],
+    ['warns once each time that it is damaged', ['empty', 'empty', 'A', 'empty'], [], 2],
+  ])('%s', async (_, written, expected, warnings) => {
+    const write = (content: Content): string => fileOf(contents[content], 'changed.crt');
+    const [file, log, time] = [new ClientCaFile(write('A')), new RecordingLogger(), new ManualTime()];
+    const changes: string[] = [];
+    const loop = file.follow((pem) => changes.push(pem), log, time.sleep);
+    onTestFinished(() => loop.stop());
+    loop.start();
+    const untilRead = () => time.asleep(0, Infinity);
+    for (const content of written) {
+      const pauseMs = await untilRead();
+      write(content);
+      time.advance(pauseMs);
+    }
+    await untilRead();
+    const linesOf = (pem: string): string[] => pem.trim().split(/\n+/);
+    expect(changes.map(linesOf)).toEqual(expected.map((each) => linesOf(contents[each])));
+    expect(linesOf(file.pem)).toEqual(linesOf(contents[expected.at(-1) ?? 'A']));
+    expect(log.fields.filter((each) => 'reason' in each)).toHaveLength(warnings);
+  });
 });
 
 describe.each(['TLSv1.2', 'TLSv1.3'] as const)('a listener with a client CA, over %s,', (maxVersion) => {
