@@ -1,7 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseDurationMs } from '../../../src/policy/duration.ts';
-import { matchesPattern, patternSpecificity } from '../../../src/policy/pattern.ts';
+import {
+  compilePattern,
+  isPatternSubsetOf,
+  matchesPattern,
+  patternSpecificity,
+  patternsOverlap,
+} from '../../../src/policy/pattern.ts';
 import { selectorMatches } from '../../../src/policy/selector.ts';
 
 describe('matchesPattern', () => {
@@ -18,6 +24,8 @@ describe('matchesPattern', () => {
     ['a*b*c', 'a-b-b-c', true],
     ['a*b*b', 'a-b', false],
     ['a**b', 'a-b', true],
+    ['*-*-*', 'team-a', false],
+    ['*-*-*', 'team-a-b', true],
     ['*-leader-*', 'my-leader-election', true],
   ])('%s and %s: %s', (pattern, name, expected) => expect(matchesPattern(pattern, name)).toBe(expected));
 
@@ -40,6 +48,47 @@ describe('matchesPattern', () => {
   it('counts a name narrower than any pattern, and a longer pattern narrower than a shorter', () => {
     const order = ['*', 'a*', 'a*b', `${'a'.repeat(252)}*`, 'a'];
     expect(order.toSorted((a, b) => patternSpecificity(a) - patternSpecificity(b))).toEqual(order);
+  });
+});
+
+describe('all short patterns', () => {
+  const textsOf = (letters: readonly string[], lengthMax: number): string[] =>
+    lengthMax === 0
+      ? ['']
+      : ['', ...textsOf(letters, lengthMax - 1).flatMap((text) => letters.map((each) => text + each))];
+
+  function namesOf(pattern: string, names: readonly string[]): string[] {
+    const regex = new RegExp(`^${pattern.replaceAll('*', '.*')}$`);
+    return names.filter((name) => regex.test(name));
+  }
+
+  it('match the same names as a regular expression', () => {
+    const names = textsOf(['a', 'b'], 4);
+    const wrong = textsOf(['a', 'b', '*'], 6).filter((pattern) => {
+      const [expected, compiled] = [new Set(namesOf(pattern, names)), compilePattern(pattern)];
+      return names.some(
+        (name) =>
+          compiled(name) !== expected.has(name) || matchesPattern(pattern, name) !== expected.has(name),
+      );
+    });
+    expect(wrong).toEqual([]);
+  });
+
+  it('overlap and contain each other as their sets of names do', () => {
+    // Only a `*` matches the `c`.
+    const names = textsOf(['a', 'b', 'c'], 4);
+    const sets = textsOf(['a', 'b', '*'], 3).map((each) => [each, new Set(namesOf(each, names))] as const);
+    for (const [a, ofA] of sets)
+      expect(
+        sets.map(([b]) => [b, patternsOverlap(a, b), isPatternSubsetOf(a, b)]),
+        a,
+      ).toEqual(
+        sets.map(([b, ofB]) => [
+          b,
+          [...ofA].some((name) => ofB.has(name)),
+          [...ofA].every((name) => ofB.has(name)),
+        ]),
+      );
   });
 });
 
