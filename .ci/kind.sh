@@ -7,12 +7,12 @@ if docker info >/dev/null 2>&1 || [ -n "$lab" ]; then
   phase 'npm run kind:up' npm run kind:up
   kind_code=$?
   # The suite measures failovers, which any other load delays.
-  phase 'the rest of the tests on Node' await_node_tests
+  phase 'the rest of the tests on Node' await_tests node
   [ "$kind_code" = 0 ] && phase 'npm run test:kind' npm run test:kind
   kind_code=$?
   phase 'npm run kind:down' npm run kind:down || echo 'kind:down failed; see above'
 else
-  phase 'the rest of the tests on Node' await_node_tests
+  phase 'the rest of the tests on Node' await_tests node
   echo 'neither a Docker engine nor a lab is available: the kind suite is skipped'
   # Skip every test, so that the totals include them.
   npx vitest run --config vitest.kind.config.ts --testNamePattern '^$'

@@ -2,8 +2,7 @@ import { expect, test } from 'vitest';
 import { depthOf, fixedSearches, usual } from './fixed.ts';
 import { search } from './search.ts';
 
-// LIMIT: the longest search takes a quarter of a minute, and a machine may be busy ten times over.
-test.for(fixedSearches)('$name: no theft and no wrong rejection', { timeout: 300_000 }, async (each) =>
+test.for(fixedSearches)('$name: no theft and no wrong rejection', async (each) =>
   expect(await each.run()).toBeNull(),
 );
 

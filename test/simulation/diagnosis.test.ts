@@ -71,7 +71,7 @@ function check({ cluster }: Scenario, truth: Readonly<Record<string, readonly Lo
   }
 }
 
-test.for(seeds)('seed %i: no wrong cause for what happens to single leaders', { timeout: 180_000 }, (seed) =>
+test.for(seeds)('seed %i: no wrong cause for what happens to single leaders', (seed) =>
   play(
     async (scenario) => {
       const names = Object.keys(hits);
@@ -102,7 +102,7 @@ test.for(
   seeds
     .filter((seed) => seed % 3 === 2)
     .flatMap((seed) => clusterFaults.map((fault) => [...fault, seed] as const)),
-)('no wrong cause if %s for %i ms', { timeout: 180_000 }, ([fault, ms, causes, seed]) =>
+)('no wrong cause if %s for %i ms', ([fault, ms, causes, seed]) =>
   play(
     async (scenario) => {
       const workloads = await Promise.all(

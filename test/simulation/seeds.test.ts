@@ -6,7 +6,7 @@ import { describeFailure, fixedSeeds, randomFaults, simulate } from './run.ts';
 
 const runs: Counts[] = [];
 
-test.for(fixedSeeds)('seed %i keeps all invariants', { timeout: 180_000 }, async (seed) => {
+test.for(fixedSeeds)('seed %i keeps all invariants', async (seed) => {
   const result = await simulate(seed, randomFaults);
   runs.push(result.counts);
   expect(result.violation, describeFailure(result)).toBeNull();
@@ -22,7 +22,7 @@ test('no excuse lets off more than its recorded share', () => {
   expect(overruns(runs, readBudget()), 'see "Excuses" in test/simulation/README.md').toEqual([]);
 });
 
-test('a seed gives the same run each time', { timeout: 180_000 }, async () => {
+test('a seed gives the same run each time', async () => {
   const run = () =>
     simulate(9, (cluster) => Promise.race([randomFaults(cluster), cluster.scheduler.wait(100_000)]));
   const [first, second] = [await run(), await run()];

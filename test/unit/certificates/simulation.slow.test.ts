@@ -79,7 +79,6 @@ describe('a rotation', () => {
 
   it.each(Object.entries(families))(
     'never fails a call, serves nothing expired and comes to rest when %s',
-    { timeout: 120_000 },
     async (_, events) => {
       let handshakes = 0;
       await fc.assert(
@@ -92,18 +91,14 @@ describe('a rotation', () => {
     },
   );
 
-  it(
-    'serves nothing expired and comes to rest when an old Secret is restored and entries overwritten at once',
-    { timeout: 120_000 },
-    async () => {
-      await fc.assert(
-        fc.asyncProperty(schedule(restore, loss, reset, jump), async (happened) => {
-          await run(happened, {}, false);
-        }),
-        options,
-      );
-    },
-  );
+  it('serves nothing expired and comes to rest when an old Secret is restored and entries overwritten at once', async () => {
+    await fc.assert(
+      fc.asyncProperty(schedule(restore, loss, reset, jump), async (happened) => {
+        await run(happened, {}, false);
+      }),
+      options,
+    );
+  });
 });
 
 /** A faulty planner. */
@@ -190,17 +185,13 @@ describe('the simulation', () => {
     },
   };
 
-  it.each(Object.entries(mutants))(
-    'notices a rotation that %s',
-    { timeout: 120_000 },
-    async (_, { parts, events }) => {
-      const checked = await fc.check(
-        fc.asyncProperty(events, async (happened) => {
-          await run(happened, parts);
-        }),
-        { ...options, numRuns: 60 },
-      );
-      expect(checked.failed).toBe(true);
-    },
-  );
+  it.each(Object.entries(mutants))('notices a rotation that %s', async (_, { parts, events }) => {
+    const checked = await fc.check(
+      fc.asyncProperty(events, async (happened) => {
+        await run(happened, parts);
+      }),
+      { ...options, numRuns: 60 },
+    );
+    expect(checked.failed).toBe(true);
+  });
 });

@@ -111,26 +111,22 @@ describe('like locks', () => {
       '15000 false found running',
     ])
       expect(likenesses).toContain(`Lease ${each}`);
-  }, 60_000);
+  });
 
-  it(
-    'are as well protected after their lease has expired',
-    () =>
-      fc.assert(
-        fc.property(targets, fc.constantFrom(...someSettings), (given, settings) => {
-          const target = { ...given, holderProcess: 'running' as const };
-          const { leaseDurationMs, renewTime } = lockRecordOf(target.memory.stored?.state ?? null) ?? {};
-          // A lease of one second that has expired counts as released. A simulated renewal would set back a clock that is ahead.
-          fc.pre(leaseDurationMs !== 1_000 && (renewTime?.at ?? 0) <= t0);
-          const later = { ...target, now: oneSecondIntervalFrom(t0 + 3_600_000) };
-          expect(protectionWhileCalled(later, { ...settings })).toEqual(
-            protectionWhileCalled(target, { ...settings }),
-          );
-        }),
-        { numRuns: 300 },
-      ),
-    60_000,
-  );
+  it('are as well protected after their lease has expired', () =>
+    fc.assert(
+      fc.property(targets, fc.constantFrom(...someSettings), (given, settings) => {
+        const target = { ...given, holderProcess: 'running' as const };
+        const { leaseDurationMs, renewTime } = lockRecordOf(target.memory.stored?.state ?? null) ?? {};
+        // A lease of one second that has expired counts as released. A simulated renewal would set back a clock that is ahead.
+        fc.pre(leaseDurationMs !== 1_000 && (renewTime?.at ?? 0) <= t0);
+        const later = { ...target, now: oneSecondIntervalFrom(t0 + 3_600_000) };
+        expect(protectionWhileCalled(later, { ...settings })).toEqual(
+          protectionWhileCalled(target, { ...settings }),
+        );
+      }),
+      { numRuns: 300 },
+    ));
 
   it('may be under a policy that names their candidates', () => {
     const settings = {
