@@ -118,7 +118,8 @@ afterAll(async () => {
   cluster.close();
 });
 
-test('names what happened to the container or the pod of each leader', async () => {
+// In CI, the simulation and the unit tests have these causes, and failover.test.ts ends real containers.
+test('names what happened to the container or the pod of each leader', { tags: 'trial' }, async () => {
   const entries = Object.entries(faults);
   await Promise.all(entries.map(async ([lock, [, inject]]) => inject(await leaderOf(lock))));
   // A frozen leader without a rival has no candidate either, so it gets one.

@@ -1,10 +1,13 @@
 /** An election of client-go with 5/3/1 s, whose requests end after 1.5 s, while calls of the webhook get no answer. */
+// In CI, test/simulation/firewall.test.ts closes the port.
+// @module-tag trial
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 
 import { runStatusCommand } from '../../src/commands/status/status.ts';
 import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
 import { Applier } from '../integration/support/manifests.ts';
+import { untilInCharge } from '../integration/support/serve-process.ts';
 import { resultOf } from '../unit/commands/support/io.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates, holderOf } from './support/electors.ts';
@@ -109,7 +112,8 @@ test('a killed leader gets a successor while a NetworkPolicy closes the webhookâ
 });
 
 // It costs lockwarden its leader.
-test('readiness ends the calls if all replicas hang', { tags: 'trial' }, async () => {
+test('readiness ends the calls if all replicas hang', async () => {
+  await untilInCharge(cluster.client);
   const replicas = await cluster.replicas();
   onTestFinished(async () => {
     await Promise.all(replicas.map((each) => signal('CONT', ownNamespace, each)));

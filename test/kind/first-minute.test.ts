@@ -5,7 +5,6 @@ import { textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { stateFolder } from '../../tools/kind/state.ts';
 import { Applier } from '../integration/support/manifests.ts';
 import { runLockwarden } from '../integration/support/serve-process.ts';
-import { isTrial } from '../support/effort.ts';
 import { KindCluster } from './support/cluster.ts';
 import { Election } from './support/election.ts';
 import { candidates } from './support/electors.ts';
@@ -27,7 +26,7 @@ const patches = [
   [{ leaseDurationSeconds: 1 }, 'ForeignRelease'],
 ] as const;
 /** In later rounds, lockwarden has seen how the leaders got their locks. */
-const rounds = isTrial ? [1, 2, 3, 4, 5] : [1];
+const rounds = [1, 2, 3, 4, 5];
 /** LIMIT: a cluster on two cores is about ten times slower than an idle machine. */
 const polling = { timeout: 120_000, interval: 250 };
 
@@ -131,7 +130,8 @@ afterAll(async () => {
   cluster.close();
 });
 
-describe.each(rounds)('elections that ran before the installation, round %d', { tags: 'also-trial' }, () => {
+// It reinstalls lockwarden twice. CI has early leaders in installation.test.ts, and kubectl in test/simulation/kubectl.test.ts.
+describe.each(rounds)('elections that ran before the installation, round %d', { tags: 'trial' }, () => {
   beforeAll(() =>
     inEachElection(async (election) => {
       await election.kubectl('scale', `deployment/${election.name}`, '--replicas=2');
