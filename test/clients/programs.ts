@@ -7,7 +7,13 @@ import { runCommand } from '../../src/commands/start/sandbox/run-command.ts';
 import { buildGoProgramIfNotCached } from '../../tools/go-program.ts';
 
 export type Program = Required<Pick<CandidateOptions, 'binary' | 'command'>>;
-export type Client = 'client-go' | 'old client-go' | 'fabric8' | 'official Java' | 'Python';
+export type Client =
+  | 'client-go'
+  | 'old client-go'
+  | 'fabric8'
+  | 'official Java'
+  | 'Java as Spring'
+  | 'Python';
 
 const sources = join(import.meta.dirname, '../programs');
 const results = join(import.meta.dirname, '../../node_modules/.cache/clients');
@@ -16,9 +22,14 @@ const results = join(import.meta.dirname, '../../node_modules/.cache/clients');
 const jvmFlags = ['-Xmx192m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-XX:-UsePerfData'];
 
 export async function buildPrograms(): Promise<Record<Client, Program>> {
+  const java = await buildJava('official');
   return {
     fabric8: await buildJava('fabric8'),
-    'official Java': await buildJava('official'),
+    'official Java': java,
+    'Java as Spring': {
+      ...java,
+      command: ['-DuserAgent=Spring-Cloud-Kubernetes-Application', ...java.command],
+    },
     Python: await buildPython(),
     'client-go': await buildGo('elector', 'client-go', './elector'),
     'old client-go': await buildGo('old-client-go', 'old-client-go', '.'),

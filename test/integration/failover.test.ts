@@ -200,19 +200,23 @@ describe('lockwarden’s account', () => {
     as.close();
   });
 
-  test('may remove the holder of the official Java client, and change nothing else', async () => {
-    const config = loadKubeconfig({ file: controlPlane.kubeconfig });
-    const as = createKubeClient(config, { impersonate: { user: username, groups: ['system:masters'] } });
-    const admin = new Namespace(client, team.name);
-    await admin.post('leases', 'of-java', { spec: { leaseTransitions: 3 } });
-    await admin.patch('leases', 'of-java', 'merge', { spec: held }, 'Kubernetes Java Client');
-    const write = (spec: JsonObject) =>
-      failureOf(
-        new Namespace(as, team.name).patch('leases', 'of-java', 'merge', { spec: { ...released, ...spec } }),
-      );
-    for (const spec of [{ holderIdentity: 'x' }, { holderIdentity: null, leaseTransitions: 9 }])
-      expect((await write(spec))?.message).toContain('and change nothing else');
-    expect(await write({ holderIdentity: null })).toBeNull();
-    as.close();
-  });
+  test.each(['Kubernetes Java Client', 'Spring-Cloud-Kubernetes-Application'])(
+    'may remove the holder of %s, and change nothing else',
+    async (manager) => {
+      const config = loadKubeconfig({ file: controlPlane.kubeconfig });
+      const as = createKubeClient(config, { impersonate: { user: username, groups: ['system:masters'] } });
+      const admin = new Namespace(client, team.name);
+      const name = `java-${randomUUID()}`;
+      await admin.post('leases', name, { spec: { leaseTransitions: 3 } });
+      await admin.patch('leases', name, 'merge', { spec: held }, manager);
+      const write = (spec: JsonObject) =>
+        failureOf(
+          new Namespace(as, team.name).patch('leases', name, 'merge', { spec: { ...released, ...spec } }),
+        );
+      for (const spec of [{ holderIdentity: 'x' }, { holderIdentity: null, leaseTransitions: 9 }])
+        expect((await write(spec))?.message).toContain('and change nothing else');
+      expect(await write({ holderIdentity: null })).toBeNull();
+      as.close();
+    },
+  );
 });

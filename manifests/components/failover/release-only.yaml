@@ -23,11 +23,12 @@ spec:
   validations:
     - message: lockwarden's account may release a held Lease, and change nothing else
       # The holder becomes empty and not null: clients for .NET take a Lease without a holder for missing, and never take it again.
-      # Only the official Java client needs null.
+      # Only the official Java client needs null. Spring gives it another name.
       expression: >-
         request.operation == 'UPDATE' && oldObject.spec.?holderIdentity.orValue('') != ''
         && (has(object.spec.holderIdentity) ? object.spec.holderIdentity == ''
-        : dyn(oldObject.metadata).?managedFields.orValue([]).exists(each, each.?manager.orValue('') == 'Kubernetes Java Client'))
+        : dyn(oldObject.metadata).?managedFields.orValue([]).exists(each, each.?manager.orValue('')
+        in ['Kubernetes Java Client', 'Spring-Cloud-Kubernetes-Application']))
         && object.spec.?leaseDurationSeconds == optional.of(1)
         && object.spec.?leaseTransitions == oldObject.spec.?leaseTransitions
         && object.spec.?strategy == oldObject.spec.?strategy && object.spec.?preferredHolder == oldObject.spec.?preferredHolder

@@ -26,7 +26,10 @@ public class Candidate {
     var flags = new Flags(args);
     var events = new Events(flags.text("identity"));
     var config = KubeConfig.loadKubeConfig(new FileReader(flags.text("kubeconfig")));
-    Configuration.setDefaultApiClient(ClientBuilder.kubeconfig(config).build());
+    var client = ClientBuilder.kubeconfig(config).build();
+    String userAgent = System.getProperty("userAgent");
+    if (userAgent != null) client.setUserAgent(userAgent);
+    Configuration.setDefaultApiClient(client);
     var election = new LeaderElectionConfig(lockOf(flags),
         flags.duration("lease-duration"), flags.duration("renew-deadline"), flags.duration("retry-period"));
     new LeaderElector(election).run(events::startedLeading, events::stoppedLeading, events::newLeader);

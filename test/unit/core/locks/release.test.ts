@@ -81,3 +81,8 @@ it('does not take a lock for the Java client’s, once another client holds it',
   ];
   expect(isOfJavaClient(withEntries(heldByA, entries))).toBe(false);
 });
+
+it('recognises the Java client under Spring’s user agent', () => {
+  const entries = [entry('Spring-Cloud-Kubernetes-Application', t0, { holder: true })];
+  expect(isOfJavaClient(withEntries(heldByA, entries))).toBe(true);
+});
