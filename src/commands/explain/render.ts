@@ -346,7 +346,8 @@ function takeoverSentence(
   const what = holder === null ? 'Acquiring it' : 'A takeover';
   const reasons = messages.map((message) => `\n  ${message}`).join('');
   const hasEnded = holder !== null && holderProcess === 'ended';
-  const byHand = hasEnded ? `\nIts holder’s process has ended, so free it: ${releaseCommand}` : '';
+  const isTimed = explanation.gaps[0]?.cause !== 'Untimed';
+  const byHand = hasEnded && isTimed ? `\nIts holder’s process has ended, so free it: ${releaseCommand}` : '';
   const misdated = takeover.countsFromWrite === true ? `\n${misdatedSentence}` : '';
   if (outcome === 'Deny') return `${what} now would be rejected:${reasons}${misdated}${byHand}`;
   const requirements = onlyIf.map((requirement) => `\n  ${requirement}`).join('');

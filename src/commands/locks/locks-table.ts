@@ -180,7 +180,9 @@ export class LocksPrinter {
     const named = rows.map((row) => ({ name: nameOf(row), findings: shownFindingsOf(row) }));
     // If a holder's pod is gone, candidates must wait until the lease expires, but a person need not.
     const releasable = rows
-      .filter((row) => row.lease !== 'expired' && row.leaseless === null && codesOf(row).includes('pod-gone'))
+      .filter(
+        (row) => row.lease !== 'expired' && row.leaseDurationMs !== null && codesOf(row).includes('pod-gone'),
+      )
       .map((row) => `${nameOf(row)}: ${forcedReleaseAdvice(row)}`);
     const gaps = state === 'Running' ? theftLines(rows, nameOf) : [];
     const notes = [

@@ -67,6 +67,7 @@ export function formatFirstFindings(problems: readonly LockProblem[], paint: Tex
   const expired = new Set(problems.filter(({ code }) => code === 'expired').map(({ lock }) => lock));
   const releasable = shown
     .filter(({ code, lock }) => code === 'pod-gone' && lock.startsWith('lease/') && !expired.has(lock))
+    .filter(({ hasNoDuration }) => !hasNoDuration)
     .map(({ lock }) => printable(`${lock}: ${forcedReleaseAdvice(parseLockRef(lock))}`));
   const left = problems.length - shown.length;
   return [

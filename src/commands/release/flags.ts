@@ -22,7 +22,7 @@ Exit codes:
 export function addReleaseCommand(program: CliCommand): void {
   program
     .command('release')
-    .description('Release a lock by hand, unless its holder may still be at work.')
+    .description('Release a lock by hand, unless its holder may still be running.')
     .lockArguments()
     .clusterFlags()
     .option('-n, --namespace <name>', 'the lock’s namespace; by default the context’s')

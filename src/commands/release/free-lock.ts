@@ -12,6 +12,7 @@ import { usageError } from '../../runtime/errors.ts';
 import { fetchLock, type FetchedLock } from '../../inspect/cluster/one-lock.ts';
 import { holderStatusOf, whyRaceStopsRelease, whyForceIsNeeded, type HolderStatus } from './holding.ts';
 import { pollForNextHolder } from './next-holder.ts';
+import { stepInsteadOfRelease } from './other-step.ts';
 import { recordReleaseEvent, writeReleasedLock, type ReleaseRequest, type LockToRelease } from './write.ts';
 
 /** `Free`: nobody held the lock. `Held`: it was not changed, for the reason in `why`. */
@@ -20,6 +21,8 @@ export interface ReleaseOutcome {
   readonly why: string | null;
   /** The holder at the last read, before the command released the lock or gave up. */
   readonly was: HolderStatus | null;
+  /** What frees the lock, if a release does not. */
+  readonly instead?: string;
   /** Another holder took the lock while the command ran, so it has a new leader already. */
   readonly isRetaken?: true;
   /** Set after a release: whether the previous holder may still be running, and could acquire the lock again. */
@@ -49,6 +52,14 @@ export async function freeLock(task: ReleaseRequest, notify: Notify): Promise<Re
   for (let attempt = 1; ; attempt += 1) {
     const found = await fetchLock(task.scope, task.lock);
     const holding = holderStatusOf(found);
+    const instead = stepInsteadOfRelease(task.lock, found);
+    if (instead !== null)
+      return {
+        outcome: 'Held',
+        why: 'its program may treat a released Lease as taken',
+        was: holding,
+        instead,
+      };
     try {
       if (holding === null) return await freeName(task, found, notify);
       const change = previous === null ? null : whyRaceStopsRelease(previous, holding, task.force);
@@ -79,7 +90,7 @@ async function freeName(task: ReleaseRequest, found: FetchedLock, notify: Notify
   const was = tombstone && holderStatusOf({ ...found, state: tombstone.state });
   const isOfJava = answers.includes(javaClientWarning);
   if (task.force) return store(task, { ...shownLock(found, was), isOfJava }, was, notify);
-  return { outcome: 'Held', why: 'lockwarden keeps it for its last holder, which may be at work', was };
+  return { outcome: 'Held', why: 'lockwarden keeps it for its last holder, which may still be running', was };
 }
 
 /** The warnings or the rejection. They show exactly whether the name is reserved, and need no permission to read lockwarden's ConfigMaps. */

@@ -65,7 +65,7 @@ function howToStop({ state, holderPod, holderProcess, holderReport }: FetchedLoc
 
 export function whyForceIsNeeded({ lease, process }: HolderStatus): string | null {
   if (process === 'ended' || lease === 'expired') return null;
-  if (lease === 'live') return 'its holder has renewed it within its lease, and may be at work';
+  if (lease === 'live') return 'its holder has renewed it within its lease, and may still be running';
   return 'nothing proves that its holder is dead';
 }
 

@@ -69,6 +69,8 @@ function isTakenBack({ was, nextHolder }: ReleaseOutcome): boolean {
 
 function nextStep(result: ReleaseOutcome, { lock, force, dryRun }: ReleaseRequest): string {
   const { outcome, was, mayComeBack = false, nextHolder = null } = result;
+  if (result.instead !== undefined)
+    return `Next: make sure that its holder has stopped, and ${result.instead}`;
   const stop = was?.advice ?? stopUnknownHolder;
   const caution = was?.isNew
     ? 'This holder is new. If it has replaced the one that you meant, even under the same name, you are done.\n'

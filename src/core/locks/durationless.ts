@@ -99,12 +99,20 @@ const leaselessKinds = {
   // SOURCE: https://github.com/opentofu/opentofu/blob/main/internal/backend/remote-state/kubernetes/client.go
   'Terraform or OpenTofu': {
     kind: 'Lease',
-    resembles: (object) => hasLabels(object, { tfstate: 'true' }),
+    resembles: isStateLock,
     holdersOf: holderOfLease,
     remedy: ({ identity }) =>
-      `The lock never expires. Make sure that the run has stopped, and free it with terraform or tofu: force-unlock ${/^[-0-9a-f]{36}$/.test(identity) ? identity : 'LOCK_ID'}`,
+      `The lock never expires. Make sure that the run has stopped, and ${forceUnlockAdvice(identity)}`,
   },
 } as const satisfies Readonly<Record<string, LeaselessKind>>;
+
+export function isStateLock(object: unknown): boolean {
+  return hasLabels(object, { tfstate: 'true' });
+}
+
+export function forceUnlockAdvice(identity: string): string {
+  return `free it with terraform or tofu: force-unlock ${/^[-0-9a-f]{36}$/.test(identity) ? identity : 'LOCK_ID'}`;
+}
 
 export type DurationlessProgram = keyof typeof leaselessKinds;
 
@@ -188,7 +196,7 @@ function holderOfLease(object: unknown): readonly DurationlessHolder[] {
   return identity === '' ? [] : [{ identity, role: null, podName: null }];
 }
 
-function ownerPodOf(object: unknown): string | null {
+export function ownerPodOf(object: unknown): string | null {
   const [owner, ...others] = asList(metadataOf(object).ownerReferences).map(asUnchecked<OwnerReference>);
   const isPod = owner?.apiVersion === 'v1' && owner.kind === 'Pod';
   return isPod && others.length === 0 ? asText(owner.name) : null;

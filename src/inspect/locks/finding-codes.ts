@@ -35,7 +35,7 @@ export interface LockFinding {
   readonly policy?: string;
 }
 
-export type LockProblem = LockFinding & { readonly lock: string };
+export type LockProblem = LockFinding & { readonly lock: string; readonly hasNoDuration?: true };
 
 /** Abandoned and excluded (`unguarded`) locks are reported only for information. */
 export function needsAttention(code: string): boolean {

@@ -75,11 +75,16 @@ export function lockRowsOf(snapshot: ClusterSnapshot): readonly LockRow[] {
 
 /** In the order of the rows. */
 export function problemsOfAllLocks(seen: SeenLocks): readonly LockProblem[] {
-  return locksIn(seen).flatMap((lock) =>
-    (plainRowOf(seen, lock, true)?.findings ?? [])
+  return locksIn(seen).flatMap((lock) => {
+    const row = plainRowOf(seen, lock, true);
+    return (row?.findings ?? [])
       .filter(({ code }) => needsAttention(code))
-      .map((finding) => ({ lock: describeLock(lock), ...finding })),
-  );
+      .map((finding) => ({
+        lock: describeLock(lock),
+        ...finding,
+        ...(row?.leaseDurationMs === null && { hasNoDuration: true as const }),
+      }));
+  });
 }
 
 /** Leaves out the locks of policy tests, which are stolen or abandoned on purpose. */

@@ -3,7 +3,8 @@ import { describe, expect, it, vi } from 'vitest';
 import { buildCommandTree } from '../../../../src/commands/program.ts';
 import { runReleaseCommand, type ReleaseOptions } from '../../../../src/commands/release/release.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
-import { objectAt } from '../../../../src/core/locks/json.ts';
+import { objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { mergePatch } from '../../../../src/core/locks/merge-patch.ts';
 import { failure, type Asked } from '../../kube-client/support/fake-api-server.ts';
 import { lease, orders, type Written } from '../../inspect/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
@@ -271,5 +272,57 @@ describe('lockwarden release', () => {
     cluster.objects.set('/api/v1/namespaces/team/configmaps/orders', { metadata: { name: 'orders' } });
     await expect(run({ lock: 'cm/orders' })).rejects.toThrow(/is not a lock/);
     await expect(run({ reason: ' ' })).rejects.toMatchObject({ code: 'UsageInvalid' });
+  });
+});
+
+describe('a Lease without a duration', () => {
+  const id = '0d9a1c1e-7f5a-4a51-9d0e-2f3a4b5c6d7e';
+  const created: Written = {
+    durationS: null,
+    renewedAgoMs: null,
+    transitions: null,
+    acquiredAgoMs: 60_000,
+    stampedAgoMs: 60_000,
+    createdAgoMs: 60_000,
+  };
+  const ofTofu = { labels: { tfstate: 'true' } };
+  const ofPod = { ownerReferences: [{ apiVersion: 'v1', kind: 'Pod', name: 'a' }] };
+  const deletion = 'kubectl delete lease orders -n team';
+
+  it.each<[string, Written, JsonObject, string]>([
+    ['OpenTofu holds it', { holder: id }, ofTofu, `force-unlock ${id}`],
+    [
+      'OpenTofu holds it, and an edit has added a duration',
+      { holder: id, durationS: 1 },
+      ofTofu,
+      `force-unlock ${id}`,
+    ],
+    ['OpenTofu’s holder was emptied', { holder: '', durationS: 1 }, ofTofu, deletion],
+    ['its holder has created it', {}, {}, deletion],
+    ['its holder has created it with a renew time', { renewedAgoMs: 60_000 }, {}, deletion],
+    ['its holder’s pod owns it', { stampedAgoMs: 5_000 }, ofPod, deletion],
+  ])('is left alone, with the step that works, if %s', async (_, written, metadata, step) => {
+    cluster.objects.set(path, mergePatch(lease(orders, { ...created, ...written }), { metadata }));
+    for (const force of [false, true]) {
+      const { exitCode, text } = await run({ force });
+      expect([exitCode, writes]).toEqual([3, []]);
+      expect(text).toContain(step);
+      expect(text).not.toContain('--force');
+    }
+  });
+
+  it.each<[string, Written]>([
+    ['Pekko holds it', { holder: 'shop@10.0.0.1:17355' }],
+    ['its holder took it by an update', { createdAgoMs: 90_000 }],
+    ['its holder renews it', { renewedAgoMs: 2_000 }],
+  ])('is released if %s', async (_, written) => {
+    store({ ...created, ...written });
+    expect((await run({ force: true, dryRun: true })).exitCode).toBe(0);
+    expect(writes[0]?.body).toMatchObject({ spec: { holderIdentity: '' } });
+  });
+
+  it('is free once OpenTofu has unlocked it', async () => {
+    cluster.objects.set(path, mergePatch(lease(orders, { ...created, holder: null }), { metadata: ofTofu }));
+    expect((await run()).text).toContain('is free already');
   });
 });

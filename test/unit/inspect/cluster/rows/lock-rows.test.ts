@@ -1,10 +1,12 @@
 /** The rows of `lockwarden locks`: their content, findings and order. */
 import { describe, expect, it } from 'vitest';
 import { LocksPrinter, type LocksPrinterOptions } from '../../../../../src/commands/locks/locks-table.ts';
+import { formatFirstFindings } from '../../../../../src/commands/output/finding-text.ts';
 import { LockHistoryStore } from '../../../../../src/inspect/locks/lock-store.ts';
 import { observedWriteOf } from '../../../../../src/inspect/locks/seen-write.ts';
 import { PodIndex } from '../../../../../src/inspect/cluster/pods/pod-index.ts';
 import {
+  problemsOfAllLocks,
   rowProblemsOf,
   lockRowsOf as rowsIn,
   type LockRow,
@@ -201,10 +203,28 @@ describe('the holder’s pod', () => {
     expect(podOf(takenBy('a', '2'))).toBe('jobs/p gone by judged');
     expect(podOf(takenBy('a', '1', pods([], ['team'])))).toBe('jobs/p unknown by judged');
     expect(podOf(takenBy('b', '1'))).toBeNull();
+    expect(tableOf(takenBy('a', '2')).split('\n').slice(5, 7)).toEqual([
+      'lease/orders pod-gone: the pod jobs/p took it, and does not run any more',
+      'lease/orders: only if you know that its process has stopped: lockwarden release lease/orders -n team --force --reason TEXT',
+    ]);
+  });
+
+  it('is no reason to advise a release if it is gone, and the lock has no duration', () => {
+    const locks = lockStore();
+    locks.found(orders, lease(orders, { holder: web, durationS: null }), start);
+    const snapshot = snapshotWith({ locks, pods: pods([]), atMs: 0 });
+    const diagnosis = formatFirstFindings(problemsOfAllLocks(snapshot), (_, text) => text).join('\n');
+    for (const text of [tableOf(rowsIn(snapshot)[0]!), diagnosis]) {
+      expect(text).toContain('pod-gone');
+      expect(text).not.toContain('lockwarden release');
+    }
+  });
+
+  function tableOf(row: LockRow): string {
     const io = testIo();
     const options = { output: 'table', sortBy: 'name', allNamespaces: false, watch: false } as const;
     new LocksPrinter(options, io).printAll({
-      rows: [{ ...takenBy('a', '2'), protection: 'Enforcing', gaps: [] }],
+      rows: [{ ...row, protection: 'Enforcing', gaps: [] }],
       state: 'Running',
       cause: null,
       lockedOut: [],
@@ -217,11 +237,8 @@ describe('the holder’s pod', () => {
       needWatch: [],
       blindSpots: [],
     });
-    expect(io.text.split('\n').slice(5, 7)).toEqual([
-      'lease/orders pod-gone: the pod jobs/p took it, and does not run any more',
-      'lease/orders: only if you know that its process has stopped: lockwarden release lease/orders -n team --force --reason TEXT',
-    ]);
-  });
+    return io.text;
+  }
 });
 
 describe('a watch', () => {

@@ -1,0 +1,32 @@
+/** Recognises the Leases that an empty holder does not free. */
+import { showsRenewal } from '../../core/holder/running-election.ts';
+import type { LockRef, LockState } from '../../core/lock.ts';
+import {
+  forceUnlockAdvice,
+  isStateLock,
+  ownerPodOf,
+  readDurationlessLock,
+} from '../../core/locks/durationless.ts';
+import { specOf } from '../../core/locks/fields.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
+import type { FetchedLock } from '../../inspect/cluster/one-lock.ts';
+
+/** The step that frees such a Lease. Null for other locks. */
+export function stepInsteadOfRelease(lock: LockRef, { object, state }: FetchedLock): string | null {
+  const holder = specOf(object).holderIdentity;
+  if (state === null || typeof holder !== 'string') return null;
+  const deletion = `delete the Lease: \`kubectl delete lease ${lock.name} -n ${lock.namespace}\``;
+  if (isStateLock(object)) return holder === '' ? deletion : forceUnlockAdvice(holder);
+  return mayLockByExisting(object, state) ? deletion : null;
+}
+
+/** Whether a Lease without a duration was taken by creating it, so that its program may never take one that exists. */
+function mayLockByExisting(object: unknown, state: LockState): boolean {
+  const record = lockRecordOf(state);
+  if (record?.holder == null || record.leaseDurationMs !== null || showsRenewal(record)) return false;
+  if (readDurationlessLock('Lease', object) !== null) return false;
+  const isUpdated = state.stamps.entries.some(
+    ({ ownsHolder, at }) => ownsHolder && (at ?? 0) > (state.createdAt ?? 0),
+  );
+  return !isUpdated || ownerPodOf(object) !== null;
+}
