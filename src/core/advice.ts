@@ -5,7 +5,7 @@ import { guessPodNames } from './holder/holder-pod.ts';
 import { isSharedIdentity, serviceAccountGroups } from './holder/identity.ts';
 import { containsNodeName, containsPodName, workloadOf } from './holder/pod-names.ts';
 import { mayBeSharedIdentity, tenancyOf } from './holder/process.ts';
-import { isKubectl, isRunningElection, showsRenewal } from './holder/running-election.ts';
+import { isKubectl, isRunningElection, mayBeTaskMutex, showsRenewal } from './holder/running-election.ts';
 import { describeLock, type LockRef } from './lock.ts';
 import { javaClientWarning, isOfJavaClient } from './names/java-client.ts';
 import { wasLockNeverHeld } from './memory/tombstone.ts';
@@ -22,7 +22,7 @@ export function deletePodCommandLine({ namespace, name }: PodRef): string {
   return `kubectl delete pod ${name} -n ${namespace}`;
 }
 
-/** What a person breaks who tries to get another leader. */
+/** The rules that a manual attempt to replace the leader violates. */
 const unseating: readonly ViolationReason[] = [
   'PrematureTakeover',
   'ForeignRelease',
@@ -31,7 +31,7 @@ const unseating: readonly ViolationReason[] = [
   'LiveLockDeleted',
 ];
 
-/** The first case that applies decides. A message has the first of its texts that fits, or else the last. */
+/** Returns alternative hints, longest first. The message uses the first that fits, or else the last. */
 export function adviceFor(
   { reason }: RuleFinding,
   context: RuleContext,
@@ -68,11 +68,11 @@ function isByPerson({ write, transition }: RuleContext): boolean {
   return transition !== 'takeover' || (!dryRun && isByAnotherManager(before, after, manager));
 }
 
-/** Only this step cannot give two leaders. Null if the holder has ended, or may be no process, as with a lock that people take. */
+/** Advises stopping the holder, the only step that cannot cause a split brain. Null if it has ended, or may be a task or a person. */
 function howToStopHolder({ write: { before }, facts: { bindings } }: RuleContext): string | null {
   const { holderPod, holderProcess } = bindings;
   const tenancy = before && tenancyOf(before);
-  if (before === null || tenancy === null || holderProcess === 'ended') return null;
+  if (before === null || tenancy === null || holderProcess === 'ended' || mayBeTaskMutex(before)) return null;
   const { holder } = tenancy;
   const isElection = isRunningElection(before);
   // A bare UUID may also be that of a job, for which an operator has taken the lock.
@@ -119,7 +119,7 @@ export function noticeFor(
   return `${kept}; ${howToStopHolder(context) ?? 'others must wait until its lease expires'}`;
 }
 
-/** The candidates' ServiceAccount is not known here, so none of their namespace may be exempt. */
+/** Whether recreation is rejected for all candidates. False if any ServiceAccount of their namespace is exempt. */
 function keepsCandidatesOut({ settings: { enforcement, exempt }, facts, write }: RuleContext): boolean {
   const { namespace } = facts.bindings.holderPod ?? write.lock;
   return (

@@ -39,6 +39,7 @@ let next: Candidate;
 
 /** A lease that does not expire while the test runs. */
 const longSeconds = 600;
+const renewedTimes = () => ({ acquireTime: microTime(-1_500), renewTime: microTime() });
 const lockKinds = { lease: 'Lease', configmap: 'ConfigMap', endpoints: 'Endpoints' } as const;
 
 beforeAll(async () => {
@@ -224,7 +225,7 @@ describe('with lockwarden', () => {
   ] as const)('--force ends the lockout after a stranger has deleted a %s', async (kind, resource) => {
     const name = `gone-${kind}`;
     const heldBy = (holderIdentity: string) => {
-      const spec = { holderIdentity, leaseDurationSeconds: longSeconds, renewTime: microTime() };
+      const spec = { holderIdentity, leaseDurationSeconds: longSeconds, ...renewedTimes() };
       return kind === 'lease' ? { spec } : withRecord({}, JSON.stringify(spec));
     };
     const take = () => failureOf(next.locks.post(resource, name, heldBy('next-0')));
@@ -251,7 +252,7 @@ describe('with lockwarden', () => {
   });
 
   test('the deleter of a Java client’s Lease is warned, and --force then leaves no holder in it', async () => {
-    const spec = { holderIdentity: 'leader-0', leaseDurationSeconds: longSeconds, renewTime: microTime() };
+    const spec = { holderIdentity: 'leader-0', leaseDurationSeconds: longSeconds, ...renewedTimes() };
     await leader.locks.post('leases', 'java', { spec: { leaseTransitions: 0 } });
     await leader.locks.patch('leases', 'java', 'merge', { spec }, 'Kubernetes Java Client');
     await untilShared(admin, { kind: 'Lease', namespace: namespace.name, name: 'java' });

@@ -5,6 +5,8 @@ import { quoteUntrustedText, formatSeconds } from '../../core/message.ts';
 import { deletePodCommandLine } from '../../core/advice.ts';
 import { containsNodeName } from '../../core/holder/pod-names.ts';
 import { mayBeSharedIdentity, tenancyOf, type HolderProcessState } from '../../core/holder/process.ts';
+import { mayBeTaskMutex } from '../../core/holder/running-election.ts';
+import { readDurationlessLock } from '../../core/locks/durationless.ts';
 import { formatTimeSpan } from '../../core/time/span.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import { leaseDisplayOf, type LockDisplayState } from '../../webhook/judge/lock-view.ts';
@@ -49,9 +51,13 @@ export function holderStatusOf(found: FetchedLock): HolderStatus | null {
 }
 
 export const stopUnknownHolder = 'stop its process';
+export const waitForTask = 'wait until its holder has finished';
 
 /** The pod that took the lock may have done so for another one, or another may have carried on under the same identity. */
-function howToStop({ state, holderPod, holderProcess, holderReport }: FetchedLock): string {
+function howToStop({ object, state, holderPod, holderProcess, holderReport }: FetchedLock): string {
+  // Pekko's record never shows its renewals.
+  const isTask = state !== null && mayBeTaskMutex(state) && readDurationlessLock('Lease', object) === null;
+  if (isTask && holderProcess !== 'ended' && holderReport?.isLast !== true) return waitForTask;
   const tenancy = state && tenancyOf(state);
   if (tenancy === null || holderPod === null || holderReport == null) return stopUnknownHolder;
   const { node = '', isLast, isDeleted } = holderReport;

@@ -9,7 +9,7 @@ import { printable } from '../../text/print/text.ts';
 import { exitCodeForFindings, processIo, type CommandIo } from '../cli/io.ts';
 import { locateLock, type LockArgumentOptions } from '../cli/lock-name.ts';
 import { freeLock, type ReleaseNotice, type ReleaseOutcome } from './free-lock.ts';
-import { describeHolderStatus, stopUnknownHolder } from './holding.ts';
+import { describeHolderStatus, stopUnknownHolder, waitForTask } from './holding.ts';
 import type { ReleaseRequest } from './write.ts';
 import { ownNamespaceOf } from '../cli/own-namespace.ts';
 
@@ -75,12 +75,16 @@ function nextStep(result: ReleaseOutcome, { lock, force, dryRun }: ReleaseReques
   const caution = was?.isNew
     ? 'This holder is new. If it has replaced the one that you meant, even under the same name, you are done.\n'
     : '';
+  const step =
+    stop === waitForTask
+      ? `Next: it shows no renewal, so it may be a task’s mutex: ${stop}.\n`
+      : `${caution}Next: for a new leader, ${stop}.\nA candidate then takes over when the lease expires. `;
   if (outcome === 'Held')
     return force || result.isRetaken
       ? `Next: \`lockwarden explain ${describeLock(lock)}\` shows its holder and its rules.`
-      : `${caution}Next: for a new leader, ${stop}.\nA candidate then takes over when the lease expires. Add --force only if you know that the holder has stopped, or two may lead at once.`;
+      : `${step}Add --force only if you know that the holder has stopped, or two may lead at once.`;
   if (isTakenBack(result))
-    return `Next: it still runs, so another release would not help. To end its term, ${stop}.`;
+    return `Next: it still runs, so another release would not help. To end its term, ${stop === waitForTask ? stopUnknownHolder : stop}.`;
   if (nextHolder !== null) return 'If the old holder still runs, it may work until it notices its loss.';
   const risk = mayComeBack
     ? `If the old holder still runs, it may take the lock back. To prevent that, ${stop}.\n`

@@ -36,3 +36,14 @@ export const renewedAfterMs = 1_000;
 export function showsRenewal(record: LockRecord | null): boolean {
   return (record?.renewTime?.at ?? -Infinity) - (record?.acquireTime?.at ?? Infinity) >= renewedAfterMs;
 }
+
+/** LIMIT: no task takes a mutex for so short a time without renewing it. */
+const shortLeaseMaxMs = 30_000;
+
+/** Whether the lock may have been taken once for a task, such as a migration, which must not be interrupted. */
+export function mayBeTaskMutex(state: LockState): boolean {
+  const record = lockRecordOf(state) ?? emptyLockRecord;
+  const { leaseDurationMs, acquireTime, renewTime } = record;
+  const isRenewed = renewTime?.at === null ? renewTime.raw !== acquireTime?.raw : showsRenewal(record);
+  return (leaseDurationMs ?? Infinity) > shortLeaseMaxMs && !isRenewed && !isRunningElection(state);
+}

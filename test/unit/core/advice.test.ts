@@ -122,3 +122,24 @@ describe('the deletion of a live lock', () => {
     ['that is rejected', deletion, running, { deletion: 'Deny' }],
   ])('promises no reservation: %s', (_, ...given) => expect(decided(...given).notice).toBeUndefined());
 });
+
+describe('a long lease under a pod’s name', () => {
+  function answersTo(held: RecordOptions): readonly (string | undefined)[] {
+    const before = stored(record(held), t0, 'job');
+    const edits = ['b', null].map((holder) => messageOf(edit({ ...held, holder }, before)));
+    return [...edits, decided(remove(before, user())).notice];
+  }
+
+  it.each<RecordOptions>([
+    { durationS: 600, transitions: null },
+    { durationS: 600, acquired: null },
+    { durationS: 60, acquired: t0 - 3 },
+  ])('may be a task’s mutex, so no answer advises deleting the pod: %j', (held) => {
+    for (const answer of answersTo(held)) expect(answer).not.toMatch(/delete (its )?pod|stop its/);
+  });
+
+  it('is a leader’s once it has been renewed', () => {
+    for (const answer of answersTo({ durationS: 600, acquired: t0 - 9_000 }))
+      expect(answer).toContain(deletePod);
+  });
+});

@@ -115,6 +115,13 @@ describe('lockwarden release', () => {
     expect((await run()).text).toContain('Next: `lockwarden explain');
   });
 
+  it('advises waiting for a task that has taken a mutex', async () => {
+    store({ durationS: 600, transitions: null, acquiredAgoMs: 3_000 });
+    const { text } = await run();
+    expect(text).toContain('wait until its holder has finished');
+    expect(text).not.toMatch(/new leader|stop its|delete/);
+  });
+
   it.each([
     [5_000, true],
     [3_600_000, false],
