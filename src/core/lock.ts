@@ -141,14 +141,23 @@ export const emptyLockRecord: LockRecord = {
   transitions: null,
 };
 
+/** The forms of a leader annotation. Each client can also parse the later ones. The official Java client has client-go's. */
+export const recordForms = ['unknown', 'Python', 'client-go', 'fabric8'] as const;
+export type RecordForm = (typeof recordForms)[number];
+
 /**
  * `none`: a ConfigMap or Endpoints without the leader annotation. `unreadable`: clients in different languages would read the record
  * differently, or not at all. `why` is a short phrase.
  */
 export type RecordReading =
-  | { readonly kind: 'record'; readonly record: LockRecord }
+  | { readonly kind: 'record'; readonly record: LockRecord; readonly form?: RecordForm }
   | { readonly kind: 'none' }
   | { readonly kind: 'unreadable'; readonly why: string };
+
+/** Undefined for a Lease, and for a missing or unreadable record. */
+export function formOf(state: LockState | null | undefined): RecordForm | undefined {
+  return state?.reading.kind === 'record' ? state.reading.form : undefined;
+}
 
 /** What lockwarden reads of one `metadata.managedFields` entry. */
 export interface Stamp {

@@ -402,6 +402,7 @@ const oddRecords: Readonly<Record<string, () => string | null>> = {
   'renew time 62 s ahead': () => goRecord('a', seconds(62_000)),
   'renew time in the year 2999': () => goRecord('a', '2999-12-31T23:59:59Z'),
   'invalid renew time': () => goRecord('a', '2999-99-99T99:99:99Z'),
+  'renew time with 99 seconds': () => goRecord('a', seconds().replace(/\d\dZ/u, '99Z')),
   'renew time with an offset': () => goRecord('a', seconds().replace('Z', '+02:00')),
   'a second holder key in another case': () => goRecord('a', seconds(), ',"HolderIdentity":"b"'),
   'a second renew time': () => goRecord('a', seconds(), `,"renewTime":"${seconds(3_000)}"`),

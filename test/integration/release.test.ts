@@ -291,6 +291,22 @@ describe('with lockwarden', () => {
     expect((await free('lease/expired')).text).toContain('nobody holds');
   });
 
+  test.concurrent.each([
+    ['empty', '', false],
+    ['bad-time', '{"holderIdentity":"","leaseDurationSeconds":1,"renewTime":"now"}', false],
+    ['no-json', '{', true],
+  ])('an edit that spoils a free lock gets a warning, and is repaired: %s', async (name, text, force) => {
+    await leader.locks.post('configmaps', name, withRecord({}, '{}'));
+    const body = withRecord(await locks.get('configmaps', name), text);
+    const { warnings } = await admin.request({ method: 'PUT', path: locks.path('configmaps', name), body });
+    expect(warnings).toEqual([expect.stringContaining('U17 UnreadableRecord')]);
+    if (force) await expect(free(`cm/${name}`)).rejects.toThrow('--force repairs it');
+    expect(await free(`cm/${name}`, { force })).toMatchObject({ exitCode: 0, errors: '' });
+    expect(readLock('ConfigMap', await locks.get('configmaps', name)).reading).toMatchObject({
+      record: { holder: null, renewTime: { at: expect.any(Number) as number } },
+    });
+  });
+
   test('locks in annotations are freed as well', async () => {
     const record = { holderIdentity: 'old-0', leaseDurationSeconds: 600, leaderTransitions: 3 };
     const renewed = { ...record, acquireTime: microTime(), renewTime: microTime() };

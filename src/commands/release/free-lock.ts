@@ -6,7 +6,7 @@ import { isKubeError, KubeError } from '../../kube-client/errors.ts';
 import type { LockObject } from '../../kube-client/lock-resources.ts';
 import type { ObjectResponse } from '../../kube-client/requests.ts';
 import { releasersGroup } from '../../core/holder/identity.ts';
-import { describeLock, type LockRef } from '../../core/lock.ts';
+import { describeLock, formOf, type LockRef } from '../../core/lock.ts';
 import { javaClientWarning, isOfJavaClient } from '../../core/names/java-client.ts';
 import { usageError } from '../../runtime/errors.ts';
 import { fetchLock, type FetchedLock } from '../../inspect/cluster/one-lock.ts';
@@ -82,8 +82,12 @@ export async function freeLock(task: ReleaseRequest, notify: Notify): Promise<Re
  */
 async function freeName(task: ReleaseRequest, found: FetchedLock, notify: Notify): Promise<ReleaseOutcome> {
   const { state, tombstone } = found;
-  const answers = state?.reading.kind === 'unreadable' ? [] : await answersToDryRun(task, found, notify);
+  const isUnreadable = state?.reading.kind === 'unreadable';
+  const answers = isUnreadable ? [] : await answersToDryRun(task, found, notify);
   if (!answers.some(isAboutTombstone)) {
+    // Some client may read a holder in an unreadable record, so its repair needs --force.
+    if (isUnreadable ? task.force : formOf(state) === 'unknown')
+      return store(task, shownLock(found, null), null, notify);
     requireLock(found, task.lock);
     return { outcome: 'Free', why: null, was: null };
   }
@@ -123,7 +127,7 @@ function requireLock({ state }: FetchedLock, lock: LockRef): void {
   const { reading } = state;
   if (reading.kind === 'record') return;
   if (reading.kind === 'none') throw usageError(`${name} is not a lock: it has no election record`);
-  throw usageError(`${name} has an unreadable record (${reading.why})`);
+  throw usageError(`${name} has an unreadable record (${reading.why}): if nobody leads, --force repairs it`);
 }
 
 /** Writes the released lock and an Event. If the old holder may still run, it then watches briefly who acquires the lock. */

@@ -9,6 +9,7 @@
 import { parseTree, type Node, type ParseError } from 'jsonc-parser';
 import { emptyLockRecord, type RecordReading } from '../lock.ts';
 import { parseJson } from './json.ts';
+import { recordFormOf } from './record-form.ts';
 import { readClientWrittenTime } from './recorded-time.ts';
 import type { ElectionRecordFields } from './fields.ts';
 
@@ -33,12 +34,14 @@ const knownKeys = [
 
 /** The empty text and `{}` mean that nobody holds the lock. */
 export function readJsonRecord(text: string): RecordReading {
-  if (text.trim() === '') return { kind: 'record', record: emptyLockRecord };
+  if (text.trim() === '') return { kind: 'record', record: emptyLockRecord, form: 'unknown' };
   if (text.length > lengthMax) return unreadable(`it is longer than ${lengthMax} characters`);
   if ((text.match(/[[{]/g) ?? []).length > bracketsMax) return unreadable('it is nested');
+  const parsed = parseJson(text);
+  if (parsed === undefined) return unreadable('it is not JSON');
   const properties = propertiesOf(text);
   if (typeof properties === 'string') return unreadable(properties);
-  return recordOf(properties);
+  return recordOf(properties, parsed);
 }
 
 interface Properties {
@@ -49,7 +52,7 @@ interface Properties {
 function propertiesOf(text: string): Properties | string {
   const errors: ParseError[] = [];
   const tree = parseTree(text, errors, { disallowComments: true });
-  if (tree === undefined || errors.length > 0 || parseJson(text) === undefined) return 'it is not JSON';
+  if (tree === undefined || errors.length > 0) return 'it is not JSON';
   if (tree.type === 'null') return new Map<string, Node>();
   if (tree.type !== 'object') return 'it is not a JSON object';
   const properties = new Map<string, Node>();
@@ -67,7 +70,7 @@ function propertiesOf(text: string): Properties | string {
   return properties;
 }
 
-function recordOf(properties: Properties): RecordReading {
+function recordOf(properties: Properties, parsed: unknown): RecordReading {
   const holder = textOf(properties, 'holderIdentity');
   const renewTime = textOf(properties, 'renewTime');
   const acquireTime = textOf(properties, 'acquireTime');
@@ -86,6 +89,7 @@ function recordOf(properties: Properties): RecordReading {
       acquireTime: readClientWrittenTime(acquireTime),
       transitions,
     },
+    form: recordFormOf(parsed),
   };
 }
 

@@ -7,7 +7,9 @@ import { hasRecordInAnnotation, releasedLeaseDurationMs, type LockKind, type Loc
 import { leaderAnnotation } from './annotation.ts';
 import { annotationOf } from './fields.ts';
 import { asText, fieldsOf, isObject, parseJson, type JsonObject } from './json.ts';
+import { readJsonRecord } from './json-record.ts';
 import { bareLock } from './lock-object.ts';
+import { isInt32 } from './record-form.ts';
 import { formatMicroTime } from './recorded-time.ts';
 
 interface Release {
@@ -24,24 +26,44 @@ const leaseDurationSeconds = releasedLeaseDurationMs / 1_000;
 /** A JSON Merge Patch. */
 export function releasePatch({ kind, object, isOfJava, atMs }: Release): JsonObject {
   const now = formatMicroTime(atMs);
-  const times = { acquireTime: now, renewTime: now };
   if (!hasRecordInAnnotation(kind))
-    return { spec: { holderIdentity: isOfJava ? null : '', leaseDurationSeconds, ...times } };
-  const stored = asText(annotationOf(object, leaderAnnotation));
-  // Without a record to follow, it gets fabric8's form, because only fabric8 fails on a key that it lacks or does not know.
-  const forAll = { ...times, leaseDuration: `PT${leaseDurationSeconds}S`, leaderTransitions: 0 };
-  const record = isObject(parseJson(stored)) ? stored : JSON.stringify(forAll);
+    return {
+      spec: { holderIdentity: isOfJava ? null : '', leaseDurationSeconds, acquireTime: now, renewTime: now },
+    };
+  const record = repaired(asText(annotationOf(object, leaderAnnotation)), now);
   const freed = withKey(shortened(record), 'holderIdentity', isOfJava ? undefined : '');
   return { metadata: { annotations: { [leaderAnnotation]: freed } } };
 }
 
-/** What is released in place of a deleted lock. It stays, because some clients never create their lock again. */
+/** Returns a record that its client can parse: the stored one, the same with new times, or a new one. */
+function repaired(stored: string, now: string): string {
+  if (isParsable(stored)) return stored;
+  if (readJsonRecord(stored).kind === 'record' && isObject(parseJson(stored))) {
+    const retimed = withKey(withKey(stored, 'acquireTime', now), 'renewTime', now);
+    if (isParsable(retimed)) return retimed;
+  }
+  const count = fieldsOf(parseJson(stored))['leaderTransitions'];
+  // All clients can parse fabric8's form.
+  return JSON.stringify({
+    acquireTime: now,
+    renewTime: now,
+    leaseDuration: `PT${leaseDurationSeconds}S`,
+    leaderTransitions: isInt32(count) ? count : 0,
+  });
+}
+
+function isParsable(record: string): boolean {
+  const reading = readJsonRecord(record);
+  return reading.kind === 'record' && reading.form !== 'unknown';
+}
+
+/** The object to create in place of a deleted lock. It is not deleted again, because some clients never create their lock again. */
 export function placeholderFor(lock: LockRef): JsonObject {
   const bare = bareLock(lock);
   return hasRecordInAnnotation(lock.kind) ? bare : { ...bare, spec: { leaseTransitions: 0 } };
 }
 
-/** As client-go does. A duration in another form stays, and two durations must not disagree. */
+/** Sets the duration to one second, like client-go, unless the record has another client's form. */
 function shortened(record: string): string {
   const { leaseDurationSeconds: seconds, leaseDuration } = fieldsOf(parseJson(record));
   const isPlain = typeof seconds === 'number' && leaseDuration === undefined;

@@ -1,4 +1,5 @@
 /** Recognises the locks of the official Java client, which need a release of their own. */
+import { isKubectl } from '../holder/running-election.ts';
 import type { LockState } from '../lock.ts';
 
 /** From the client's default user agent, and Spring's. manifests/components/failover/release-only.yaml has them too. */
@@ -9,7 +10,9 @@ export const javaClientWarning = 'lockwarden: the official Java client held this
 
 export function isOfJavaClient(state: LockState | null): boolean {
   const entries = state?.stamps.entries ?? [];
-  return entries.some(
-    (each) => javaManagers.includes(each.manager) && (each.ownsHolder || each.ownsRenewTime),
+  const owners = entries.filter(
+    (each) => (each.ownsHolder || each.ownsRenewTime) && !isKubectl(each.manager),
   );
+  // After a person's edit, the client may own neither field.
+  return (owners.length > 0 ? owners : entries).some(({ manager }) => javaManagers.includes(manager));
 }

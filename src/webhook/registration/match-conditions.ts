@@ -75,7 +75,7 @@ const secondCharacters = 19;
  * be compared as text, so such renewals go to the webhook.
  */
 const renewTimeMember = celString(
-  '"renewTime": ?"[12][0-9]{3}-[0-9]{2}-[0-9]{2}[T ][0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?Z?"',
+  '"renewTime": ?"[12][0-9]{3}-(0[1-9]|1[0-2])-(0[1-9]|[12][0-9]|3[01])[T ]([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9]([.][0-9]{1,9})?Z?"',
 );
 
 /** The same with any offset. */

@@ -1,4 +1,5 @@
 /** The released record, against what the recorded clients write and need. `npm run trials -- clients` runs the clients themselves. */
+import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LockKind } from '../../../../src/core/lock.ts';
 import { leaderAnnotation } from '../../../../src/core/locks/annotation.ts';
@@ -30,6 +31,17 @@ describe.each(recordings())('a lock of %s', (name) => {
     .map(({ request }) => mergePatch(fieldsOf(request.object), extra))
     .filter((object) => lockRecordOf(stateOf(object))?.holder != null);
   const freeHolder = name.startsWith('java-') ? undefined : '';
+
+  it('has its client’s form in every write', () => {
+    const form = name.startsWith('fabric8') ? 'fabric8' : name.startsWith('python') ? 'Python' : 'client-go';
+    for (const { request } of writesOf(name)) {
+      const object = fieldsOf(request.object);
+      expect(stateOf(object).reading).toMatchObject({
+        kind: 'record',
+        ...(kindOf(object) !== 'Lease' && { form }),
+      });
+    }
+  });
 
   it('is released in its own form, with its labels and data', () => {
     expect(held).not.toEqual([]);
@@ -85,4 +97,79 @@ it('does not take a lock for the Java client’s, once another client holds it',
 it('recognises the Java client under Spring’s user agent', () => {
   const entries = [entry('Spring-Cloud-Kubernetes-Application', t0, { holder: true })];
   expect(isOfJavaClient(withEntries(heldByA, entries))).toBe(true);
+});
+
+it('recognises the Java client after a person has edited its record', () => {
+  const entries = [
+    entry('Kubernetes Java Client', t0),
+    entry('kubectl-edit', t0, { holder: true, renewTime: true }),
+  ];
+  expect(isOfJavaClient(withEntries(heldByA, entries))).toBe(true);
+});
+
+describe('any annotation', () => {
+  const micro = '2020-01-01T00:00:00.000000Z';
+  const goTimes = [micro, '2020-01-01T00:00:00Z', '2020-01-01T00:00:00+02:00', null, undefined];
+  const now = '2026-03-01T12:00:00.000000Z';
+  const time = fc.constantFrom<unknown>(
+    ...goTimes,
+    'now',
+    '',
+    '2020-01-01',
+    '2020-02-30T00:00:00Z',
+    '2020-01-01 00:00:00',
+    5,
+  );
+  const record = fc.record({
+    holderIdentity: fc.oneof(fc.string(), fc.jsonValue({ maxDepth: 1 })),
+    acquireTime: time,
+    renewTime: time,
+    leaderTransitions: fc.constantFrom<unknown>(7, 7, 7, '7', 1.5, 2 ** 31),
+  });
+  const rest = fc.constantFrom<JsonObject>(
+    { leaseDurationSeconds: 15 },
+    { leaseDurationSeconds: '15' },
+    { leaseDurationSeconds: 15, HolderIdentity: 'b' },
+    { leaseDuration: 'PT15S' },
+    { leaseDuration: 'soon' },
+    { leaseDuration: 'PT15S', note: 'x' },
+  );
+  const edited = fc
+    .tuple(record, rest, fc.nat(2))
+    .map(([fields, more, indent]) => JSON.stringify({ ...fields, ...more }, null, indent));
+  const texts = fc.oneof(
+    { arbitrary: edited, weight: 6 },
+    fc.string(),
+    fc.json(),
+    fc.constantFrom('', 'null', '{"holderIdentity":"a","holderIdentity":"b"}'),
+  );
+
+  it('is released as a free record that its client can parse, and a second release changes nothing', () => {
+    const property = fc.property(texts, fc.boolean(), (text, isOfJava) => {
+      const object = {
+        kind: 'ConfigMap',
+        data: { job: '1' },
+        metadata: { annotations: { [leaderAnnotation]: text } },
+      };
+      const after = released(object, isOfJava);
+      const { holderIdentity, ...fields } = recordIn(after);
+      expect(holderIdentity).toBe(isOfJava ? undefined : '');
+      expect(lockRecordOf(stateOf(after))?.holder).toBeNull();
+      const isOfFabric8 = 'leaseDuration' in recordIn(object);
+      for (const key of ['acquireTime', 'renewTime'])
+        expect([now, ...(isOfFabric8 ? [micro] : goTimes)]).toContain(fields[key]);
+      if (isOfFabric8)
+        expect(Object.keys(fields).sort()).toEqual([
+          'acquireTime',
+          'leaderTransitions',
+          'leaseDuration',
+          'renewTime',
+        ]);
+      expect(fields['leaseDurationSeconds'] ?? 1).toBe(1);
+      expect(fields['leaderTransitions'] ?? 0).toBe(recordIn(object)['leaderTransitions'] === 7 ? 7 : 0);
+      expect(after['data']).toEqual(object.data);
+      expect(released(after, isOfJava)).toEqual(after);
+    });
+    fc.assert(property, { numRuns: 400 });
+  });
 });
