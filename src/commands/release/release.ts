@@ -72,22 +72,22 @@ function nextStep(result: ReleaseOutcome, { lock, force, dryRun }: ReleaseReques
   if (result.instead !== undefined)
     return `Next: make sure that its holder has stopped, and ${result.instead}`;
   const stop = was?.advice ?? stopUnknownHolder;
+  const isTask = stop === waitForTask;
   const caution = was?.isNew
     ? 'This holder is new. If it has replaced the one that you meant, even under the same name, you are done.\n'
     : '';
-  const step =
-    stop === waitForTask
-      ? `Next: it shows no renewal, so it may be a task’s mutex: ${stop}.\n`
-      : `${caution}Next: for a new leader, ${stop}.\nA candidate then takes over when the lease expires. `;
+  const step = isTask
+    ? `Next: it shows no renewal, so it may be a task’s mutex: ${stop}.\n`
+    : `${caution}Next: for a new leader, ${stop}.\nA candidate then takes over when the lease expires. `;
   if (outcome === 'Held')
     return force || result.isRetaken
       ? `Next: \`lockwarden explain ${describeLock(lock)}\` shows its holder and its rules.`
       : `${step}Add --force only if you know that the holder has stopped, or two may lead at once.`;
   if (isTakenBack(result))
-    return `Next: it still runs, so another release would not help. To end its term, ${stop === waitForTask ? stopUnknownHolder : stop}.`;
+    return `Next: it still runs, so another release would not help. ${isTask ? 'Instead' : 'To end its term'}, ${stop}.`;
   if (nextHolder !== null) return 'If the old holder still runs, it may work until it notices its loss.';
   const risk = mayComeBack
-    ? `If the old holder still runs, it may take the lock back. To prevent that, ${stop}.\n`
+    ? `If the old holder still runs, it may take the lock back.${isTask ? '' : ` To prevent that, ${stop}.`}\n`
     : '';
   if (outcome === 'Released' && dryRun)
     return `${risk}Next: nothing was stored, so run this again without --dry-run.`;
