@@ -6,7 +6,9 @@ import { isKubeError, KubeError } from '../../kube-client/errors.ts';
 import type { LockObject } from '../../kube-client/lock-resources.ts';
 import type { ObjectResponse } from '../../kube-client/requests.ts';
 import { releasersGroup } from '../../core/holder/identity.ts';
-import { describeLock, formOf, type LockRef } from '../../core/lock.ts';
+import { describeLock, formOf, type LockRef, type LockState } from '../../core/lock.ts';
+import { readClientWrittenTime } from '../../core/locks/recorded-time.ts';
+import { lockRecordOf } from '../../core/time/stamps.ts';
 import { javaClientWarning, isOfJavaClient } from '../../core/names/java-client.ts';
 import { usageError } from '../../runtime/errors.ts';
 import { fetchLock, type FetchedLock } from '../../inspect/cluster/one-lock.ts';
@@ -91,10 +93,19 @@ async function freeName(task: ReleaseRequest, found: FetchedLock, notify: Notify
     requireLock(found, task.lock);
     return { outcome: 'Free', why: null, was: null };
   }
-  const was = tombstone && holderStatusOf({ ...found, state: tombstone.state });
+  const was = tombstone && holderStatusOf({ ...found, state: withAcquireTime(tombstone.state, found) });
   const isOfJava = answers.includes(javaClientWarning);
   if (task.force) return store(task, { ...shownLock(found, was), isOfJava }, was, notify);
   return { outcome: 'Held', why: 'lockwarden keeps it for its last holder, which may still be running', was };
+}
+
+/** A tombstone lacks the acquire time, which tells a leader from a task. The shared facts about its holder have it. */
+function withAcquireTime(state: LockState, { memory }: FetchedLock): LockState {
+  const record = lockRecordOf(state);
+  if (record === null) return state;
+  const fact = memory.known.asserted.findLast(({ holder }) => holder === record.holder);
+  const acquireTime = readClientWrittenTime(fact?.acquireTime);
+  return { ...state, reading: { kind: 'record', record: { ...record, acquireTime } } };
 }
 
 /** The warnings or the rejection. They show exactly whether the name is reserved, and need no permission to read lockwarden's ConfigMaps. */

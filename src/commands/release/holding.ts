@@ -41,7 +41,10 @@ export function holderStatusOf(found: FetchedLock): HolderStatus | null {
     holder: record.holder,
     pod: holderPod,
     process: holderProcess,
-    isNew: record.transitions !== 0 && Math.abs(now.min - (record.acquireTime?.at ?? 0)) < newForMs,
+    isNew:
+      found.object !== null &&
+      record.transitions !== 0 &&
+      Math.abs(now.min - (record.acquireTime?.at ?? 0)) < newForMs,
     advice: printable(howToStop(found)),
     caveat,
     ...leaseDisplayOf(expiryOf(state, null, now, 0)),
