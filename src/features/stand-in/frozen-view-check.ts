@@ -24,7 +24,7 @@ import {
 
 interface Options extends PickDependencies<CommonDependencyKeys | 'nowMs', 'namespace'> {
   readonly heartbeat: Pick<HeartbeatRenewer, 'record' | 'frozenViews' | 'foundFrozen'>;
-  readonly standInKeeper: Pick<StandInReconciler, 'answersQuestion' | 'wake'>;
+  readonly standInKeeper: Pick<StandInReconciler, 'supportsCacheProbe' | 'wake'>;
   readonly canary: Pick<ApiServerProber, 'addresses'>;
 }
 
@@ -72,7 +72,7 @@ export class FrozenViewDetector implements LeaderTask {
     if (!isDeepStrictEqual(heartbeat.frozenViews, this.#noted)) standInKeeper.wake();
     this.#noted = heartbeat.frozenViews;
     const { record } = heartbeat;
-    if (!standInKeeper.answersQuestion || record === null) {
+    if (!standInKeeper.supportsCacheProbe || record === null) {
       this.#forget();
       return tickMs;
     }

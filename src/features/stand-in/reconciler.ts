@@ -104,7 +104,7 @@ export class StandInReconciler implements LeaderTask {
   }
 
   /** Whether a dry run can ask the installed stand-in for an API server's cached heartbeat. */
-  get answersQuestion(): boolean {
+  get supportsCacheProbe(): boolean {
     return this.#installed !== null && this.#answers;
   }
 
