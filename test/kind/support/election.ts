@@ -70,7 +70,7 @@ export class Election {
     return logs.join('').split(text).length - 1;
   }
 
-  async signal({ node, container }: Candidate, signal: 'STOP' | 'CONT' | 'KILL'): Promise<void> {
+  async signal({ node, container }: Candidate, signal: 'STOP' | 'CONT' | 'TERM' | 'KILL'): Promise<void> {
     const pids = `grep -ls ${container} /proc/[0-9]*/cgroup | cut -d/ -f3`;
     await this.#cluster.onNode(node, `kill -${signal} $(${pids})`);
   }
