@@ -124,6 +124,8 @@ export interface LockExplanation {
   readonly gapWhileDown: ExplainedGap | null;
   /** Whether an early takeover also fails in the first seconds of an outage. Null if that is not known. */
   readonly rejectsAtOnce: boolean | null;
+  /** Whether the awake stand-in is known to reject a release that is provably a stranger's. */
+  readonly checksReleases: boolean;
   /** Null if the user may not read fences. */
   readonly fences: readonly string[] | null;
   /** Problems of the configuration, such as weak fences, or policies that are not in force. */
@@ -161,6 +163,7 @@ export interface ExplanationInputs extends LockWithHolderProcess, Pick<LockExpla
   readonly failure?: string;
   readonly gapWhileDown?: ProtectionGap | null;
   readonly rejectsAtOnce?: boolean | null;
+  readonly checksReleases?: boolean;
   /** The user for whom the takeover is simulated: the one most likely to succeed. The default is a user that no policy exempts. */
   readonly thief?: Requester;
 }
@@ -201,6 +204,7 @@ export function lockExplanationOf(subject: ExplanationInputs): LockExplanation {
     whileDown: subject.whileDown,
     gapWhileDown: gapWhileDown && explainGap(gapWhileDown),
     rejectsAtOnce: subject.rejectsAtOnce ?? null,
+    checksReleases: subject.checksReleases ?? false,
     holderProcess: subject.holderProcess,
     fences: subject.fences,
     faults: [...subject.faults, ...(effective === null ? [] : idleValuesOf(effective, lock))],

@@ -241,6 +241,7 @@ function outageSentences({
   gapWhileDown: gap,
   gaps,
   rejectsAtOnce,
+  checksReleases,
 }: LockExplanation): readonly string[] {
   if (whileDown === 'Unknown') return [];
   if (whileDown === 'Nothing' && rejectsAtOnce)
@@ -257,11 +258,14 @@ function outageSentences({
       : `${whileDown === 'Switch' ? ', but' : ', because'} ${gap.why} (${gap.remedy})`;
   const sentence = `While lockwarden is down, ${outageProtections[whileDown]}${why}.`;
   if (whileDown !== 'Switch' || rejectsAtOnce === null) return [sentence];
+  const since = rejectsAtOnce
+    ? 'That holds from the first second of an outage on.'
+    : 'That begins only about ten seconds into an outage.';
+  if (!checksReleases) return [sentence, `${since} A release or a deletion passes.`];
   return [
     sentence,
-    rejectsAtOnce
-      ? 'That holds from the first second of an outage on. A release or a deletion passes.'
-      : 'That begins only about ten seconds into an outage. A release or a deletion passes.',
+    since,
+    'Once the stand-in is awake, it also rejects a release that is provably a stranger’s. Other releases and deletions pass.',
   ];
 }
 

@@ -87,7 +87,7 @@ function whileDownIn(
   snapshot: ClusterSnapshot,
   lock: LockRef,
   protection: Protection | null,
-): Pick<ExplanationInputs, 'whileDown' | 'gapWhileDown' | 'rejectsAtOnce'> {
+): Pick<ExplanationInputs, 'whileDown' | 'gapWhileDown' | 'rejectsAtOnce' | 'checksReleases'> {
   const { own, context } = snapshot;
   const target = theftTargetIn(snapshot, lock);
   if (target.memory.stored?.state.reading.kind === 'none')
@@ -95,7 +95,7 @@ function whileDownIn(
   if (own.doubt?.kind === 'Denied' || own.doubt?.kind === 'ReadFailed' || own.state === 'Elsewhere')
     return { whileDown: 'Unknown' };
   const settings = context.policies.store.effectiveFor(lock)?.settings ?? null;
-  const { by, gap } = protectionWhileDown(own.installation, target, settings);
+  const { by, gap, checksReleases = false } = protectionWhileDown(own.installation, target, settings);
   if (by !== 'Closed' && context.leaseless.has(describeLock(lock)))
     return {
       whileDown: 'Nothing',
@@ -104,5 +104,10 @@ function whileDownIn(
   const dependsOnStandIn = lock.kind === 'Lease' && gap?.cause === 'NoStandIn';
   return dependsOnStandIn && own.standIn === 'Unknown'
     ? { whileDown: 'Unknown' }
-    : { whileDown: by, gapWhileDown: gap, rejectsAtOnce: rejectsAtOnce(own.installation, target, settings) };
+    : {
+        whileDown: by,
+        gapWhileDown: gap,
+        checksReleases,
+        rejectsAtOnce: rejectsAtOnce(own.installation, target, settings),
+      };
 }

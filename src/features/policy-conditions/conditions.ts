@@ -50,6 +50,7 @@ class LockTally {
   readonly rejectedHolders: string[] = [];
   readonly failures: string[] = [];
   unknownHolders = 0;
+  releasesChecked = 0;
   warnings: readonly string[] = [];
 }
 
@@ -104,6 +105,7 @@ export class PolicyDescriber implements PolicyConditions {
       coverage.whileDown[whileDown.by] = (coverage.whileDown[whileDown.by] ?? 0) + 1;
       for (const gap of now.gaps) keepExample(coverage.gaps, lock, gap);
       if (whileDown.gap !== null) keepExample(coverage.gapsWhileDown, lock, whileDown.gap);
+      if (whileDown.checksReleases) coverage.releasesChecked += 1;
       if (isUnlisted) coverage.leftOutIn.add(lock.namespace);
       if (outlook !== null) {
         if (effective.deadHolder.action !== 'Wait' && failover.lacksPermission(lock))
@@ -125,7 +127,7 @@ export class PolicyDescriber implements PolicyConditions {
   }
 
   #status(policy: StoredPolicy, coverage: LockTally, rejections: number, before: PolicyStatus): PolicyStatus {
-    const { locksMatched, whileDown } = coverage;
+    const { locksMatched, whileDown, releasesChecked } = coverage;
     const ifHoldersDied = [...coverage.ifHoldersDied.values()];
     const conflicts = [...coverage.conflicts.values()];
     const isTooLarge =
@@ -143,7 +145,7 @@ export class PolicyDescriber implements PolicyConditions {
     const releaseDeniedIn = [...coverage.releaseDeniedIn];
     const findings = { ...this.#checked(policy, coverage), protection, gapsWhileDown, releaseDeniedIn };
     return policyStatusOf(
-      { ...facts, ...findings, isSuspended, leftOutIn: [...coverage.leftOutIn].sort() },
+      { ...facts, ...findings, releasesChecked, isSuspended, leftOutIn: [...coverage.leftOutIn].sort() },
       before,
       formatMetaV1Time(this.#options.nowMs()),
     );

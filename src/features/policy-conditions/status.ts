@@ -11,6 +11,8 @@ export interface PolicyStatusInputs {
   readonly conflicts: readonly PolicyFieldConflict[];
   /** Counts the locks by what protects them while lockwarden is down. */
   readonly whileDown: Readonly<Partial<Record<string, number>>>;
+  /** The number of locks whose releases the stand-in checks. */
+  readonly releasesChecked?: number;
   /** The namespace's policies are too long for the stand-in, which therefore leaves it out. */
   readonly isTooLarge: boolean;
   /** A phrase for each reason why a theft would pass while lockwarden is down. */
@@ -149,6 +151,7 @@ const protectorNames: Readonly<Partial<Record<string, string>>> = {
 function standIn({
   whileDown,
   gapsWhileDown = [],
+  releasesChecked = 0,
   isTooLarge,
   isSuspended = false,
 }: PolicyStatusInputs): Condition {
@@ -160,7 +163,11 @@ function standIn({
   const counts = protections.map(
     (protection) => `${protectorNames[protection] ?? protection} for ${whileDown[protection] ?? 0}`,
   );
-  const message = `while lockwarden is down, its locks are protected by: ${counts.join(', ')}`;
+  const releases =
+    releasesChecked > 0
+      ? `; for ${releasesChecked}, it also rejects a release that is provably a stranger’s`
+      : '';
+  const message = `while lockwarden is down, its locks are protected by: ${counts.join(', ')}${releases}`;
   if (!hasGap && gapsWhileDown.length > 0) return ['False', 'Milder', firstOf([message, ...gapsWhileDown])];
   return [hasGap ? 'False' : 'True', commonReason(protections), firstOf([message, ...gapsWhileDown])];
 }

@@ -6,6 +6,7 @@
  */
 import { emptyDecisionFacts } from '../../core/facts.ts';
 import { serviceAccountOf, isExempt } from '../../core/holder/identity.ts';
+import { hasElectionLease } from '../../core/holder/running-election.ts';
 import { hasRecordInAnnotation, type LockRef, type Requester } from '../../core/lock.ts';
 import { builtInDefaults, type Settings } from '../../core/settings.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
@@ -20,7 +21,14 @@ import { setInLruMap } from '../../runtime/lru.ts';
 import { holderCharactersMax } from '../stand-in/certain-thefts.ts';
 import type { TheftSettings } from '../stand-in/theft-table.ts';
 import { whyTheftPassed, type ProtectionGapCause, type ProtectionGap } from './gaps.ts';
-import { isBlankLock, lastHeldOf, lastHolderOf, withLastHolder, withoutLeftover } from './last-holder.ts';
+import {
+  isBlankLock,
+  lastHeldOf,
+  lastHolderOf,
+  victimRecordOf,
+  withLastHolder,
+  withoutLeftover,
+} from './last-holder.ts';
 import { likenessOf } from './likeness.ts';
 import {
   anonymousAccount,
@@ -50,7 +58,7 @@ export const protectionStates = {
   Suspended: ['suspended', 'a theft passes until lockwarden is resumed'],
   StandInOnly: [
     'stand-in only',
-    'the API server rejects an early takeover by itself, but not a release or a deletion',
+    'the API server rejects an early takeover by itself, but a theft in two steps can pass',
   ],
   FailingClosed: [
     'failing closed',
@@ -80,7 +88,7 @@ export interface InstallationState {
   /** Null if no webhook selects the lock. */
   readonly failurePolicyFor: (lock: LockRef) => EffectivePolicy['failurePolicy'] | null;
   /** Null if the stand-in does not cover the lock. */
-  readonly standInFor: (lock: LockRef) => TheftSettings | null;
+  readonly standInFor: (lock: LockRef) => (TheftSettings & { readonly shortening?: boolean }) | null;
   /** The same for the webhook that fails closed for provable thefts. Absent if the configuration could not be read or understood. */
   readonly theftWebhookFor?: InstallationState['standInFor'] | undefined;
   readonly isStandInAwake: boolean;
@@ -302,6 +310,8 @@ export interface OutageProtection {
   readonly by: keyof typeof outageProtections;
   /** Why an early takeover passes; null if none does. Under the stand-in, it passes only for some users or near the end of the lease. */
   readonly gap: ProtectionGap | null;
+  /** Whether the awake stand-in rejects a release that is provably a stranger's. */
+  readonly checksReleases?: boolean;
 }
 
 export function protectionWhileDown(
@@ -340,7 +350,8 @@ export function protectionWhileDown(
     return { by: 'Nothing', gap: isByClock ? gap('SlowClock') : gap(cause, subjects) };
   }
   const milder = settings === null ? [] : milderThan(settings, installed);
-  return { by: 'Switch', gap: milder.length === 0 ? null : gap('MilderStandIn', milder) };
+  const checksReleases = installed.shortening === true && hasElectionLease(victimRecordOf(held));
+  return { by: 'Switch', gap: milder.length === 0 ? null : gap('MilderStandIn', milder), checksReleases };
 }
 
 /** Whether an early takeover fails from the first unanswered call on, and not only once the stand-in is awake. Null if that is unknown. */

@@ -39,17 +39,19 @@ export function installedStandInScope(objects: readonly (AdmissionObject | null)
   const names = tableOf(policy, 'names', texts);
   const overrides = tableOf(policy, 'overrides', z.array(texts));
   const settings = tableOf(policy, 'settings', z.array(texts));
+  // Up to version 0.5, the stand-in let every release pass.
+  const checksReleases = (policy.variables ?? []).some(({ name }) => name === 'isStranger');
 
   const coverageOf = (number: number): StandInCoverage | null => {
     const [index = '', included = '', excluded = ''] = names.get(String(number)) ?? [];
     if (!settings.has(index)) return null;
     return {
-      ...settingsOf(settings.get(index)),
+      ...settingsOf(settings.get(index), checksReleases),
       names: included === '.*' ? null : patternsOf(included),
       excludeNames: patternsOf(excluded),
       overrides: (overrides.get(String(number)) ?? []).map(([other = '', pattern = '']) => ({
         names: patternsOf(pattern),
-        settings: settingsOf(settings.get(other)),
+        settings: settingsOf(settings.get(other), checksReleases),
       })),
     };
   };
@@ -96,13 +98,16 @@ function asJson(map: string): string {
   return parts.join('');
 }
 
-function settingsOf(lists: readonly (readonly string[])[] = []): StandInSettings {
-  const [first = [], usernames = [], groups = []] = lists;
+function settingsOf(
+  lists: readonly (readonly string[])[] | undefined,
+  checksReleases: boolean,
+): StandInSettings {
+  const [first = [], usernames = [], groups = []] = lists ?? [];
   const [tolerance, ...rules] = first;
   return {
     toleranceMs: Number(tolerance ?? Infinity),
     exempt: { usernames, groups },
-    shortening: rules.includes('shortening'),
+    shortening: checksReleases && rules.includes('shortening'),
     stamps: rules.includes('stamps'),
   };
 }

@@ -42,6 +42,8 @@ describe('explain', () => {
       'although no stand-in covers the lock',
       { whileDown: 'Nothing', rejectsAtOnce: true },
     ],
+    ['says that the stand-in checks releases', 'it also rejects a release that is', { checksReleases: true }],
+    ['says that releases pass otherwise', 'A release or a deletion passes.', { checksReleases: false }],
     ['says why a record is unreadable', 'Its record cannot be read (it is not JSON)', { state: unreadable }],
     [
       'advises a forced release for a lock that a stranger deleted',

@@ -62,6 +62,7 @@ it.each<[string, Partial<PolicyStatusInputs>, string]>([
     { whileDown: { Switch: 2, Nothing: 1 } },
     `${guardedBy} nothing for 1, the stand-in for 2`,
   ],
+  ['StandIn True Switch', { releasesChecked: 2 }, 'the stand-in for 3; for 2, it also rejects a release'],
   ['StandIn False Milder', { gapsWhileDown: ['oncall is exempt'] }, 'the stand-in for 3; oncall is exempt'],
   ['StandIn Unknown NoLocks', { whileDown: {} }, 'there is no lock that the policy covers'],
   ['EarlyRelease Unknown NoLocks', ifDied(), 'nobody holds a lock that the policy covers'],

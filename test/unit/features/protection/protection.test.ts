@@ -377,6 +377,16 @@ describe('an early takeover while lockwarden is down', () => {
     const { by, gap } = protectionWhileDown(...argumentsOf(situation));
     expect(`${by} ${gap?.cause ?? ''}`.trim()).toBe(expected);
   });
+
+  it.each([
+    ['an election', true, true, {}],
+    ['a lock for which ForeignRelease is not enforced', false, false, {}],
+    ['a long lease', false, true, { leaseDurationMs: 181_000 }],
+    ['a lock that counts no transitions', false, true, { transitions: null }],
+  ])('the stand-in also checks the releases of %s: %s', (_, expected, shortening, changes) => {
+    const situation = { installation: installed({ shortening }), record: changes };
+    expect(protectionWhileDown(...argumentsOf(situation)).checksReleases).toBe(expected);
+  });
 });
 
 describe('the guard', () => {

@@ -4,7 +4,7 @@ import { installedStandInScope, standInTheftObjects } from '../../../../src/feat
 import { standInPolicyNames } from '../../../../src/webhook/replica/names.ts';
 import { standInObjects } from '../../../../src/features/stand-in/policies.ts';
 import { metadataNameOf } from '../../../../src/webhook/registration/admission-paths.ts';
-import { objectAt } from '../../../../src/core/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import {
   standInSettingsFor,
   type StandInScope,
@@ -176,4 +176,16 @@ it('reads no scope from objects that reject nothing', () => {
   expect(installedStandInScope([policy, binding])).not.toBeNull();
   for (const objects of [standInTheftObjects, [policy, null], [null, binding], [policy, warning]])
     expect(installedStandInScope(objects)).toBeNull();
+});
+
+it('claims no check of releases for the stand-in of an earlier version', () => {
+  const [policy = {}, binding = {}] = installed(scopeWith());
+  const variables = listAt(policy, 'spec', 'variables').filter(
+    (each) => textAt(each, 'name') !== 'isStranger',
+  );
+  const earlier = { ...policy, spec: { ...objectAt(policy, 'spec'), variables } };
+  const settingsIn = (object: JsonObject) =>
+    standInSettingsFor(installedStandInScope([object, binding])!, lock);
+  expect(settingsIn(earlier)).toMatchObject({ shortening: false, stamps: true });
+  expect(settingsIn(policy)).toMatchObject({ shortening: true, stamps: true });
 });
