@@ -18,6 +18,7 @@ import { printable } from '../../text/print/text.ts';
 import { defaultOwnNamespace } from '../cli/command.ts';
 import type { CommandIo } from '../cli/io.ts';
 import { nameOfComponent } from './components.ts';
+import { requireNoDemo } from './demo.ts';
 import { editableKinds, withDefaults, withEdits, writeEditable, type Former } from './editable.ts';
 import { chooseApiServerPorts, fitBudget, fitComponents, fitNetworkPolicy } from './fit.ts';
 import { nothingInstalled, readInstalled, requireNoFences, type Installed } from './installed.ts';
@@ -75,6 +76,7 @@ function markDefaults(manifest: string): string {
 export function install(request: InstallRequest, io: CommandIo): Promise<number> {
   const config = kubeconfigOf(request.cluster);
   return withKubeClient(config, async (client) => {
+    await requireNoDemo(config, client, request);
     const say = (line: string): void => void io.stderr.write(`${printable(line, lineMax)}\n`);
     say(
       `Installing lockwarden ${ownVersion()} into the cluster \`${config.getCurrentContext()}\` (${client.server})`,

@@ -18,6 +18,7 @@ import type { Clock } from '../../../runtime/clock.ts';
 import type { ControlPlane } from '../sandbox/control-plane.ts';
 import { loopbackAddress } from '../sandbox/free-port.ts';
 import { startKubelet } from '../sandbox/kubelet.ts';
+import { demoNodeName as nodeName } from '../../cli/demo-names.ts';
 import {
   createFromManifest,
   writePodKubeconfig,
@@ -36,7 +37,6 @@ interface ReplicaOptions {
   readonly signal: AbortSignal;
 }
 
-const nodeName = 'sandbox';
 const ownDeployment = { ...deployments, namespace, name: deploymentName };
 /** LIMIT: users do not notice this delay. */
 const pollMs = 500;

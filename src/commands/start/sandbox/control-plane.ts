@@ -15,6 +15,7 @@ import type { ControlPlaneBinaries } from './control-plane-binaries.ts';
 import { createCredentials, type ControlPlaneCredentials } from './credentials.ts';
 import { freePorts, loopbackAddress } from './free-port.ts';
 import { formatKubeconfig } from './kubeconfig.ts';
+import { sandboxClusterName } from '../../cli/demo-names.ts';
 import { removeFolderOnExit } from './parent-watch.ts';
 import { apiserverFlags, etcdFlags, lockAuditPolicy } from './server-flags.ts';
 
@@ -94,7 +95,7 @@ async function configure(
   const [server = '', etcdUrl = '', peerUrl = ''] = ports.map((port) => `https://${loopbackAddress}:${port}`);
 
   const kubeconfig = join(folder, 'kubeconfig');
-  const content = formatKubeconfig({ name: 'lockwarden-sandbox', server, authority, user: admin });
+  const content = formatKubeconfig({ name: sandboxClusterName, server, authority, user: admin });
   await writeFile(kubeconfig, content, { mode: 0o600 });
 
   const auditPolicy = join(folder, 'audit-policy.yaml');
