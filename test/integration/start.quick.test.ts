@@ -87,10 +87,17 @@ trap 'kubectl delete lease backdated' EXIT
 lockwarden explain lease/default/backdated
 ${firstCommand.replace('orders', 'backdated')}`;
 
+/** These steps replace the leader that the README shows, so they run after its commands. */
+const onRunningElection = /^kubectl .* -n default[^`]*/m;
+
 describe('lockwarden start, kept running', () => {
   let demo: ServeProcess;
   const printed = (pattern: RegExp): string => pattern.exec(demo.output)?.[1] ?? '';
   const kubeconfig = (): string => printed(/export KUBECONFIG=(\S+)/);
+  const shell = (commands: string): string => {
+    const env = { ...process.env, KUBECONFIG: kubeconfig() };
+    return spawnSync('bash', ['-c', `exec 2>&1\n${commands}`], { env, encoding: 'utf8' }).stdout;
+  };
 
   beforeAll(() => {
     // The demonstration needs no Go.
@@ -114,6 +121,7 @@ describe('lockwarden start, kept running', () => {
 
   it.runIf(hasTools)('runs docs/first-steps.md and the other commands', () =>
     runPageCommands('docs/first-steps.md', kubeconfig(), {
+      skipped: onRunningElection,
       afterwards: async (run) => {
         const log = printed(/JSON log +(\S+)/);
         const uid = `$(jq -r 'select(.wouldBeHolder == "thief").reviewUid' ${log} | tail -1)`;
@@ -168,6 +176,31 @@ describe('lockwarden start, kept running', () => {
     }
   });
 
+  it.runIf(hasTools && !isQuick)('refuses `install`, and names a step that works instead', async () => {
+    const state =
+      'kubectl get namespace/lockwarden-system deployment/lockwarden -n lockwarden-system -o yaml';
+    const answers = { '--audit-only': /patched/, '--no-audit-only': /U15 PrematureTakeover/ };
+    for (const [flag, answer] of Object.entries(answers)) {
+      const before = shell(state);
+      const { code, stderr } = await runLockwarden(['install', flag], { KUBECONFIG: kubeconfig() });
+      expect(stderr).toMatch(/^lockwarden: no pods can run/);
+      expect(code).toBe(2);
+      expect(shell(state)).toBe(before);
+      expect(shell(/`(kubectl .+?)`/.exec(stderr)?.[1] ?? '')).toContain('labeled');
+      await vi.waitFor(() => expect(shell(`${firstCommand} --dry-run=server`)).toMatch(answer), patience);
+    }
+  });
+
+  it.runIf(hasTools && !isQuick)('shows each of the three rules on its running election', () => {
+    const blocks = read('docs/first-steps.md').match(new RegExp(onRunningElection, 'gm')) ?? [];
+    expect(blocks.map(shell)).toEqual([
+      expect.stringMatching(/^Error .* PrematureTakeover.*\nError .* ForeignRelease/),
+      expect.stringMatching(/reserves this deleted lock[^]*^orders +orders-0 /m),
+      expect.stringMatching(/^Error .* StaleRenewTime/m),
+    ]);
+    expect(shell('kubectl delete pod orders-1')).toContain('deleted');
+  });
+
   it.runIf(hasTools && !isQuick)('installs lockwarden anew, and runs docs/first-steps.md again', () =>
     runPageCommands('docs/first-steps.md', kubeconfig(), {
       beforehand: async (run) => {
@@ -188,6 +221,14 @@ describe('lockwarden start, kept running', () => {
       },
       // `status` reports the frozen view.
       differing: /lockwarden status/,
+      skipped: onRunningElection,
+    }),
+  );
+
+  it.runIf(hasTools && !isQuick)('elects a new pod after all the first ones were deleted', () =>
+    vi.waitFor(() => expect(shell('kubectl get lease orders')).toMatch(/ orders-[23] /), {
+      ...patience,
+      interval: 1_000,
     }),
   );
 

@@ -20,7 +20,7 @@ import { formatKubeconfig } from '../sandbox/kubeconfig.ts';
 
 export const lockwardenNamespace = 'lockwarden-system';
 export const namespace = 'demo';
-/** The lock of the README's first command is in this pod's namespace. The pod has no rivals, so it always leads. */
+/** The first holder of the lock in the README's first command. Its standby starts once it leads. */
 export const readmeHolder = { namespace: 'default', name: 'orders-0' };
 /** Also the name of the candidates' ServiceAccount, and of their fence. */
 export const lockName = 'orders';

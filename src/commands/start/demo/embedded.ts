@@ -2,10 +2,7 @@
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { isSea } from 'node:sea';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { KubeClient } from '../../../kube-client/client.ts';
-import { get } from '../../../kube-client/requests.ts';
-import { pods } from '../../../kube-client/resources.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
 import { packageFilePath } from '../../../runtime/version.ts';
@@ -16,11 +13,12 @@ import { goModuleFolder } from '../sandbox/pins.ts';
 import type { ProgressPrinter } from '../../../text/print/progress.ts';
 import * as cluster from './cluster.ts';
 import { DemoLog } from './demo-log.ts';
-import { CandidateProcess, type CandidateOptions } from './elector.ts';
+import type { CandidateOptions, CandidateProcess } from './elector.ts';
 import { installLockwarden } from './installation.ts';
 import { runDemoReplica } from './replica.ts';
 import { reviewDemo } from './review.ts';
 import { demoDurations, DemoScenario } from './scenario.ts';
+import { DemoWorkload } from './workload.ts';
 
 interface DemoOptions {
   /** Prints a line that explains the demo's steps. */
@@ -34,11 +32,9 @@ interface DemoOptions {
   readonly afterwards: (kubeconfig: string, logFile: string, signal: AbortSignal) => Promise<void>;
 }
 
-const candidateNames = ['orders-0', 'orders-1', 'orders-2', 'orders-3'];
+const candidateCount = 4;
 /** LIMIT: the lease is the one in the README's answer. Two renewals fit into the deadline. */
 const readmeDurations = { leaseDurationMs: 15_000, renewDeadlineMs: 12_000, retryPeriodMs: 4_000 };
-/** LIMIT: users do not notice so short a wait, even if it delays the shutdown. */
-const restartPauseMs = 500;
 
 /**
  * Always stops all that it has started.
@@ -99,57 +95,33 @@ async function beside(
   }
 }
 
-/**
- * Restarts candidates that exit after losing the lock, as a kubelet would: the script leaves only one running. Each new process replaces
- * the old one in `electors`, which has the order of `candidates`.
- */
-async function restartLosers(
-  electors: CandidateProcess[],
-  candidates: readonly CandidateOptions[],
-  admin: KubeClient,
-  signal: AbortSignal,
-): Promise<void> {
-  while (!signal.aborted) {
-    for (const [index, candidate] of candidates.entries()) {
-      if (electors[index]?.hasEnded !== true) continue;
-      const pod = await get(admin, { ...pods, namespace: candidate.namespace, name: candidate.identity });
-      if (pod?.status?.phase === 'Running' && pod.metadata?.deletionTimestamp == null)
-        electors[index] = new CandidateProcess(candidate);
-    }
-    await sleep(restartPauseMs);
-  }
-}
-
-async function createReadmeCandidate(
-  plane: ControlPlane,
-  admin: KubeClient,
-  signal: AbortSignal,
-): Promise<CandidateOptions> {
-  const { readmeHolder, lockName: name } = cluster;
-  const pod = await cluster.createPodWithKubeconfig(plane, admin, { ...readmeHolder, account: name, signal });
-  await cluster.reportPodRunning(admin, pod.identity, pod);
-  return { ...pod, ...readmeDurations, ...candidateProgram(), name };
-}
-
 async function runScenario(plane: ControlPlane, admin: KubeClient, options: DemoOptions): Promise<void> {
   const { print, clock } = options;
   const stopping = new AbortController();
   const signal = AbortSignal.any([options.signal, stopping.signal]);
   const { namespace, lockName: lock, counterName: numbers, rogueClientName: rogueName } = cluster;
-  const podOf = (name: string, account: string) =>
-    cluster.createPodWithKubeconfig(plane, admin, { namespace, name, account, signal });
-  const pods = await Promise.all(candidateNames.map((name) => podOf(name, lock)));
-  const rogue = cluster.clientFromKubeconfig((await podOf(rogueName, rogueName)).kubeconfig);
+  const roguePod = await cluster.createPodWithKubeconfig(plane, admin, {
+    namespace,
+    name: rogueName,
+    account: rogueName,
+    signal,
+  });
+  const rogue = cluster.clientFromKubeconfig(roguePod.kubeconfig);
   const review = () => reviewDemo(plane.kubeconfig);
   const scenario = new DemoScenario({ admin, rogue, review, clock, signal, print });
   const demoLog = new DemoLog(join(dirname(plane.kubeconfig), 'lockwarden.log'), options.warn);
-  const electors: CandidateProcess[] = [];
+  const common = { ...candidateProgram(), name: lock };
+  const ofScript = new DemoWorkload(plane, admin, { ...common, ...demoDurations, namespace, numbers });
+  const ofReadme = new DemoWorkload(plane, admin, {
+    ...common,
+    ...readmeDurations,
+    namespace: cluster.readmeHolder.namespace,
+  });
+  const workloads = [ofScript, ofReadme];
   try {
     print(`The demo runs on an embedded kube-apiserver ${plane.version}. No other cluster is touched.\n`);
-    const common = { ...demoDurations, ...candidateProgram(), name: lock, numbers };
-    const candidates: CandidateOptions[] = pods.map((pod) => ({ ...pod, ...common }));
-    electors.push(...candidates.map((each) => new CandidateProcess(each)));
-    for (const name of candidateNames) await cluster.reportPodRunning(admin, name, { namespace });
+    const electors: CandidateProcess[] = [];
+    while (electors.length < candidateCount) electors.push(await ofScript.addPod(signal));
     const leader = await scenario.elect(electors);
     await installLockwarden(admin);
     const tasks = [
@@ -158,20 +130,18 @@ async function runScenario(plane: ControlPlane, admin: KubeClient, options: Demo
     ];
     await beside(tasks, stopping, async () => {
       await scenario.run(leader, electors);
-      const ofReadme = await createReadmeCandidate(plane, admin, signal);
-      const holder = new CandidateProcess(ofReadme);
-      candidates.push(ofReadme);
-      electors.push(holder);
+      const holder = await ofReadme.addPod(signal);
       await holder.until('started-leading');
+      await ofReadme.addPod(signal);
       demoLog.showRejections();
-      const restarts = [(until: AbortSignal) => restartLosers(electors, candidates, admin, until)];
+      const restarts = workloads.map((each) => (until: AbortSignal) => each.supervise(until));
       // Aborting `stopping` this early would also stop the replica, and count as a failure of the demo.
       const restarting = new AbortController();
       const ended = AbortSignal.any([signal, restarting.signal]);
       await beside(restarts, restarting, () => options.afterwards(plane.kubeconfig, demoLog.file, ended));
     });
   } finally {
-    await Promise.all(electors.map((elector) => elector.kill()));
+    await Promise.all(workloads.map((each) => each.kill()));
     rogue.close();
     await demoLog.close();
   }

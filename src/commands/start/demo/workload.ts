@@ -1,0 +1,62 @@
+/** The candidates for one lock. The demo has no kubelet and no controllers, so this runs a process for each pod, and replaces deleted pods. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { KubeClient } from '../../../kube-client/client.ts';
+import { get } from '../../../kube-client/requests.ts';
+import { pods } from '../../../kube-client/resources.ts';
+import type { ControlPlane } from '../sandbox/control-plane.ts';
+import { createPodWithKubeconfig, reportPodRunning } from './cluster.ts';
+import { CandidateProcess, type CandidateOptions } from './elector.ts';
+
+type Template = Omit<CandidateOptions, 'identity' | 'kubeconfig'>;
+
+/** LIMIT: users do not notice so short a wait, even if it delays the shutdown. */
+const pollMs = 500;
+
+export class DemoWorkload {
+  readonly #plane: ControlPlane;
+  readonly #admin: KubeClient;
+  readonly #template: Template;
+  readonly #processes = new Map<CandidateOptions, CandidateProcess>();
+  #podCount = 0;
+
+  constructor(plane: ControlPlane, admin: KubeClient, template: Template) {
+    this.#plane = plane;
+    this.#admin = admin;
+    this.#template = template;
+  }
+
+  /** Starts a candidate in a pod with a new name. Under a deleted leader's name, it would go on leading. */
+  async addPod(signal: AbortSignal): Promise<CandidateProcess> {
+    const { namespace, name: account } = this.#template;
+    const name = `${account}-${this.#podCount++}`;
+    const pod = await createPodWithKubeconfig(this.#plane, this.#admin, { namespace, name, account, signal });
+    await reportPodRunning(this.#admin, name, { namespace });
+    return this.#start({ ...this.#template, ...pod });
+  }
+
+  /** Restarts candidates that exit after losing the lock, and replaces those whose pod is deleted. */
+  async supervise(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      for (const [options, candidate] of this.#processes) {
+        const pod = await get(this.#admin, { ...pods, namespace: options.namespace, name: options.identity });
+        if (pod === null || pod.metadata?.deletionTimestamp != null) {
+          await candidate.kill();
+          this.#processes.delete(options);
+          // This fails if the user deletes the whole namespace, which must not end the demo.
+          await this.addPod(signal).catch(() => undefined);
+        } else if (candidate.hasEnded && pod.status?.phase === 'Running') this.#start(options);
+      }
+      await sleep(pollMs);
+    }
+  }
+
+  async kill(): Promise<void> {
+    await Promise.all([...this.#processes.values()].map((each) => each.kill()));
+  }
+
+  #start(options: CandidateOptions): CandidateProcess {
+    const candidate = new CandidateProcess(options);
+    this.#processes.set(options, candidate);
+    return candidate;
+  }
+}
