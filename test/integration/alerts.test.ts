@@ -1,4 +1,4 @@
-/** Evaluates the alerting rules on sample series with promtool. */
+/** Evaluates the alerting rules and the dashboard's tiles on sample series with promtool. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,6 +9,7 @@ import { runCommand } from '../../src/commands/start/sandbox/run-command.ts';
 import { installedProgram } from '../../tools/installed-program.ts';
 import { takeApart } from '../project/monitoring/promql.ts';
 import { cases, healthy, type Case } from '../project/monitoring/samples.ts';
+import { tileCases, tileTestOf } from '../project/monitoring/tile-samples.ts';
 import { read, root } from '../project/style/tree.ts';
 
 const rulesFile = join(root, 'manifests/monitoring/rules.yaml');
@@ -104,4 +105,25 @@ describe('the alerts', () => {
     };
     expect((await runCase(wrong)).exitCode).not.toBe(0);
   });
+});
+
+describe('the tiles of the dashboard', () => {
+  async function runTiles(each: (typeof tileCases)[number]): ReturnType<typeof run> {
+    const file = join(folder, 'tiles.yaml');
+    await writeFile(file, JSON.stringify({ tests: [tileTestOf(each)] }));
+    return run('test', 'rules', file);
+  }
+
+  test.each(tileCases)('have the right texts and colours for $title', async (each) => {
+    const { exitCode, output } = await runTiles(each);
+    expect(exitCode, output).toBe(0);
+  });
+
+  test.each(['red 2', 'green 1', 'text Not known'])(
+    'fail a case that takes two ready replicas for %s',
+    async (shown) => {
+      const { output } = await runTiles({ title: 'wrong', changed: {}, shows: { 'Ready replicas': shown } });
+      expect(output).toMatch(/exp: .*\s+got: /u);
+    },
+  );
 });

@@ -2,6 +2,7 @@
  * The Grafana dashboard, with the most important row first. It works in any Grafana: the data source is a variable, and it needs no
  * plugins.
  */
+import { tiles, type Tile } from './tiles.ts';
 
 /** Units as Grafana calls them. */
 type Unit = 'short' | 's' | 'percentunit' | 'bytes' | 'cps' | 'dtdurations';
@@ -18,8 +19,7 @@ interface Panel {
   readonly unit: Unit;
   readonly width: number;
   readonly queries: readonly Query[];
-  /** The panel is red from this value on, or below it. */
-  readonly red?: { readonly at: number; readonly below?: boolean };
+  readonly steps?: Tile['steps'];
 }
 
 interface Row {
@@ -33,9 +33,8 @@ const height = { stat: 4, timeseries: 8 };
 const datasource = { type: 'prometheus', uid: '${datasource}' };
 const selector = 'job=~"$job", instance=~"$instance"';
 
-function stat(title: string, description: string, unit: Unit, expr: string, red?: Panel['red']): Panel {
-  const queries = [{ expr, legend: '' }];
-  return { title, description, type: 'stat', unit, width: 4, queries, ...(red && { red }) };
+function stat({ expr, legend = '', unit, isWide, ...tile }: Tile): Panel {
+  return { ...tile, type: 'stat', unit: unit ?? 'short', width: isWide ? 8 : 4, queries: [{ expr, legend }] };
 }
 
 function graph(title: string, description: string, unit: Unit, ...queries: readonly Query[]): Panel {
@@ -68,49 +67,7 @@ function quantiles(metric: string, ...by: readonly string[]): readonly Query[] {
 }
 
 const rows: readonly Row[] = [
-  {
-    title: 'Health',
-    panels: [
-      stat('Ready replicas', 'Replicas that accept reviews.', 'short', `sum(lockwarden_ready{${selector}})`, {
-        at: 1,
-        below: true,
-      }),
-      stat(
-        'Called by the API server',
-        '1: the canary test succeeds on every replica. 0: it fails on at least one, so locks may change hands without a review.',
-        'short',
-        `min(lockwarden_canary_proven{${selector}})`,
-        { at: 1, below: true },
-      ),
-      stat(
-        'Leaders',
-        'Exactly one replica should lead.',
-        'short',
-        `sum(leader_election_master_status{name="lockwarden", ${selector}})`,
-        { at: 2 },
-      ),
-      stat(
-        'Certificate expires in',
-        'The serving certificate is renewed when a third of its lifetime is left.',
-        'dtdurations',
-        `min(lockwarden_certificate_expiration_timestamp_seconds{certificate="leaf", ${selector}}) - time()`,
-        { at: 604_800, below: true },
-      ),
-      stat(
-        'Rejected in 24 hours',
-        'Writes to locks that were rejected.',
-        'short',
-        `sum(increase(lockwarden_admission_decisions_total{outcome="Deny", ${selector}}[24h]))`,
-      ),
-      stat(
-        'Flapping locks',
-        'Locks that their holders lost four times or more within ten minutes.',
-        'short',
-        `sum(max by (kind) (lockwarden_flapping_locks{${selector}}))`,
-        { at: 1 },
-      ),
-    ],
-  },
+  { title: 'Health', panels: tiles.map(stat) },
   {
     title: 'Admission decisions',
     panels: [
@@ -385,7 +342,7 @@ function layout(): readonly object[] {
 }
 
 function panelOf(panel: Panel, id: number, gridPos: object): object {
-  const { title, description, type, unit, queries } = panel;
+  const { title, description, type, unit, queries, steps } = panel;
   return {
     id,
     type,
@@ -393,21 +350,26 @@ function panelOf(panel: Panel, id: number, gridPos: object): object {
     description,
     gridPos,
     datasource,
-    fieldConfig: { defaults: { unit, min: 0, thresholds: thresholds(panel) }, overrides: [] },
+    fieldConfig: { defaults: { unit, min: 0, ...(steps && tileDisplay(steps)) }, overrides: [] },
+    ...(steps && {
+      options: { graphMode: 'none', textMode: queries[0]?.legend ? 'value_and_name' : 'value' },
+    }),
     targets: queries.map(({ expr, legend }, index) => ({
       refId: String.fromCharCode(65 + index),
       datasource,
       expr,
       legendFormat: legend,
+      // With a range query, a tile would show the last value of the range, however old it is.
+      ...(steps && { instant: true, range: false }),
     })),
   };
 }
 
-function thresholds({ red }: Panel): object {
-  const [first, then] = red?.below === true ? ['red', 'green'] : ['green', 'red'];
-  const steps = [
-    { color: first, value: null },
-    ...(red === undefined ? [] : [{ color: then, value: red.at }]),
-  ];
-  return { mode: 'absolute', steps };
+/** Grafana gives missing data the colour of the first threshold, so that one is neutral. */
+function tileDisplay(steps: Tile['steps']): object {
+  const texts = steps.flatMap(([value, color, text]) =>
+    text === undefined ? [] : [{ type: 'value', options: { [value]: { text, color } } }],
+  );
+  const colors = [{ color: 'text', value: null }, ...steps.map(([value, color]) => ({ color, value }))];
+  return { noValue: 'Not known', mappings: texts, thresholds: { mode: 'absolute', steps: colors } };
 }

@@ -80,7 +80,10 @@ describe('a query', () => {
   it.each(queries)('%s takes rates of counters, and only of counters', (_, expr) => {
     // The whole count of a process that is younger than the range is an increase too.
     const ofNewProcess = /\w+_total > 0 and ignoring \(kind\) (?=time\(\) - process_start_time_seconds <)/u;
-    for (const selector of takeApart(expr.replace(ofNewProcess, '')).selectors) {
+    const ofNewProcessInRange =
+      /max_over_time\(\w+_total[^)]+\) and ignoring \(kind\) (?=time\(\) - min_over_time\(process_start)/gu;
+    for (const selector of takeApart(expr.replace(ofNewProcess, '').replace(ofNewProcessInRange, ''))
+      .selectors) {
       const isRate = selector.functions.some((name) => name === 'rate' || name === 'increase');
       expect(isRate, selector.metric).toBe(metricOf(selector)?.type !== 'gauge');
     }
