@@ -1,14 +1,18 @@
 /** `lockwarden ui` in a real browser: it follows a real API server, and the keyboard is enough. */
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { appendFile, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, inject, test } from 'vitest';
+import { expect, inject, onTestFinished, test, vi } from 'vitest';
 import { processReviewIo } from '../../src/commands/cli/review-io.ts';
 import { serveUi } from '../../src/commands/ui/server.ts';
 import { rejectionLine } from '../unit/inspect/support/log-lines.ts';
 import { startChromium } from '../support/chromium.ts';
 import { createTestNamespace } from '../support/identities.ts';
 import { createCandidate } from './support/candidate.ts';
+import { Installation } from './support/installation.ts';
+import { mergePatch } from './support/requests.ts';
+import { microTime } from '../unit/kube-client/support/cluster.ts';
+import { tempFile } from '../unit/commands/review/support/commands.ts';
 
 const patience = { timeout: 60_000 };
 
@@ -65,3 +69,67 @@ test('a browser finds a lock, its rejection and its next holder', { timeout: 400
     await rm(folder, { recursive: true });
   }
 });
+
+test(
+  'an open page agrees with status in each state, and shows a theft',
+  { tags: 'trial', timeout: 600_000 },
+  async (context) => {
+    await using browser = await startChromium();
+    if (browser === null) return context.skip('there is no /usr/bin/chromium');
+    await using installation = await Installation.start();
+    const { kubeconfig } = installation.cluster.controlPlane;
+    const log = tempFile();
+    const served = await serveUi(
+      { kubeconfig, files: [log], port: '0', lockwardenNamespace: 'lockwarden-system' },
+      processReviewIo(),
+    );
+    onTestFinished(() => served.stop());
+    const page = await browser.newPage();
+    await page.goto(served.url);
+    const bothSay = (tone: string, answer: string, why: string) =>
+      vi.waitFor(
+        async () => {
+          const banner = await page.locator(`#protection .${tone}`).allTextContents();
+          expect(banner.join()).toMatch(new RegExp(`^${answer}`, 'u'));
+          expect((await installation.lockwarden('status')).stdout).toMatch(
+            new RegExp(`^${answer}: .*${why}`, 'u'),
+          );
+        },
+        { ...patience, interval: 500 },
+      );
+    const label = 'kubectl label namespace lockwarden-system lockwarden.dev/enforcement';
+
+    await bothSay('good', 'Protected', 'rejects thefts');
+    await installation.shell(`${label}=Audit`);
+    await bothSay('bad', 'Not protected', 'audit only');
+    await installation.shell(`${label}-`);
+    // The holder of this lock has no pod, so it is only partly protected.
+    const lock = await installation.hold('default');
+    const untilEnforcing = () => bothSay('doubtful', 'Partly protected', 'can be stolen');
+    await untilEnforcing();
+
+    await installation.lockwarden('suspend', '--reason', 'test');
+    await bothSay('bad', 'Not protected', 'suspended');
+    const problems = page.locator('.locks .chips:not(.remarks) i');
+    expect(await problems.allTextContents()).not.toContain('stolen');
+    await mergePatch(
+      installation.cluster.client,
+      `/apis/coordination.k8s.io/v1/namespaces/default/leases/${lock}`,
+      {
+        spec: { holderIdentity: 'thief', renewTime: microTime() },
+      },
+    );
+    const theft = await installation.replicas.replicas[0]!.process.untilLine('lock stolen');
+    await appendFile(log, `${JSON.stringify(theft)}\n`);
+    await installation.lockwarden('resume');
+    await untilEnforcing();
+    await expect.poll(() => problems.allTextContents(), patience).toContain('stolen');
+
+    await installation.shell('kubectl delete validatingwebhookconfiguration lockwarden');
+    await bothSay('bad', 'Not protected', 'turned off');
+    await installation.applyManifests();
+    await untilEnforcing();
+    await installation.killReplicas();
+    await bothSay('bad', 'Not protected', 'does not answer');
+  },
+);

@@ -31,7 +31,7 @@ ol { list-style: none; margin: 0; padding: 0; } .columns span { color: var(--sof
 .locks .holder { display: flex; } .holder span { padding: 0; white-space: pre; } .holder span:last-child { flex: none; }
 .locks .chips { display: flex; flex-wrap: wrap; gap: 3px; } i { font-style: normal; }
 .chips i, .findings i { font-size: 12px; line-height: 18px; padding: 0 7px; border-radius: 9px; border: 1px solid currentColor; color: var(--warn); }
-i.expired, i.pod-gone, i.shared-identity { color: var(--deny); } i.abandoned, i.unguarded, .remarks i { color: var(--soft); }
+i.stolen, i.expired, i.pod-gone, i.shared-identity { color: var(--deny); } i.abandoned, i.unguarded, .remarks i { color: var(--soft); }
 svg.strip { min-width: 0; width: 100%; height: 26px; } .strip .open { opacity: 1; } .strip rect { stroke: var(--paper); vector-effect: non-scaling-stroke; }
 .strip .held { fill-opacity: .6; } .strip .unknown { fill: var(--unknown); fill-opacity: .35; }
 .strip line { stroke: currentColor; stroke-width: 3; vector-effect: non-scaling-stroke; }

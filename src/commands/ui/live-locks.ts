@@ -54,6 +54,8 @@ export interface ShownLock extends LoggedLockName {
   readonly entries: readonly LockLogEntry[];
   /** The losses of its leader that the replicas have logged. */
   readonly observed?: readonly LossWithFacts[] | undefined;
+  /** The last theft that a policy let pass. */
+  readonly theft?: LockLogEntry | undefined;
 }
 
 export interface ShownProtection {
@@ -107,6 +109,7 @@ export class LiveLocks {
   readonly #io: LogReaderIo;
   readonly #stopping = new AbortController();
   readonly #logs = new NewestLogEntries();
+  readonly #thefts = new NewestLogEntries();
   readonly #observed: LossWithFacts[] = [];
   /** The last one ends at infinity while the watch is live. */
   #watched: readonly TimePeriod[];
@@ -224,7 +227,11 @@ export class LiveLocks {
     // The locks of policy tests have no row, although they may still exist.
     const isReal = ({ namespace, entries }: ShownLock): boolean =>
       !namespace.startsWith(testNamespacePrefix) || entries.some(({ kind }) => kind === 'rejection');
-    return [...existing, ...deleted.filter(isReal)];
+    const thefts = new Map(this.#thefts.entries().map((theft) => [loggedLockKey(theft.record), theft]));
+    return [...existing, ...deleted.filter(isReal)].map((lock) => ({
+      ...lock,
+      theft: thefts.get(loggedLockKey(lock)),
+    }));
   }
 
   #currentHolder(lock: LockRef): Omit<CurrentHolder, 'expiredMs'> {
@@ -271,7 +278,7 @@ export class LiveLocks {
     while (!signal.aborted) {
       try {
         this.#logErrors.delete(options);
-        const collector = new LogCollector({ onEntry, onLoss });
+        const collector = new LogCollector({ onEntry, onLoss, onTheft: (theft) => this.#thefts.add(theft) });
         this.#collectors.set(options, collector);
         await followLogs({ ...options, sinceMs: uiHistoryMs }, this.#io, collector, signal);
         return;

@@ -72,7 +72,7 @@ function pathOf({ lockKind, namespace, name }: LoggedLockName): string {
 
 interface LabelledLock {
   readonly lock: ShownLock;
-  /** As `lockwarden status` counts them. The heading, the filter and the column all use these. */
+  /** A theft in the time window, and the problems that `lockwarden status` counts. The heading, the filter and the column all use these. */
   readonly problems: readonly string[];
   /** The outcomes of violations in the time window, and findings that need no attention. A rejection shows that the protection works. */
   readonly remarks: readonly string[];
@@ -86,7 +86,8 @@ function labelled(lock: ShownLock, { nowMs }: UiPageContent, query: Query): Labe
   const violations = Object.values(outcomeLabels).filter((each) => found.includes(each));
   const codes = (lock.row === null ? [] : shownFindingsOf(lock.row)).map(({ code }) => code);
   const remarks = [...violations, ...codes.filter((code) => !needsAttention(code))];
-  return { lock, problems: codes.filter(needsAttention), remarks };
+  const stolen = lock.theft && lock.theft.atMs >= sinceMs ? ['stolen'] : [];
+  return { lock, problems: [...stolen, ...codes.filter(needsAttention)], remarks };
 }
 
 export function renderLockListPage(content: UiPageContent, params: URLSearchParams): string {
@@ -133,8 +134,11 @@ ${pager(matching.length, page, pages, query)}
   );
 }
 
-/** Says "no problems" only if the banner also reports full protection, and no violation has passed, which may have been a theft. */
-function titleOf(listed: readonly LabelledLock[], { protection, isOutdated }: UiPageContent): string {
+/** Says "no problems" only if everything could be read, the banner reports full protection, and no violation has passed. */
+function titleOf(
+  listed: readonly LabelledLock[],
+  { protection, isOutdated, caveats }: UiPageContent,
+): string {
   if (listed.length === 0) return 'No locks';
   const deleted = listed.filter(({ lock }) => lock.row === null).length;
   const locks = `${countWithNoun(listed.length, 'lock')}${deleted === 0 ? '' : `, ${deleted} deleted`}`;
@@ -145,7 +149,7 @@ function titleOf(listed: readonly LabelledLock[], { protection, isOutdated }: Ui
   const hasPassed = listed.some(
     ({ remarks }) => remarks.includes(outcomeLabels.Warn) || remarks.includes(outcomeLabels.Audit),
   );
-  return `${locks}${isWell && !hasPassed ? ', no problems' : ''}`;
+  return `${locks}${isWell && !hasPassed && caveats.length === 0 ? ', no problems' : ''}`;
 }
 
 function matchesSearch({ namespace, name, now, entries }: ShownLock, query: Query): boolean {
@@ -184,7 +188,7 @@ ${input('Holder', 'holder', holder, 'orders-0')}
 }
 
 function problemLinks(found: readonly LabelledLock[], query: Query): string {
-  const links = ['', 'any', ...Object.values(outcomeLabels), ...findingCodes, ...hiddenLabels].map(
+  const links = ['', 'any', 'stolen', ...Object.values(outcomeLabels), ...findingCodes, ...hiddenLabels].map(
     (problem) => {
       const name = problem === 'any' ? 'any problem' : problem || 'overview';
       const count = found.filter((each) => isListed(each, { ...query, problem })).length;
@@ -289,13 +293,17 @@ function stateOf({ now: { holder, sinceMs }, row }: ShownLock, { nowMs }: UiPage
   return `Held by <b>${escapeHtml(holder)}</b>${since}.${lease}`;
 }
 
-function findings({ row }: ShownLock): string {
-  const items = row?.findings.map(({ code, message, remedy, policy }) => {
+function findings({ row, theft }: ShownLock): string {
+  const items = (row?.findings ?? []).map(({ code, message, remedy, policy }) => {
     const advice = remedy === undefined ? '' : `<p>${backticksToHtmlCode(remedy)}</p>`;
     const yaml = policy === undefined ? '' : `<pre tabindex="0">${escapeHtml(policy)}</pre>`;
     return `<li><i class="${code}">${code}</i> ${sentenceToHtml(message)}${advice}${yaml}</li>`;
   });
-  return items === undefined || items.length === 0 ? '' : `<ul class="findings">${items.join('')}</ul>`;
+  if (theft) {
+    const text = `by ${describeWriter(theft.record)} at ${formatRfc3339Seconds(theft.atMs)}. Check that the program has only one leader.`;
+    items.unshift(`<li><i class="stolen">stolen</i> ${escapeHtml(text)}</li>`);
+  }
+  return items.length === 0 ? '' : `<ul class="findings">${items.join('')}</ul>`;
 }
 
 function rejectionSection(

@@ -14,7 +14,7 @@ import { serveUi, type RunningUiServer } from '../../../../src/commands/ui/serve
 import { parseLogLine } from '../../../../src/inspect/logs/entry.ts';
 import { kubeconfigText } from '../../kube-client/support/fake-api-server.ts';
 import { lease, t0 } from '../../inspect/support/leases.ts';
-import { fakeIo } from '../review/support/commands.ts';
+import { fakeIo, tempFile } from '../review/support/commands.ts';
 import { changeLine, rejectionLine } from '../../inspect/support/log-lines.ts';
 import { Cluster } from '../../inspect/support/cluster.ts';
 import { violationLogMessages } from '../../../../src/webhook/log/record.ts';
@@ -142,6 +142,37 @@ describe('lockwarden ui', () => {
     const protection = { verdict: { answer: 'yes', sentence: '' }, lockedOut: [] } as const;
     const content = { context: '', nowMs: t0, locks, protection, seen: [], caveats: [] };
     expect(renderLockListPage(content, new URLSearchParams()).includes('no problems')).toBe(expected);
+  });
+
+  it('does not say "no problems" if the logs could not be read', () => {
+    const now = { holder: null, sinceMs: null, expiredMs: null };
+    const locks = [{ lockKind: 'Lease', namespace: 'team', name: 'orders', row: null, entries: [], now }];
+    const protection = { verdict: { answer: 'yes', sentence: '' }, lockedOut: [] } as const;
+    const pageWith = (...caveats: string[]) =>
+      renderLockListPage(
+        { context: '', nowMs: t0, locks, protection, seen: [], caveats },
+        new URLSearchParams('lock=orders'),
+      );
+    expect(pageWith()).toContain('no problems');
+    expect(pageWith('rejections are not known')).not.toContain('no problems');
+  });
+
+  it('counts a stored theft as a problem while it is in the time window', async () => {
+    const theft = {
+      level: 'warn',
+      time: minutesAgo(20),
+      msg: 'lock stolen',
+      lock: 'lease/team/orders',
+      reason: 'PrematureTakeover',
+      requester: '<eve>',
+    };
+    const other = await serve([tempFile(JSON.stringify(theft))]);
+    onTestFinished(() => other.stop());
+    const bodyOf = async (path: string) => (await get(other.url + path)).body;
+    await expect.poll(() => bodyOf('?lock=orders'), patience).toContain('class="chips"><i class="stolen">');
+    expect(await bodyOf('?problem=stolen')).toContain('<h1>1 lock, 1 with a problem</h1>');
+    expect(await bodyOf('?lock=orders&for=15m')).not.toContain('stolen');
+    expect(await bodyOf('lease/team/orders')).toContain('stolen</i> by &lt;eve&gt; at ');
   });
 
   it('has as many rows behind each count as it says', async () => {
