@@ -2,6 +2,7 @@
 import { formatFieldPath, type Policy } from '../../policy/policy.ts';
 import { lintComparisons } from './comparisons.ts';
 import { lintRules, lintRemarksMax, type LintRule, type LintRemark } from './finding.ts';
+import { lintSelectorLabels } from './labels.ts';
 import { lintNoEffect } from './needs.ts';
 import { lintOwnWrites } from './own-writes.ts';
 import { lintNamePatterns } from './patterns.ts';
@@ -17,6 +18,7 @@ import { lintExemptNames } from './subjects.ts';
 export function lintSinglePolicy(policy: Policy, ownNamespace: string): readonly (readonly LintRemark[])[] {
   return [
     lintNamePatterns(policy, ownNamespace),
+    lintSelectorLabels(policy),
     lintDurations(policy),
     lintFailurePolicy(policy, ownNamespace),
     lintDeadHolderAction(policy),
@@ -37,6 +39,7 @@ const surprising: readonly LintRule[] = [
   'MatchesNobody',
   'RejectsHolder',
   'ExcludesNothing',
+  'ImpossibleLabel',
   'CoversLess',
   'NoEffect',
   'NeverReleased',

@@ -139,3 +139,40 @@ describe('a suggestion', () => {
     ['match: { tolerance: 1s }', 'did you mean `spec.tolerance`?'],
   ])('for %s is: %s', (spec, suggestion) => expect(said(clusterPolicy(spec))).toContain(suggestion));
 });
+
+describe('a namespace selector', () => {
+  const about = (selector: object): string =>
+    said(clusterPolicy(`match: { namespaceSelector: ${JSON.stringify(selector)} }`));
+  const selectorsWith = (key: string, value: string): readonly object[] => [
+    { matchLabels: { [key]: value } },
+    ...['In', 'NotIn'].map((operator) => ({ matchExpressions: [{ key, operator, values: ['ok', value] }] })),
+  ];
+
+  it.each([
+    ['stage', 'prod-*'],
+    ['stage', 'a,b'],
+    ['stage', 'prod-'],
+    ['stage', 'a b'],
+    ['kubernetes.io/metadata.name', 'Prod'],
+  ])('cannot meet the label %s=%s', (key, value) => {
+    for (const selector of selectorsWith(key, value))
+      expect(about(selector)).toContain(
+        `ImpossibleLabel: no namespace can have the label \`${key}=${value}\`;`,
+      );
+  });
+
+  it.each(['team-*', 'stage=prod', 'a/b/c', '/a', 'Example.com/a', 'a..b/c', 'k'.repeat(64)])(
+    'cannot meet the key %s',
+    (key) => {
+      const bare = ['Exists', 'DoesNotExist'].map((operator) => ({ matchExpressions: [{ key, operator }] }));
+      for (const selector of [...bare, ...selectorsWith(key, 'a')])
+        expect(about(selector)).toContain(`ImpossibleLabel: no namespace can have the label \`${key}\`;`);
+    },
+  );
+
+  it.each([
+    ['stage', ''],
+    ['example.com/My_key', 'Prod_1.a'],
+    ['kubernetes.io/metadata.name', 'prod'],
+  ])('may have %s=%s', (key, value) => expect(selectorsWith(key, value).map(about).join('')).toBe(''));
+});

@@ -309,3 +309,10 @@ it('a namespace whose policies take long to check gets only its share of the tim
   time.advance(20_000);
   expect(apply({})).toBe('');
 });
+
+it('warns of an impossible label in a selector, and still uses the policy', () => {
+  const matchExpressions = [{ key: 'stage', operator: 'NotIn', values: ['prod-*'] }];
+  expect(apply({ match: { namespaceSelector: { matchExpressions } } }, 'ClusterLockPolicy', '')).toMatch(
+    /^spec.match.namespaceSelector: .*`stage=prod-\*`.*\[ImpossibleLabel\]$/,
+  );
+});

@@ -97,3 +97,13 @@ metadata:
   name: own
   namespace: lockwarden-system # ! NeverCovered its locks are always excluded
 spec: {}
+---
+apiVersion: lockwarden.dev/v1alpha1
+kind: ClusterLockPolicy
+metadata:
+  name: not-production
+spec:
+  match:
+    namespaceSelector: # ! ImpossibleLabel no namespace can have the label `stage=prod-*`
+      matchExpressions:
+        - { key: stage, operator: NotIn, values: [live, prod-*] }
