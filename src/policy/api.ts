@@ -305,7 +305,7 @@ const clusterSpec = z
       {
         rule: "!has(self.failurePolicy) || self.failurePolicy != 'Fail' || !has(self.match) || !has(self.match.namespaces) || !self.match.namespaces.exists(name, name in ['kube-system', 'kube-public', 'kube-node-lease'])",
         message:
-          'the control plane is never made to wait for lockwarden: failurePolicy Fail cannot be had for kube-system, kube-public or kube-node-lease',
+          'the control plane is never made to wait for lockwarden: failurePolicy Fail is not allowed for kube-system, kube-public or kube-node-lease',
       },
     ],
   })

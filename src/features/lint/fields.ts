@@ -88,7 +88,7 @@ function unknownField(path: FieldPath, kind: Kind): LintRemark {
   return {
     rule: 'UnknownField',
     path,
-    message: `${where} has no field \`${name}\`; the API server would drop it`,
+    message: `${where} has no field \`${name}\``,
     suggestion: advice(name, parent, kind),
   };
 }

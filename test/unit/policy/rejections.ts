@@ -56,7 +56,7 @@ const ofCluster: readonly Omit<Rejection, 'kind'>[] = [
     spec: { failurePolicy: 'Fail', match: { namespaces: ['team', 'kube-system'] } },
     field: 'spec',
     message:
-      'the control plane is never made to wait for lockwarden: failurePolicy Fail cannot be had for kube-system, kube-public or kube-node-lease',
+      'the control plane is never made to wait for lockwarden: failurePolicy Fail is not allowed for kube-system, kube-public or kube-node-lease',
     harmless: true,
   },
 ];

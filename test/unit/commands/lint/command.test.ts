@@ -61,7 +61,7 @@ describe('lockwarden lint', () => {
       exitCode: 1,
       text: [
         '1 policy in 1 file: 1 error, 0 warnings',
-        `${path}:4:18: error: \`spec.match\` has no field \`nmes\`; the API server would drop it [UnknownField]`,
+        `${path}:4:18: error: \`spec.match\` has no field \`nmes\` [UnknownField]`,
         '  did you mean `names`?',
         '',
       ].join('\n'),
@@ -100,7 +100,7 @@ describe('lockwarden lint', () => {
           column: 18,
           severity: 'error',
           rule: 'UnknownField',
-          message: '`spec.match` has no field `nmes`; the API server would drop it',
+          message: '`spec.match` has no field `nmes`',
           suggestion: 'did you mean `names`?',
         },
       ],

@@ -1,4 +1,4 @@
-# Fail where it cannot be had, or where it stops too much.
+# Fail where it is not allowed, or where it stops too much.
 apiVersion: lockwarden.dev/v1alpha1
 kind: ClusterLockPolicy
 metadata:

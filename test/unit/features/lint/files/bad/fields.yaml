@@ -6,7 +6,7 @@ metadata:
   nmespace: team # ! UnknownField did you mean `namespace`?
 specs: {} # ! UnknownField did you mean `spec`?
 spec:
-  enforcment: Deny # ! UnknownField `spec` has no field `enforcment`; the API server would drop it
+  enforcment: Deny # ! UnknownField `spec` has no field `enforcment`
   names: [orders] # ! UnknownField did you mean `spec.match.names`?
   floor: {} # ! UnknownField only a ClusterLockPolicy has it
   match:
