@@ -1,6 +1,7 @@
 /** `lockwarden serve`: runs one replica of the admission webhook until the process is stopped. */
 import { systemClock } from '../../runtime/clock.ts';
 import { parseServeConfig, type RawServeFlags } from '../../webhook/replica/config.ts';
+import { processStopLogMessage } from '../../webhook/log/record.ts';
 import { Server } from '../../webhook/server.ts';
 import { createBufferedLogger } from '../../webhook/log/logger.ts';
 import { createMetrics } from '../../webhook/metrics/metrics.ts';
@@ -34,7 +35,7 @@ export async function runServeCommand(options: RawServeFlags): Promise<number> {
       void second.then(() => server.stop());
       await server.stop();
     }
-    log.info({}, 'stopped');
+    log.info({}, processStopLogMessage);
     return 0;
   } finally {
     await logging.close();

@@ -1,12 +1,14 @@
 /** Reads or follows lockwarden's records: from files, standard input, pod logs (`--cluster`) or the read API (`--live`). */
 import { createReadStream } from 'node:fs';
 import { open, stat } from 'node:fs/promises';
+import { mergePeriods } from '../../features/summary/coverage.ts';
 import { Backoff } from '../../runtime/backoff.ts';
 import { LockwardenError, messageOf, usageError } from '../../runtime/errors.ts';
 import { inputFileName, streamLogAsUtf8 } from '../../text/input/files.ts';
 import { emptyInputMessage } from '../../text/input/looks-like.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import type { LogCollector } from './collector.ts';
+import { LogPeriods } from './coverage.ts';
 import { podLogSource } from './pod-logs.ts';
 import { readApiSource } from './read-api.ts';
 import {
@@ -84,7 +86,12 @@ async function readFiles(session: LogSession, collector: LogCollector, signal: A
   for (const file of filesOf(session)) {
     const name = inputFileName(file);
     const chunks = file === '-' ? io.stdin(signal) : createReadStream(file);
-    const why = await collector.addLog(streamLogAsUtf8(file, chunks));
+    const periods = new LogPeriods();
+    const why = await collector.addLog(streamLogAsUtf8(file, chunks), false, periods);
+    if (mergePeriods(periods.runs).length > 1)
+      io.onCaveat(
+        `${name} has gaps between runs of lockwarden. If it mixes pods, export one file for each pod, oldest line first`,
+      );
     if (why === null) hasLog = true;
     // Empty input is no error: a quiet day, a `grep` without a match and a replay without violations all produce it.
     else if (why === emptyInputMessage) io.onCaveat(`${name} is empty`);

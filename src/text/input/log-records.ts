@@ -124,7 +124,16 @@ function searchValue(value: unknown, search: Search): RecordSearch {
   const records = found.filter((each) => typeof each !== 'string');
   if (records.length === 0) return found.includes('torn') ? 'torn' : 'none';
   // Only an object's first field with records is used: some log shippers keep both the raw and the parsed record.
-  return Array.isArray(value) ? records.flat() : (records[0] ?? 'none');
+  return Array.isArray(value)
+    ? records.flat()
+    : (records.find((each) => !mayBeLabels(each, children)) ?? records[0] ?? 'none');
+}
+
+/** Loki repeats some keys of a line as labels, in an object of strings beside that line. */
+function mayBeLabels(records: readonly JsonLogRecord[], fields: readonly unknown[]): boolean {
+  return records.some(
+    ({ value }) => fields.includes(value) && Object.values(value).every((each) => typeof each === 'string'),
+  );
 }
 
 /** LIMIT: fits the longest timestamp, with nanoseconds and a UTC offset. */

@@ -126,3 +126,25 @@ describe.each(['', 'Mar  1 03:00:01 node-1 kubernetes '])(
     });
   },
 );
+
+describe('the export of a log store', () => {
+  const line = rejectionLine('03:00:00', { reviewUid: 'whole' });
+  const labels = { msg: 'lock write rejected', namespace: 'lockwarden-system', recordVersion: '1' };
+
+  it.each([
+    ['logcli', [JSON.stringify({ labels, line })]],
+    ['logcli with its heading', ['2026/03/01 04:00:00 Common labels: {msg="lock write rejected"}', line]],
+    ['Loki’s API', [JSON.stringify({ result: [{ stream: labels, values: [['1', line]] }] })]],
+    ['Grafana', [`Common labels: ${JSON.stringify(labels)}`, `2026-03-01 03:00:00.000\t${line}`]],
+  ])('is read by its lines and not its labels, from %s', async (_, lines) => {
+    const { uids, err } = await list({}, lines);
+    expect(uids).toEqual(['whole']);
+    expect(err).not.toMatch(/incomplete|overwritten/);
+  });
+
+  it('gets advice only if mixed pods may hide time', async () => {
+    const newPod = [other('03:59:00', 'info', 'health port listening'), other('05:00:00')];
+    expect((await list({}, [...quiet, ...newPod].sort())).err).toContain('one file for each pod');
+    expect((await list({}, [...quiet, ...newPod])).err).not.toContain('each pod');
+  });
+});
