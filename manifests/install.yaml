@@ -516,7 +516,7 @@ spec:
               rule: '!has(self.candidates) || !has(self.candidates.serviceAccounts)
                 || self.candidates.serviceAccounts.all(account, account.contains(''/''))'
             - message: 'the control plane is never made to wait for lockwarden: failurePolicy
-                Fail cannot be had for kube-system, kube-public or kube-node-lease'
+                Fail is not allowed for kube-system, kube-public or kube-node-lease'
               rule: '!has(self.failurePolicy) || self.failurePolicy != ''Fail'' ||
                 !has(self.match) || !has(self.match.namespaces) || !self.match.namespaces.exists(name,
                 name in [''kube-system'', ''kube-public'', ''kube-node-lease''])'

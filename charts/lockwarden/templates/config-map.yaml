@@ -49,125 +49,131 @@ data:
         {
           "id": 2,
           "type": "stat",
-          "title": "Ready replicas",
-          "description": "Replicas that accept reviews.",
-          "gridPos": { "x": 0, "y": 1, "w": 4, "h": 4 },
+          "title": "Protection",
+          "description": "Whether lockwarden rejects thefts. `lockwarden status` has the details, and also names locks that a policy or an exemption leaves open.",
+          "gridPos": { "x": 0, "y": 1, "w": 8, "h": 4 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
           "fieldConfig": {
             "defaults": {
               "unit": "short",
               "min": 0,
+              "noValue": "Not known",
+              "mappings": [
+                { "type": "value", "options": { "0": { "text": "Down or not scraped", "color": "red" } } },
+                { "type": "value", "options": { "1": { "text": "Suspended", "color": "red" } } },
+                { "type": "value", "options": { "2": { "text": "Not called", "color": "red" } } },
+                { "type": "value", "options": { "3": { "text": "Clocks differ", "color": "red" } } },
+                { "type": "value", "options": { "4": { "text": "Audit only", "color": "red" } } },
+                { "type": "value", "options": { "5": { "text": "Partly protected", "color": "orange" } } },
+                {
+                  "type": "value",
+                  "options": { "6": { "text": "Some thefts only get a warning", "color": "text" } }
+                },
+                { "type": "value", "options": { "7": { "text": "Enforcing", "color": "green" } } },
+                { "type": "value", "options": { "8": { "text": "No protected locks", "color": "text" } } }
+              ],
               "thresholds": {
                 "mode": "absolute",
                 "steps": [
-                  { "color": "red", "value": null },
-                  { "color": "green", "value": 1 }
+                  { "color": "text", "value": null },
+                  { "color": "red", "value": 0 },
+                  { "color": "red", "value": 1 },
+                  { "color": "red", "value": 2 },
+                  { "color": "red", "value": 3 },
+                  { "color": "red", "value": 4 },
+                  { "color": "orange", "value": 5 },
+                  { "color": "text", "value": 6 },
+                  { "color": "green", "value": 7 },
+                  { "color": "text", "value": 8 }
                 ]
               }
             },
             "overrides": []
           },
+          "options": { "graphMode": "none", "textMode": "value" },
           "targets": [
             {
               "refId": "A",
               "datasource": { "type": "prometheus", "uid": "${datasource}" },
-              "expr": "sum(lockwarden_ready{job=~\"$job\", instance=~\"$instance\"})",
-              "legendFormat": ""
+              "expr": "(vector(0) and on () (absent(lockwarden_ready{job=~\"$job\"} == 1))) or (vector(1) and on () (lockwarden_suspended{job=~\"$job\"} == 1)) or (vector(2) and on () (max(lockwarden_canary_proven{job=~\"$job\"}) == 0 or (max_over_time(lockwarden_canary_proven{job=~\"$job\"}[1m]) == 0 and lockwarden_canary_proven{job=~\"$job\"} offset 1m and lockwarden_ready{job=~\"$job\"} == 1) or lockwarden_api_servers{state=\"uncalled\", job=~\"$job\"} > 0 or max(lockwarden_locks_by_protection{state=~\"StandInOnly|FailingClosed\", job=~\"$job\"}) > 0)) or (vector(3) and on () (lockwarden_api_server_clock_skew_seconds{job=~\"$job\"} > 0)) or (vector(4) and on () (max(lockwarden_locks_by_protection{state=~\"AuditOnly\", job=~\"$job\"}) > 0 unless max(lockwarden_locks_by_protection{state=~\"Enforcing|Partial\", job=~\"$job\"}) > 0)) or (vector(5) and on () (max(lockwarden_locks_by_protection{state=~\"Partial|AuditOnly\", job=~\"$job\"}) > 0 or sum(round(increase(lockwarden_bypasses_total{job=~\"$job\"}[600s]) > 0 or (max_over_time(lockwarden_bypasses_total{job=~\"$job\"}[600s]) and ignoring (kind) time() - min_over_time(process_start_time_seconds{job=~\"$job\"}[600s]) < 600) or increase(lockwarden_bypasses_total{job=~\"$job\"}[600s]))) > 0)) or (vector(6) and on () (max(lockwarden_locks_by_protection{state=~\"WarningOnly\", job=~\"$job\"}) > 0)) or (vector(7) and on () (max(lockwarden_locks_by_protection{state=~\"Enforcing\", job=~\"$job\"}) > 0)) or (vector(8) and on () (lockwarden_locks_by_protection{job=~\"$job\"}))",
+              "legendFormat": "",
+              "instant": true,
+              "range": false
             }
           ]
         },
         {
           "id": 3,
           "type": "stat",
-          "title": "Called by the API server",
-          "description": "1: the canary test succeeds on every replica. 0: it fails on at least one, so locks may change hands without a review.",
-          "gridPos": { "x": 4, "y": 1, "w": 4, "h": 4 },
-          "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "short",
-              "min": 0,
-              "thresholds": {
-                "mode": "absolute",
-                "steps": [
-                  { "color": "red", "value": null },
-                  { "color": "green", "value": 1 }
-                ]
-              }
-            },
-            "overrides": []
-          },
-          "targets": [
-            {
-              "refId": "A",
-              "datasource": { "type": "prometheus", "uid": "${datasource}" },
-              "expr": "min(lockwarden_canary_proven{job=~\"$job\", instance=~\"$instance\"})",
-              "legendFormat": ""
-            }
-          ]
-        },
-        {
-          "id": 4,
-          "type": "stat",
-          "title": "Leaders",
-          "description": "Exactly one replica should lead.",
+          "title": "Stolen in 24 hours",
+          "description": "Thefts that passed because lockwarden was suspended, or only audited or warned.",
           "gridPos": { "x": 8, "y": 1, "w": 4, "h": 4 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
           "fieldConfig": {
             "defaults": {
               "unit": "short",
               "min": 0,
+              "noValue": "Not known",
+              "mappings": [],
               "thresholds": {
                 "mode": "absolute",
                 "steps": [
-                  { "color": "green", "value": null },
-                  { "color": "red", "value": 2 }
+                  { "color": "text", "value": null },
+                  { "color": "red", "value": 1 }
                 ]
               }
             },
             "overrides": []
           },
+          "options": { "graphMode": "none", "textMode": "value" },
           "targets": [
             {
               "refId": "A",
               "datasource": { "type": "prometheus", "uid": "${datasource}" },
-              "expr": "sum(leader_election_master_status{name=\"lockwarden\", job=~\"$job\", instance=~\"$instance\"})",
-              "legendFormat": ""
+              "expr": "sum(round(increase(lockwarden_thefts_total{job=~\"$job\"}[86400s]) > 0 or (max_over_time(lockwarden_thefts_total{job=~\"$job\"}[86400s]) and ignoring (kind) time() - min_over_time(process_start_time_seconds{job=~\"$job\"}[86400s]) < 86400) or increase(lockwarden_thefts_total{job=~\"$job\"}[86400s]))) > 0 or (sum(round(increase(lockwarden_thefts_total{job=~\"$job\"}[86400s]) > 0 or (max_over_time(lockwarden_thefts_total{job=~\"$job\"}[86400s]) and ignoring (kind) time() - min_over_time(process_start_time_seconds{job=~\"$job\"}[86400s]) < 86400) or increase(lockwarden_thefts_total{job=~\"$job\"}[86400s]))) and on () lockwarden_ready{job=~\"$job\"} == 1)",
+              "legendFormat": "",
+              "instant": true,
+              "range": false
+            }
+          ]
+        },
+        {
+          "id": 4,
+          "type": "stat",
+          "title": "Bypassed in 24 hours",
+          "description": "Writes that ended a live lease without an answer from lockwarden.",
+          "gridPos": { "x": 12, "y": 1, "w": 4, "h": 4 },
+          "datasource": { "type": "prometheus", "uid": "${datasource}" },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "short",
+              "min": 0,
+              "noValue": "Not known",
+              "mappings": [],
+              "thresholds": {
+                "mode": "absolute",
+                "steps": [
+                  { "color": "text", "value": null },
+                  { "color": "red", "value": 1 }
+                ]
+              }
+            },
+            "overrides": []
+          },
+          "options": { "graphMode": "none", "textMode": "value" },
+          "targets": [
+            {
+              "refId": "A",
+              "datasource": { "type": "prometheus", "uid": "${datasource}" },
+              "expr": "sum(round(increase(lockwarden_bypasses_total{job=~\"$job\"}[86400s]) > 0 or (max_over_time(lockwarden_bypasses_total{job=~\"$job\"}[86400s]) and ignoring (kind) time() - min_over_time(process_start_time_seconds{job=~\"$job\"}[86400s]) < 86400) or increase(lockwarden_bypasses_total{job=~\"$job\"}[86400s]))) > 0 or (sum(round(increase(lockwarden_bypasses_total{job=~\"$job\"}[86400s]) > 0 or (max_over_time(lockwarden_bypasses_total{job=~\"$job\"}[86400s]) and ignoring (kind) time() - min_over_time(process_start_time_seconds{job=~\"$job\"}[86400s]) < 86400) or increase(lockwarden_bypasses_total{job=~\"$job\"}[86400s]))) and on () lockwarden_ready{job=~\"$job\"} == 1)",
+              "legendFormat": "",
+              "instant": true,
+              "range": false
             }
           ]
         },
         {
           "id": 5,
-          "type": "stat",
-          "title": "Certificate expires in",
-          "description": "The serving certificate is renewed when a third of its lifetime is left.",
-          "gridPos": { "x": 12, "y": 1, "w": 4, "h": 4 },
-          "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "dtdurations",
-              "min": 0,
-              "thresholds": {
-                "mode": "absolute",
-                "steps": [
-                  { "color": "red", "value": null },
-                  { "color": "green", "value": 604800 }
-                ]
-              }
-            },
-            "overrides": []
-          },
-          "targets": [
-            {
-              "refId": "A",
-              "datasource": { "type": "prometheus", "uid": "${datasource}" },
-              "expr": "min(lockwarden_certificate_expiration_timestamp_seconds{certificate=\"leaf\", job=~\"$job\", instance=~\"$instance\"}) - time()",
-              "legendFormat": ""
-            }
-          ]
-        },
-        {
-          "id": 6,
           "type": "stat",
           "title": "Rejected in 24 hours",
           "description": "Writes to locks that were rejected.",
@@ -177,21 +183,26 @@ data:
             "defaults": {
               "unit": "short",
               "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
+              "noValue": "Not known",
+              "mappings": [],
+              "thresholds": { "mode": "absolute", "steps": [{ "color": "text", "value": null }] }
             },
             "overrides": []
           },
+          "options": { "graphMode": "none", "textMode": "value" },
           "targets": [
             {
               "refId": "A",
               "datasource": { "type": "prometheus", "uid": "${datasource}" },
-              "expr": "sum(increase(lockwarden_admission_decisions_total{outcome=\"Deny\", job=~\"$job\", instance=~\"$instance\"}[24h]))",
-              "legendFormat": ""
+              "expr": "round(sum(increase(lockwarden_admission_decisions_total{outcome=\"Deny\", job=~\"$job\"}[24h]))) > 0 or (round(sum(increase(lockwarden_admission_decisions_total{outcome=\"Deny\", job=~\"$job\"}[24h]))) and on () lockwarden_ready{job=~\"$job\"} == 1)",
+              "legendFormat": "",
+              "instant": true,
+              "range": false
             }
           ]
         },
         {
-          "id": 7,
+          "id": 6,
           "type": "stat",
           "title": "Flapping locks",
           "description": "Locks that their holders lost four times or more within ten minutes.",
@@ -201,46 +212,221 @@ data:
             "defaults": {
               "unit": "short",
               "min": 0,
+              "noValue": "Not known",
+              "mappings": [],
               "thresholds": {
                 "mode": "absolute",
                 "steps": [
-                  { "color": "green", "value": null },
+                  { "color": "text", "value": null },
                   { "color": "red", "value": 1 }
                 ]
               }
             },
             "overrides": []
           },
+          "options": { "graphMode": "none", "textMode": "value" },
           "targets": [
             {
               "refId": "A",
               "datasource": { "type": "prometheus", "uid": "${datasource}" },
-              "expr": "sum(max by (kind) (lockwarden_flapping_locks{job=~\"$job\", instance=~\"$instance\"}))",
-              "legendFormat": ""
+              "expr": "sum(max by (kind) (lockwarden_flapping_locks{job=~\"$job\"})) > 0 or (sum(max by (kind) (lockwarden_flapping_locks{job=~\"$job\"})) and on () lockwarden_ready{job=~\"$job\"} == 1)",
+              "legendFormat": "",
+              "instant": true,
+              "range": false
+            }
+          ]
+        },
+        {
+          "id": 7,
+          "type": "stat",
+          "title": "Locks by protection",
+          "description": "`Nothing` includes the locks that are excluded on purpose, such as those in kube-system.",
+          "gridPos": { "x": 0, "y": 5, "w": 8, "h": 4 },
+          "datasource": { "type": "prometheus", "uid": "${datasource}" },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "short",
+              "min": 0,
+              "noValue": "Not known",
+              "mappings": [],
+              "thresholds": { "mode": "absolute", "steps": [{ "color": "text", "value": null }] }
+            },
+            "overrides": []
+          },
+          "options": { "graphMode": "none", "textMode": "value_and_name" },
+          "targets": [
+            {
+              "refId": "A",
+              "datasource": { "type": "prometheus", "uid": "${datasource}" },
+              "expr": "max by (state) (lockwarden_locks_by_protection{job=~\"$job\"}) > 0",
+              "legendFormat": "{{ "{{" }}state}}",
+              "instant": true,
+              "range": false
             }
           ]
         },
         {
           "id": 8,
-          "type": "row",
-          "title": "Admission decisions",
-          "gridPos": { "x": 0, "y": 5, "w": 24, "h": 1 }
-        },
-        {
-          "id": 9,
-          "type": "timeseries",
-          "title": "Rejections by reason",
-          "description": "Each reason is a clause of docs/semantics.md.",
-          "gridPos": { "x": 0, "y": 6, "w": 8, "h": 8 },
+          "type": "stat",
+          "title": "Ready replicas",
+          "description": "Replicas that are scraped, and accept admission requests.",
+          "gridPos": { "x": 8, "y": 5, "w": 4, "h": 4 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
           "fieldConfig": {
             "defaults": {
-              "unit": "cps",
+              "unit": "short",
               "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
+              "noValue": "Not known",
+              "mappings": [],
+              "thresholds": {
+                "mode": "absolute",
+                "steps": [
+                  { "color": "text", "value": null },
+                  { "color": "red", "value": 0 },
+                  { "color": "green", "value": 1 }
+                ]
+              }
             },
             "overrides": []
           },
+          "options": { "graphMode": "none", "textMode": "value" },
+          "targets": [
+            {
+              "refId": "A",
+              "datasource": { "type": "prometheus", "uid": "${datasource}" },
+              "expr": "sum(lockwarden_ready{job=~\"$job\"}) or vector(0)",
+              "legendFormat": "",
+              "instant": true,
+              "range": false
+            }
+          ]
+        },
+        {
+          "id": 9,
+          "type": "stat",
+          "title": "Called by the API server",
+          "description": "Whether the canary test succeeds. If not, locks may change hands unchecked.",
+          "gridPos": { "x": 12, "y": 5, "w": 4, "h": 4 },
+          "datasource": { "type": "prometheus", "uid": "${datasource}" },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "short",
+              "min": 0,
+              "noValue": "Not known",
+              "mappings": [
+                { "type": "value", "options": { "0": { "text": "No", "color": "red" } } },
+                { "type": "value", "options": { "1": { "text": "Yes", "color": "green" } } }
+              ],
+              "thresholds": {
+                "mode": "absolute",
+                "steps": [
+                  { "color": "text", "value": null },
+                  { "color": "red", "value": 0 },
+                  { "color": "green", "value": 1 }
+                ]
+              }
+            },
+            "overrides": []
+          },
+          "options": { "graphMode": "none", "textMode": "value" },
+          "targets": [
+            {
+              "refId": "A",
+              "datasource": { "type": "prometheus", "uid": "${datasource}" },
+              "expr": "(vector(0) and on () (max(lockwarden_canary_proven{job=~\"$job\"}) == 0 or (max_over_time(lockwarden_canary_proven{job=~\"$job\"}[1m]) == 0 and lockwarden_canary_proven{job=~\"$job\"} offset 1m and lockwarden_ready{job=~\"$job\"} == 1) or lockwarden_api_servers{state=\"uncalled\", job=~\"$job\"} > 0)) or (vector(1) and on () (lockwarden_canary_proven{job=~\"$job\"} == 1))",
+              "legendFormat": "",
+              "instant": true,
+              "range": false
+            }
+          ]
+        },
+        {
+          "id": 10,
+          "type": "stat",
+          "title": "Leaders",
+          "description": "Exactly one replica should lead. This is the median of three minutes, because a scrape during a handover may show none or two.",
+          "gridPos": { "x": 16, "y": 5, "w": 4, "h": 4 },
+          "datasource": { "type": "prometheus", "uid": "${datasource}" },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "short",
+              "min": 0,
+              "noValue": "Not known",
+              "mappings": [],
+              "thresholds": {
+                "mode": "absolute",
+                "steps": [
+                  { "color": "text", "value": null },
+                  { "color": "orange", "value": 0 },
+                  { "color": "green", "value": 1 },
+                  { "color": "red", "value": 2 }
+                ]
+              }
+            },
+            "overrides": []
+          },
+          "options": { "graphMode": "none", "textMode": "value" },
+          "targets": [
+            {
+              "refId": "A",
+              "datasource": { "type": "prometheus", "uid": "${datasource}" },
+              "expr": "round(quantile_over_time(0.5, sum(leader_election_master_status{name=\"lockwarden\", job=~\"$job\"})[3m:10s])) and sum(leader_election_master_status{name=\"lockwarden\", job=~\"$job\"})",
+              "legendFormat": "",
+              "instant": true,
+              "range": false
+            }
+          ]
+        },
+        {
+          "id": 11,
+          "type": "stat",
+          "title": "Certificate expires in",
+          "description": "The serving certificate is renewed when a third of its lifetime is left.",
+          "gridPos": { "x": 20, "y": 5, "w": 4, "h": 4 },
+          "datasource": { "type": "prometheus", "uid": "${datasource}" },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "dtdurations",
+              "min": 0,
+              "noValue": "Not known",
+              "mappings": [{ "type": "value", "options": { "0": { "text": "Expired", "color": "red" } } }],
+              "thresholds": {
+                "mode": "absolute",
+                "steps": [
+                  { "color": "text", "value": null },
+                  { "color": "red", "value": 0 },
+                  { "color": "green", "value": 604800 }
+                ]
+              }
+            },
+            "overrides": []
+          },
+          "options": { "graphMode": "none", "textMode": "value" },
+          "targets": [
+            {
+              "refId": "A",
+              "datasource": { "type": "prometheus", "uid": "${datasource}" },
+              "expr": "clamp_min(min(lockwarden_certificate_expiration_timestamp_seconds{certificate=\"leaf\", job=~\"$job\"}) - time(), 0)",
+              "legendFormat": "",
+              "instant": true,
+              "range": false
+            }
+          ]
+        },
+        {
+          "id": 12,
+          "type": "row",
+          "title": "Admission decisions",
+          "gridPos": { "x": 0, "y": 9, "w": 24, "h": 1 }
+        },
+        {
+          "id": 13,
+          "type": "timeseries",
+          "title": "Rejections by reason",
+          "description": "Each reason is a clause of docs/semantics.md.",
+          "gridPos": { "x": 0, "y": 10, "w": 8, "h": 8 },
+          "datasource": { "type": "prometheus", "uid": "${datasource}" },
+          "fieldConfig": { "defaults": { "unit": "cps", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
@@ -251,20 +437,13 @@ data:
           ]
         },
         {
-          "id": 10,
+          "id": 14,
           "type": "timeseries",
           "title": "Warnings and audited writes",
           "description": "Writes that a stricter policy would reject.",
-          "gridPos": { "x": 8, "y": 6, "w": 8, "h": 8 },
+          "gridPos": { "x": 8, "y": 10, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "cps",
-              "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
-            },
-            "overrides": []
-          },
+          "fieldConfig": { "defaults": { "unit": "cps", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
@@ -275,20 +454,13 @@ data:
           ]
         },
         {
-          "id": 11,
+          "id": 15,
           "type": "timeseries",
           "title": "Decisions",
           "description": "All decisions, by kind of lock and outcome.",
-          "gridPos": { "x": 16, "y": 6, "w": 8, "h": 8 },
+          "gridPos": { "x": 16, "y": 10, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "cps",
-              "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
-            },
-            "overrides": []
-          },
+          "fieldConfig": { "defaults": { "unit": "cps", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
@@ -299,20 +471,13 @@ data:
           ]
         },
         {
-          "id": 12,
+          "id": 16,
           "type": "timeseries",
           "title": "Evidence",
           "description": "The evidence behind decisions. A high rate of `recorded` or `doubt` means that renewal times are uncertain.",
-          "gridPos": { "x": 0, "y": 14, "w": 8, "h": 8 },
+          "gridPos": { "x": 0, "y": 18, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "cps",
-              "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
-            },
-            "overrides": []
-          },
+          "fieldConfig": { "defaults": { "unit": "cps", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
@@ -323,20 +488,13 @@ data:
           ]
         },
         {
-          "id": 13,
+          "id": 17,
           "type": "timeseries",
           "title": "Allowed takeovers",
           "description": "Changes from one holder to another.",
-          "gridPos": { "x": 8, "y": 14, "w": 8, "h": 8 },
+          "gridPos": { "x": 8, "y": 18, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "cps",
-              "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
-            },
-            "overrides": []
-          },
+          "fieldConfig": { "defaults": { "unit": "cps", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
@@ -347,20 +505,13 @@ data:
           ]
         },
         {
-          "id": 14,
+          "id": 18,
           "type": "timeseries",
           "title": "Unchecked and malformed requests",
           "description": "Reviews whose evaluation failed or took too long, early takeovers that a replica was too busy to look into, and requests that were not valid reviews.",
-          "gridPos": { "x": 16, "y": 14, "w": 8, "h": 8 },
+          "gridPos": { "x": 16, "y": 18, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "cps",
-              "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
-            },
-            "overrides": []
-          },
+          "fieldConfig": { "defaults": { "unit": "cps", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
@@ -382,22 +533,15 @@ data:
             }
           ]
         },
-        { "id": 15, "type": "row", "title": "Latency", "gridPos": { "x": 0, "y": 22, "w": 24, "h": 1 } },
+        { "id": 19, "type": "row", "title": "Latency", "gridPos": { "x": 0, "y": 26, "w": 24, "h": 1 } },
         {
-          "id": 16,
+          "id": 20,
           "type": "timeseries",
           "title": "Decisions",
           "description": "Time to decide, without HTTP handling.",
-          "gridPos": { "x": 0, "y": 23, "w": 8, "h": 8 },
+          "gridPos": { "x": 0, "y": 27, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "s",
-              "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
-            },
-            "overrides": []
-          },
+          "fieldConfig": { "defaults": { "unit": "s", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
@@ -414,20 +558,13 @@ data:
           ]
         },
         {
-          "id": 17,
+          "id": 21,
           "type": "timeseries",
           "title": "Requests",
           "description": "Time from the request headers to the response.",
-          "gridPos": { "x": 8, "y": 23, "w": 8, "h": 8 },
+          "gridPos": { "x": 8, "y": 27, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "s",
-              "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
-            },
-            "overrides": []
-          },
+          "fieldConfig": { "defaults": { "unit": "s", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
@@ -444,20 +581,13 @@ data:
           ]
         },
         {
-          "id": 18,
+          "id": 22,
           "type": "timeseries",
           "title": "In flight",
           "description": "Requests that are being read or checked.",
-          "gridPos": { "x": 16, "y": 23, "w": 8, "h": 8 },
+          "gridPos": { "x": 16, "y": 27, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "short",
-              "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
-            },
-            "overrides": []
-          },
+          "fieldConfig": { "defaults": { "unit": "short", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
@@ -468,26 +598,19 @@ data:
           ]
         },
         {
-          "id": 19,
+          "id": 23,
           "type": "row",
           "title": "Locks and watches",
-          "gridPos": { "x": 0, "y": 31, "w": 24, "h": 1 }
+          "gridPos": { "x": 0, "y": 35, "w": 24, "h": 1 }
         },
         {
-          "id": 20,
+          "id": 24,
           "type": "timeseries",
           "title": "Locks",
           "description": "Tracked locks, held locks, distinct holders, and what a theft would meet.",
-          "gridPos": { "x": 0, "y": 32, "w": 8, "h": 8 },
+          "gridPos": { "x": 0, "y": 36, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "short",
-              "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
-            },
-            "overrides": []
-          },
+          "fieldConfig": { "defaults": { "unit": "short", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
@@ -528,20 +651,13 @@ data:
           ]
         },
         {
-          "id": 21,
+          "id": 25,
           "type": "timeseries",
           "title": "Watch lag",
           "description": "Lower bound of the delay between a write and its watch event.",
-          "gridPos": { "x": 8, "y": 32, "w": 8, "h": 8 },
+          "gridPos": { "x": 8, "y": 36, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "s",
-              "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
-            },
-            "overrides": []
-          },
+          "fieldConfig": { "defaults": { "unit": "s", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
@@ -558,20 +674,13 @@ data:
           ]
         },
         {
-          "id": 22,
+          "id": 26,
           "type": "timeseries",
           "title": "Watches",
           "description": "Time since the last watch event or bookmark, which grows for a kind that nobody writes, and watch restarts.",
-          "gridPos": { "x": 16, "y": 32, "w": 8, "h": 8 },
+          "gridPos": { "x": 16, "y": 36, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "s",
-              "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
-            },
-            "overrides": []
-          },
+          "fieldConfig": { "defaults": { "unit": "s", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
@@ -588,20 +697,13 @@ data:
           ]
         },
         {
-          "id": 23,
+          "id": 27,
           "type": "timeseries",
           "title": "Flapping locks",
           "description": "By kind.",
-          "gridPos": { "x": 0, "y": 40, "w": 8, "h": 8 },
+          "gridPos": { "x": 0, "y": 44, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "short",
-              "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
-            },
-            "overrides": []
-          },
+          "fieldConfig": { "defaults": { "unit": "short", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
@@ -612,20 +714,13 @@ data:
           ]
         },
         {
-          "id": 24,
+          "id": 28,
           "type": "timeseries",
           "title": "Near misses",
           "description": "A leader kept its lock after a gap of more than half its lease. `lockwarden locks -A` names the locks.",
-          "gridPos": { "x": 8, "y": 40, "w": 8, "h": 8 },
+          "gridPos": { "x": 8, "y": 44, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "short",
-              "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
-            },
-            "overrides": []
-          },
+          "fieldConfig": { "defaults": { "unit": "short", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
@@ -636,20 +731,13 @@ data:
           ]
         },
         {
-          "id": 25,
+          "id": 29,
           "type": "timeseries",
           "title": "Lost leaders",
           "description": "Incidents by cause, and locks that have no leader now, or seem to have several. `lockwarden diagnose -A` has the details.",
-          "gridPos": { "x": 16, "y": 40, "w": 8, "h": 8 },
+          "gridPos": { "x": 16, "y": 44, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "short",
-              "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
-            },
-            "overrides": []
-          },
+          "fieldConfig": { "defaults": { "unit": "short", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
@@ -672,20 +760,13 @@ data:
           ]
         },
         {
-          "id": 26,
+          "id": 30,
           "type": "timeseries",
           "title": "Shared facts",
           "description": "Time until other replicas know who wrote a lock, and facts that were dropped.",
-          "gridPos": { "x": 0, "y": 48, "w": 8, "h": 8 },
+          "gridPos": { "x": 0, "y": 52, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "s",
-              "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
-            },
-            "overrides": []
-          },
+          "fieldConfig": { "defaults": { "unit": "s", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
@@ -708,20 +789,13 @@ data:
           ]
         },
         {
-          "id": 27,
+          "id": 31,
           "type": "timeseries",
           "title": "API server clock uncertainty",
           "description": "Width of the interval that contains the API server’s current time.",
-          "gridPos": { "x": 8, "y": 48, "w": 8, "h": 8 },
+          "gridPos": { "x": 8, "y": 52, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "s",
-              "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
-            },
-            "overrides": []
-          },
+          "fieldConfig": { "defaults": { "unit": "s", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
@@ -731,22 +805,15 @@ data:
             }
           ]
         },
-        { "id": 28, "type": "row", "title": "Process", "gridPos": { "x": 0, "y": 56, "w": 24, "h": 1 } },
+        { "id": 32, "type": "row", "title": "Process", "gridPos": { "x": 0, "y": 60, "w": 24, "h": 1 } },
         {
-          "id": 29,
+          "id": 33,
           "type": "timeseries",
           "title": "CPU",
           "description": "Cores used.",
-          "gridPos": { "x": 0, "y": 57, "w": 8, "h": 8 },
+          "gridPos": { "x": 0, "y": 61, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "short",
-              "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
-            },
-            "overrides": []
-          },
+          "fieldConfig": { "defaults": { "unit": "short", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
@@ -757,20 +824,13 @@ data:
           ]
         },
         {
-          "id": 30,
+          "id": 34,
           "type": "timeseries",
           "title": "Memory",
           "description": "Resident memory and used heap.",
-          "gridPos": { "x": 8, "y": 57, "w": 8, "h": 8 },
+          "gridPos": { "x": 8, "y": 61, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "bytes",
-              "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
-            },
-            "overrides": []
-          },
+          "fieldConfig": { "defaults": { "unit": "bytes", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
@@ -787,20 +847,13 @@ data:
           ]
         },
         {
-          "id": 31,
+          "id": 35,
           "type": "timeseries",
           "title": "Event loop",
           "description": "Event loop lag, 99th percentile.",
-          "gridPos": { "x": 16, "y": 57, "w": 8, "h": 8 },
+          "gridPos": { "x": 16, "y": 61, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "s",
-              "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
-            },
-            "overrides": []
-          },
+          "fieldConfig": { "defaults": { "unit": "s", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
@@ -811,20 +864,13 @@ data:
           ]
         },
         {
-          "id": 32,
+          "id": 36,
           "type": "timeseries",
           "title": "Dropped output",
           "description": "Log lines, Events and records that were not written.",
-          "gridPos": { "x": 0, "y": 65, "w": 8, "h": 8 },
+          "gridPos": { "x": 0, "y": 69, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "short",
-              "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
-            },
-            "overrides": []
-          },
+          "fieldConfig": { "defaults": { "unit": "short", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
@@ -847,20 +893,13 @@ data:
           ]
         },
         {
-          "id": 33,
+          "id": 37,
           "type": "timeseries",
           "title": "Connections",
           "description": "Failed TLS handshakes and refused connections.",
-          "gridPos": { "x": 8, "y": 65, "w": 8, "h": 8 },
+          "gridPos": { "x": 8, "y": 69, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "cps",
-              "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
-            },
-            "overrides": []
-          },
+          "fieldConfig": { "defaults": { "unit": "cps", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
@@ -877,20 +916,13 @@ data:
           ]
         },
         {
-          "id": 34,
+          "id": 38,
           "type": "timeseries",
           "title": "Certificates",
           "description": "Rotation steps and failures.",
-          "gridPos": { "x": 16, "y": 65, "w": 8, "h": 8 },
+          "gridPos": { "x": 16, "y": 69, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
-          "fieldConfig": {
-            "defaults": {
-              "unit": "short",
-              "min": 0,
-              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
-            },
-            "overrides": []
-          },
+          "fieldConfig": { "defaults": { "unit": "short", "min": 0 }, "overrides": [] },
           "targets": [
             {
               "refId": "A",
