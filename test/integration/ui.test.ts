@@ -74,8 +74,9 @@ test(
   'an open page agrees with status in each state, and shows a theft',
   { tags: 'trial', timeout: 600_000 },
   async (context) => {
-    await using browser = await startChromium();
+    const browser = await startChromium();
     if (browser === null) return context.skip('there is no /usr/bin/chromium');
+    onTestFinished(() => browser.close());
     await using installation = await Installation.start();
     const { kubeconfig } = installation.cluster.controlPlane;
     const log = tempFile();
@@ -84,7 +85,7 @@ test(
       processReviewIo(),
     );
     onTestFinished(() => served.stop());
-    const page = await browser.newPage();
+    const page = await browser.newPage({ viewport: { width: 1280, height: 800 }, colorScheme: 'light' });
     await page.goto(served.url);
     const bothSay = (tone: string, answer: string, why: string) =>
       vi.waitFor(
