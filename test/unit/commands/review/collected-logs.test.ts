@@ -148,3 +148,10 @@ describe('the export of a log store', () => {
     expect((await list({}, [...quiet, ...newPod])).err).not.toContain('each pod');
   });
 });
+
+it('the lines of a replay are one run, although they are not in order', async () => {
+  const lines = ['03:00:00', '02:00:00', '04:00:00'].map((clock) =>
+    rejectionLine(clock, { instance: 'replay' }),
+  );
+  expect((await review({ output: 'table' }, lines)).out).toContain('Seen: all of the 2h');
+});
