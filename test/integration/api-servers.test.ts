@@ -158,7 +158,7 @@ async function steal(...through: readonly ServerName[]): Promise<Record<string, 
   return Object.fromEntries((await Promise.all(results)).flat());
 }
 
-describe('two healthy API servers', () => {
+describe('two healthy API servers', { tags: 'also-trial' }, () => {
   test('reject every theft, and status counts both', async () => {
     expect(await steal('A', 'B')).toEqual({});
     expect(await status()).toMatchObject({ protected: true, apiServers: { count: 2, proven: 2 } });
@@ -181,7 +181,7 @@ describe('two healthy API servers', () => {
   });
 });
 
-describe('if B', () => {
+describe('if B', { tags: 'also-trial' }, () => {
   test('cannot reach the webhook, the stand-in stays awake, and the thefts that pass are reported', async () => {
     servers.tunnel.cut(true);
     const apiServers = { count: 2, proven: 1, uncalled: [`127.0.0.1:${servers.ports.B}`] };
@@ -203,7 +203,10 @@ describe('if B', () => {
     servers.tunnel.cut(false);
     await untilAllProven();
   });
+});
 
+// In CI, test/simulation/api-servers.test.ts has the same faults.
+describe('if B then', { tags: 'trial' }, () => {
   test('has a cache that lags, the watches leave it, and its fence is wrong only as the manual says', async () => {
     await gatherAtB();
     await hold(15, 'A', 'operator');

@@ -17,6 +17,7 @@ import { read } from '../project/style/tree.ts';
 import { configurationPath } from './support/authority.ts';
 import { minorVersion } from './support/binaries.ts';
 import { startCluster } from './support/cluster.ts';
+import { isTrial } from '../support/effort.ts';
 import { Load } from './support/load.ts';
 import {
   Applier,
@@ -215,13 +216,16 @@ async function expectProgress(): Promise<void> {
   expectNothingBlocked();
 }
 
-describe.each([
+const plainOrders = [
   ['in file order', install, install.toReversed()],
   ['backwards', install.toReversed(), install],
-  ...[1, 2].map(
-    (seed) => [`shuffled (${seed})`, shuffled(install, seed), shuffled(install, seed + 100)] as const,
-  ),
-] as const)('the objects %s', (_, applied, removed) =>
+] as const;
+const shuffledOrders = [1, 2].map(
+  (seed) => [`shuffled (${seed})`, shuffled(install, seed), shuffled(install, seed + 100)] as const,
+);
+const orders = [...plainOrders, ...(isTrial ? shuffledOrders : [])];
+
+describe.each(orders)('the objects %s', { tags: 'also-trial' }, (_, applied, removed) =>
   test('are applied, take effect, and are deleted while replicas still run', { timeout }, async () => {
     const failed = await apply(applied);
     expectNothingBlocked();

@@ -100,6 +100,8 @@ describe('several replicas, with the manifests and their permissions', () => {
   });
 
   async function start(): Promise<void> {
+    // Otherwise the new replicas would wait for the lease of the leader that was killed before.
+    await failureOf(new Namespace(client, ownNamespace).delete('leases', 'lockwarden'));
     await replicas?.start(2);
     await replicas?.untilReady();
     await untilCalled(client);

@@ -220,8 +220,11 @@ describe('an installation', () => {
     console.log(`kind: ${ran.stdout.trim().split('\n').at(-1) ?? ''}`);
   });
 
-  test('keeps a floor as it does offline, and names the policy of each rejection', { timeout: 300_000 }, () =>
-    exerciseFloor(cluster.state.kubeconfig),
+  // test/integration/suites.test.ts has floors too.
+  test(
+    'keeps a floor as it does offline, and names the policy of each rejection',
+    { tags: 'trial', timeout: 300_000 },
+    () => exerciseFloor(cluster.state.kubeconfig),
   );
 
   test('passes a suite with leaders that crash and freeze', async ({ onTestFinished }) => {
@@ -306,7 +309,8 @@ describe('under load', () => {
     });
   });
 
-  test('a killed leader is replaced, and the webhook is still called', async () => {
+  // test/integration/recovery.alone.test.ts replaces leaders too.
+  test('a killed leader is replaced, and the webhook is still called', { tags: 'trial' }, async () => {
     const leader = await vi.waitUntil(() => cluster.leader(), polling);
     await forceDelete(ownNamespace, 'pod', leader);
     const next = await vi.waitUntil(() => cluster.leader(), polling);
@@ -329,41 +333,50 @@ describe('with other workloads', () => {
     await cluster.kubectl('delete', 'namespace', 'leaving', '--timeout=2m');
   });
 
-  test('elections continue if all replicas are killed at once, and the replicas recover', async () => {
-    const holder = await holderOf(cluster, elections, lock);
-    const renewed = async (): Promise<unknown> => (await cluster.spec(elections, lock))['renewTime'];
-    const before = await renewed();
-    await forceDelete(ownNamespace, 'pods', '-l', 'app.kubernetes.io/component=webhook');
-    await vi.waitFor(async () => expect(await renewed()).not.toBe(before), takeover);
-    expect(await holderOf(cluster, elections, lock)).toBe(holder);
-    await cluster.untilRolledOut();
-    await untilCalled(cluster.client);
-  });
+  // The next test kills all replicas too.
+  test(
+    'elections continue if all replicas are killed at once, and the replicas recover',
+    { tags: 'trial' },
+    async () => {
+      const holder = await holderOf(cluster, elections, lock);
+      const renewed = async (): Promise<unknown> => (await cluster.spec(elections, lock))['renewTime'];
+      const before = await renewed();
+      await forceDelete(ownNamespace, 'pods', '-l', 'app.kubernetes.io/component=webhook');
+      await vi.waitFor(async () => expect(await renewed()).not.toBe(before), takeover);
+      expect(await holderOf(cluster, elections, lock)).toBe(holder);
+      await cluster.untilRolledOut();
+      await untilCalled(cluster.client);
+    },
+  );
 
-  test('without replicas, the stand-in rejects thefts and failover still works', async () => {
-    const holder = await holderOf(cluster, elections, lock);
-    await cluster.kubectl('-n', ownNamespace, 'scale', 'deployment/lockwarden', '--replicas=0');
-    await forceDelete(ownNamespace, 'pods', '-l', replicaSelector);
-    const awakeMs = await untilStandInActive();
-    await forceDelete(elections, 'pod', holder);
-    await vi.waitFor(async () => {
-      const next = await holderOf(cluster, elections, lock);
-      expect(['', holder]).not.toContain(next);
-      // Thefts are also rejected during the election.
-      expect(await theft()).toContain(standInMessage);
-    }, takeover);
-    await cluster.kubectl('-n', ownNamespace, 'scale', 'deployment/lockwarden', '--replicas=2');
-    await cluster.untilRolledOut();
-    await untilCalled(cluster.client);
-    await vi.waitFor(async () => {
-      expect(await theft()).toContain('admission webhook');
-      const logs = await cluster.kubectl('-n', ownNamespace, 'logs', '-l', replicaSelector, '--tail=-1');
-      expect(logs).toContain('switch stood watch');
-    }, polling);
-    console.log(
-      `kind: the stand-in woke ${(awakeMs / 1_000).toFixed(1)} s after the last replica was killed`,
-    );
-  });
+  test(
+    'without replicas, the stand-in rejects thefts and failover still works',
+    { tags: 'also-trial' },
+    async () => {
+      const holder = await holderOf(cluster, elections, lock);
+      await cluster.kubectl('-n', ownNamespace, 'scale', 'deployment/lockwarden', '--replicas=0');
+      await forceDelete(ownNamespace, 'pods', '-l', replicaSelector);
+      const awakeMs = await untilStandInActive();
+      await forceDelete(elections, 'pod', holder);
+      await vi.waitFor(async () => {
+        const next = await holderOf(cluster, elections, lock);
+        expect(['', holder]).not.toContain(next);
+        // Thefts are also rejected during the election.
+        expect(await theft()).toContain(standInMessage);
+      }, takeover);
+      await cluster.kubectl('-n', ownNamespace, 'scale', 'deployment/lockwarden', '--replicas=2');
+      await cluster.untilRolledOut();
+      await untilCalled(cluster.client);
+      await vi.waitFor(async () => {
+        expect(await theft()).toContain('admission webhook');
+        const logs = await cluster.kubectl('-n', ownNamespace, 'logs', '-l', replicaSelector, '--tail=-1');
+        expect(logs).toContain('switch stood watch');
+      }, polling);
+      console.log(
+        `kind: the stand-in woke ${(awakeMs / 1_000).toFixed(1)} s after the last replica was killed`,
+      );
+    },
+  );
 
   // firewall.test.ts closes only the webhook's port.
   test('the stand-in takes over if a NetworkPolicy blocks the webhook', { tags: 'trial' }, async () => {
