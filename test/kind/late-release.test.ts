@@ -1,4 +1,6 @@
 /** While lockwarden has no replicas, the stand-in rejects a former leader's release, and allows the holder's own. */
+import { setTimeout as sleep } from 'node:timers/promises';
+
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import { textAt } from '../../src/core/locks/json.ts';
@@ -11,7 +13,7 @@ import { candidates } from './support/electors.ts';
 
 const [namespace, lock] = ['late-release', 'orders'];
 const leaseSeconds = 30;
-const flags = ['--release-on-cancel', `--lease-duration=${leaseSeconds}s`];
+const flags = ['--release-on-cancel', `--lease-duration=${leaseSeconds}s`, '--renew-deadline=20s'];
 const polling = { timeout: 180_000, interval: 250 };
 
 let cluster: KindCluster;
@@ -41,6 +43,21 @@ async function untilRenewed(): Promise<void> {
 /** A frozen leader still leads by its own log. */
 function untilSuccessorOf(frozen: Candidate): Promise<Candidate> {
   return vi.waitUntil(async () => (await election.leaders()).find(({ pod }) => pod !== frozen.pod), polling);
+}
+
+/** The API server pauses meanwhile. Otherwise the leader may read its successor's name before it handles the signal, and release nothing. */
+async function stopAsItWakes(frozen: Candidate): Promise<void> {
+  const node = `${cluster.state.cluster}-control-plane`;
+  const find = `grep -ls '^kube-apiserver$' /proc/[0-9]*/comm | cut -d/ -f3`;
+  const pid = (await cluster.onNode(node, find)).trim();
+  await election.signal(frozen, 'TERM');
+  await cluster.onNode(node, `kill -STOP ${pid}`);
+  try {
+    await election.signal(frozen, 'CONT');
+    await sleep(1_000);
+  } finally {
+    await cluster.onNode(node, `kill -CONT ${pid}`);
+  }
 }
 
 /** The longest time between two writes of holders, until a pod other than those of `former` holds the lock. */
@@ -97,8 +114,11 @@ describe('with lockwarden scaled to zero', { tags: 'trial' }, () => {
     await untilRenewed();
     const { holderIdentity, acquireTime, leaseTransitions } = await spec();
 
-    await election.signal(frozen, 'TERM');
-    await election.signal(frozen, 'CONT');
+    // The successor pauses too, well within its lease. If it renewed now, the release could fail with a conflict instead.
+    await election.signal(successor, 'STOP');
+    await stopAsItWakes(frozen);
+    await sleep(3_000);
+    await election.signal(successor, 'CONT');
     // This log exists once the kubelet has restarted the container.
     const log = await vi.waitFor(() => election.kubectl('logs', frozen.pod, '--previous'), polling);
     expect(log).toMatch(/Failed to release.*lockwarden is down.*U11 ForeignRelease, switch/);
