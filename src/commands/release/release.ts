@@ -77,7 +77,7 @@ function nextStep(result: ReleaseOutcome, { lock, force, dryRun }: ReleaseReques
     ? 'This holder is new. If it has replaced the one that you meant, even under the same name, you are done.\n'
     : '';
   const step = isTask
-    ? `Next: it shows no renewal, so it may be a task’s mutex: ${stop}.\n`
+    ? `Next: it may be the mutex of a running task, so ${stop}.\n`
     : `${caution}Next: for a new leader, ${stop}.\nA candidate then takes over when the lease expires. `;
   if (outcome === 'Held')
     return force || result.isRetaken
