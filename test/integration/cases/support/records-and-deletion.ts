@@ -99,6 +99,14 @@ export function recordsAndDeletion(clusterOf: () => TestCluster): void {
         await lock.rejects(overwrite(cluster.b, lock, undefined), 'U16 StrippedRecord');
       });
 
+      it('case 51: somebody writes a time that its client cannot parse', async () => {
+        const lock = await renewed('case-51-time');
+        const { body } = await cluster.admin.get(lock);
+        const record = textAt(body, 'metadata', 'annotations', leaderAnnotation);
+        const edited = record.replace(/"renewTime":"[^"]*"/, '"renewTime":"now"');
+        await lock.rejects(overwrite(cluster.admin, lock, edited), 'U16 StrippedRecord');
+      });
+
       it('case 51: somebody makes it unreadable', async () => {
         const lock = await renewed('case-51-unreadable');
         const text = '{"holderIdentity":"a",';
