@@ -72,7 +72,7 @@ afterAll(() => decoy.close());
 
 const hasTools = ['kubectl', 'jq'].every((tool) => spawnSync(tool, ['--help']).error === undefined);
 
-const firstCommand = /^```sh\n(.+)/m.exec(read('README.md'))?.[1] ?? 'false';
+const firstCommand = /^```sh\n(kubectl .+)/m.exec(read('README.md'))?.[1] ?? 'false';
 const untilRenewed = `renewed() { kubectl get lease orders -o 'jsonpath={.spec.renewTime}'; }
 last=$(renewed)
 while [ "$(renewed)" = "$last" ]; do [ $SECONDS -lt 60 ]; sleep 0.2; done`;
