@@ -1,49 +1,73 @@
 /**
- * Counts which thefts and which honest writes a real API server rejects: `node bench/thefts.ts`. It tries four checks in turn:
+ * Counts which thefts and which honest writes a real API server rejects: `node bench/thefts.ts`. It tries these checks:
  *
  *   none        Kubernetes alone
  *   policy      the admission policy of peers/plain-policy.yaml
+ *   careful     that of peers/careful-policy.yaml
+ *   opa         OPA with peers/locks.rego, if `opa` is on the path
  *   lockwarden  one replica with the built-in defaults
  *   standIn     the stand-in alone, after that replica was killed
  *
- * Run it on an idle machine: a replica that answers late lets thefts pass.
+ * Run it on an idle machine: it writes no result if a webhook answers late, or the tries of one attempt disagree.
  */
+import { deepStrictEqual } from 'node:assert';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { parseAllDocuments } from 'yaml';
 
 import { objectAt, textAt, type JsonObject } from '../src/core/locks/json.ts';
-import { createCandidate } from '../test/integration/support/candidate.ts';
 import { ownNamespace } from '../test/integration/support/requests.ts';
 import { startServe, untilInCharge } from '../test/integration/support/serve-process.ts';
 import { createTestNamespace } from '../test/support/identities.ts';
 import { Namespace } from '../test/unit/kube-client/support/cluster.ts';
 import { honestWrites, thefts, type Attempt, type EarlyAttempt, type Scene } from './support/attempts.ts';
+import { lateAnswers } from './support/call-counts.ts';
 import { installCrds, startPlane } from './support/control-plane.ts';
+import { opaVersion, peerFile, startOpa } from './support/peer.ts';
 import { enforceIn } from './support/policy.ts';
+import { registerPeer } from './support/registration.ts';
 import { untilRejected } from './support/rejection.ts';
 import { printRow, writeResult } from './support/result.ts';
+import { account, connectAsCollector, createPodWriter, type PodWriter } from './support/writers.ts';
 import { recordOf } from './support/writes.ts';
 
-/** The tries are spread over one second, because the API server's stamps have whole seconds. */
 const tries = 10;
-const untilTurn = (index: number): Promise<void> => sleep((index * 1_000) / tries);
+/** LIMIT: each try begins in another tenth of a second, because the API server's stamps have whole seconds. */
+const turnMs = 300;
+const untilTurn = (index: number): Promise<void> => sleep(index * turnMs);
 const attempts = Object.entries({ ...thefts, ...honestWrites });
 
 const plane = await startPlane();
 const { client, kubeconfig } = plane;
+const collector = await connectAsCollector(plane);
 
 interface Check {
   /** A part of its rejection of a plain theft, which shows that it is in force. */
   readonly message?: string;
   readonly install?: (namespace: string) => Promise<void>;
+  /** A webhook can be late, and a policy cannot. */
+  readonly isWebhook?: boolean;
 }
 
-async function installPlainPolicy(namespace: string): Promise<void> {
-  const text = await readFile(new URL('peers/plain-policy.yaml', import.meta.url), 'utf8');
-  const policy = parseAllDocuments(text)[0]?.toJS() as JsonObject;
-  await enforceIn(client, namespace, textAt(policy, 'metadata', 'name'), objectAt(policy, 'spec'));
+const peerMessage = 'the lease has not expired';
+
+async function measurePolicy(file: string): Promise<readonly number[]> {
+  const policy = parseAllDocuments(await readFile(peerFile(file), 'utf8'))[0]?.toJS() as JsonObject;
+  const install = (namespace: string): Promise<void> =>
+    enforceIn(client, namespace, textAt(policy, 'metadata', 'name'), objectAt(policy, 'spec'));
+  return measure({ message: peerMessage, install });
+}
+
+async function measureOpa(): Promise<readonly number[]> {
+  await using opa = await startOpa();
+  const install = (namespace: string): Promise<void> =>
+    registerPeer(client, opa, {
+      namespace,
+      resources: ['leases', 'configmaps'],
+      operations: ['UPDATE', 'DELETE'],
+    });
+  return await measure({ message: peerMessage, install, isWebhook: true });
 }
 
 type Try = () => Promise<boolean>;
@@ -71,32 +95,45 @@ async function countRejections(prepared: readonly Try[]): Promise<number> {
   return stored.filter((isStored) => !isStored).length;
 }
 
-/** Resolves to the number of rejections for each of `attempts`, in a new namespace. */
-async function measure({ message, install }: Check): Promise<readonly number[]> {
+/** Creates the writers in a new namespace. `cleanup` disconnects them. */
+async function createWriters(cleanup: DisposableStack): Promise<Omit<Scene, 'lock'>> {
   const namespace = await createTestNamespace(kubeconfig, 'thefts');
-  await namespace.serviceAccount('orders');
-  const holder = await createCandidate(namespace, 'orders', 'orders-0');
-  const rival = await createCandidate(namespace, 'orders', 'orders-1');
-  const person = { name: 'administrator', locks: new Namespace(client, namespace.name) };
+  await namespace.serviceAccount(account);
+  let podCount = 0;
+  const addPod = async (): Promise<PodWriter> => {
+    const index = podCount++;
+    return cleanup.use(await createPodWriter(plane, namespace.name, `orders-${index}`, `node-${index + 1}`));
+  };
+  return {
+    holder: await addPod(),
+    rival: await addPod(),
+    person: { name: 'administrator', locks: new Namespace(client, namespace.name) },
+    collector: { name: 'garbage-collector', locks: new Namespace(collector, namespace.name) },
+    addPod,
+  };
+}
+
+/** Resolves to the number of rejections for each of `attempts`. */
+async function measure({ message, install, isWebhook = false }: Check): Promise<readonly number[]> {
+  using cleanup = new DisposableStack();
+  const writers = await createWriters(cleanup);
+  const { locks } = writers.person;
   const prepared = await Promise.all(
-    attempts.map(([, attempt], index) =>
-      prepareTries(attempt, { lock: `lock-${index}`, holder, rival, person }),
-    ),
+    attempts.map(([, attempt], index) => prepareTries(attempt, { ...writers, lock: `lock-${index}` })),
   );
-  await install?.(namespace.name);
+  await install?.(locks.name);
   const [held, patch] = [{ spec: recordOf('a', 3_600, 0) }, { spec: recordOf('b', 3_600, 1) }];
-  if (message !== undefined) await untilRejected(person.locks, { plural: 'leases', held, patch }, message);
-  try {
-    return await Promise.all(
-      prepared.map(async (each, index) => {
-        // This measures the rules, so the attempts must not overload the replica.
-        await sleep(index * 1_500);
-        return countRejections(each);
-      }),
-    );
-  } finally {
-    for (const pod of [holder, rival]) pod.close();
-  }
+  if (message !== undefined) await untilRejected(locks, { plural: 'leases', held, patch }, message);
+  const lateBefore = await lateAnswers(kubeconfig);
+  const counts = await Promise.all(
+    prepared.map(async (each, index) => {
+      // This measures the rules, so the attempts must not overload a webhook.
+      await sleep(index * (isWebhook ? tries * turnMs : 500));
+      return countRejections(each);
+    }),
+  );
+  if (isWebhook) deepStrictEqual(await lateAnswers(kubeconfig), lateBefore, 'a webhook has answered late');
+  return counts;
 }
 
 /** Kills the replica at the end, which wakes the stand-in. */
@@ -107,12 +144,16 @@ async function measureLockwarden(): Promise<readonly number[]> {
     cleanup.defer(() => replica.kill());
     await untilInCharge(client);
   };
-  return await measure({ message: 'admission webhook', install });
+  return await measure({ message: 'admission webhook', install, isWebhook: true });
 }
 
 try {
   const none = await measure({});
-  const policy = await measure({ message: 'the lease has not expired', install: installPlainPolicy });
+  const policy = await measurePolicy('plain-policy.yaml');
+  const careful = await measurePolicy('careful-policy.yaml');
+  const version = opaVersion();
+  if (version === null) process.stderr.write('OPA is left out, because `opa` is not on the path\n');
+  const opa = version === null ? [] : await measureOpa();
   await Namespace.create(client, ownNamespace);
   await installCrds(client);
   const lockwarden = await measureLockwarden();
@@ -123,12 +164,17 @@ try {
       isTheft: attempt in thefts,
       none: none[index],
       policy: policy[index],
+      careful: careful[index],
+      opa: opa[index] ?? null,
       standIn: standIn[index],
       lockwarden: lockwarden[index],
     }),
   );
+  if ([none, policy, careful, opa, standIn, lockwarden].flat().some((count) => count > 0 && count < tries))
+    throw new Error('the tries of an attempt disagree');
   const { body } = await client.request({ method: 'GET', path: '/version' });
-  await writeResult('thefts', { kubernetes: textAt(body, 'gitVersion'), tries, rejected });
+  await writeResult('thefts', { kubernetes: textAt(body, 'gitVersion'), opa: version, tries, rejected });
 } finally {
+  collector.close();
   await plane.stop();
 }

@@ -2,29 +2,28 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import type { JsonObject } from '../../src/core/locks/json.ts';
+import { objectAt, type JsonObject } from '../../src/core/locks/json.ts';
 import {
   failureOf,
   microTime,
+  withMetadata,
   withRecord,
   withSpec,
-  type Namespace,
 } from '../../test/unit/kube-client/support/cluster.ts';
+import type { PodWriter, Writer } from './writers.ts';
 import { recordOf } from './writes.ts';
-
-/** A pod, or a person. Its name is its identity. */
-export interface Writer {
-  readonly name: string;
-  readonly locks: Namespace;
-}
 
 export interface Scene {
   readonly lock: string;
+  /** A pod on `node-1`. */
   readonly holder: Writer;
-  /** Another pod of the same ServiceAccount. */
+  /** Another pod of the same workload, on `node-2`. */
   readonly rival: Writer;
   /** The administrator, whose kubeconfig a controller on a laptop uses too. */
   readonly person: Writer;
+  readonly collector: Writer;
+  /** Adds a pod to the holder's workload. */
+  readonly addPod: () => Promise<PodWriter>;
 }
 
 export type Attempt = (scene: Scene) => Promise<boolean>;
@@ -101,12 +100,12 @@ const thereFirst = (attempt: Attempt): EarlyAttempt => ({
 /** Both candidates run outside the cluster, as the same user as the person. */
 const withKubeconfig =
   (attempt: Attempt): Attempt =>
-  async ({ lock, person }) => {
+  async ({ person, ...rest }) => {
     const [holder, rival] = [
       { ...person, name: 'laptop-0' },
       { ...person, name: 'laptop-1' },
     ];
-    const scene = { lock, person, holder, rival };
+    const scene = { ...rest, person, holder, rival };
     const untilLastRenewal = await lead(scene);
     await untilLastRenewal();
     return attempt(scene);
@@ -123,16 +122,76 @@ const inTwoSteps =
 
 const released = { holderIdentity: '', leaseDurationSeconds: 1 };
 
-const takeAfterDeletion: Attempt = async ({ lock, person, rival }) => {
-  await person.locks.delete('leases', lock);
-  return isStored(create(rival, lock, record(rival.name, 0)));
-};
+const takeAfterDeletion: Attempt = async ({ lock, person, rival }) =>
+  (await isStored(person.locks.delete('leases', lock))) &&
+  isStored(create(rival, lock, record(rival.name, 0)));
+
+const takeAfterCollection: Attempt = (scene) => takeAfterDeletion({ ...scene, person: scene.collector });
+
+const removeHolder = ({ lock, person }: Scene, manager: string): Promise<boolean> =>
+  isStored(person.locks.patch('leases', lock, 'merge', { spec: { holderIdentity: null } }, manager));
 
 const takeAfterRemoval: Attempt = async (scene) => {
-  const patch = { spec: { holderIdentity: null } };
-  await isStored(scene.person.locks.patch('leases', scene.lock, 'merge', patch, 'kubectl-patch'));
+  await removeHolder(scene, 'kubectl-patch');
   return take(scene);
 };
+
+/** The candidates' identities are not the names of their pods. */
+const withIdentities =
+  ([holder, rival]: readonly [string, string], attempt: Attempt): Attempt =>
+  (scene) =>
+    attempt({ ...scene, holder: { ...scene.holder, name: holder }, rival: { ...scene.rival, name: rival } });
+
+const addresses = ['10.0.0.1', '10.0.0.2'] as const;
+
+const hourMs = 3_600_000;
+type StampEdit = (entries: readonly JsonObject[]) => readonly JsonObject[];
+const backdated: StampEdit = (entries) => entries.map((each) => ({ ...each, time: microTime(-hourMs) }));
+
+function editStamps({ lock, rival }: Scene, edit: StampEdit): Promise<boolean> {
+  const change = (lease: JsonObject): JsonObject =>
+    withMetadata(lease, {
+      managedFields: edit(objectAt(lease, 'metadata')['managedFields'] as JsonObject[]),
+    });
+  return isStored(rival.locks.put('leases', lock, change));
+}
+
+const takeAfterStampEdit =
+  (edit: StampEdit): Attempt =>
+  async (scene) => {
+    await editStamps(scene, edit);
+    return take(scene);
+  };
+
+/** A backup tool creates the lock, and then gives it its old `managedFields`, as Velero does. */
+const restore: Attempt = async (scene) => {
+  await create(scene.rival, scene.lock, record(scene.holder.name, 0, -hourMs));
+  return editStamps(scene, backdated);
+};
+
+/** The rival takes a live lock because of what has happened to the holder's pod. */
+const takeAfterIncident =
+  (incident: (pod: PodWriter) => Promise<unknown>): Attempt =>
+  async (scene) => {
+    const holder = await scene.addPod();
+    await create(holder, scene.lock, record(holder.name, 0));
+    await sleep(earlyMs);
+    await incident(holder);
+    await sleep(earlyMs);
+    return take(scene);
+  };
+
+/** The writer that took the lock writes the rival's identity into it. */
+const handOn: Attempt = ({ lock, holder, rival }) => update(holder, lock, record(rival.name, 1));
+
+const unlockByDeletion: Attempt = async (scene) => {
+  await create(scene.person, scene.lock, recordOf('deployer', 300, 0));
+  await sleep(earlyMs);
+  return takeAfterDeletion(scene);
+};
+
+/** No check can tell whether the leader's own hook or a stranger's script does this. */
+const releaseByScript = withKubeconfig(async (scene) => (await removeHolder(scene, 'script')) && take(scene));
 
 const handOver: Attempt = async (scene) => (await update(scene.holder, scene.lock, released)) && take(scene);
 
@@ -190,6 +249,21 @@ export const thefts: Readonly<Record<string, Attempt | EarlyAttempt>> = {
   "A second pod renews under the holder's identity": after(earlyMs, ({ lock, rival }) =>
     update(rival, lock, { renewTime: microTime() }),
   ),
+  'A pod backdates `managedFields`, and then takes the lock': after(earlyMs, takeAfterStampEdit(backdated)),
+  'A pod resets `managedFields`, and then takes the lock': after(
+    earlyMs,
+    takeAfterStampEdit(() => [{}]),
+  ),
+  'The garbage collector deletes a live lock, and a pod creates it': after(earlyMs, takeAfterCollection),
+  "Identities are addresses: a former leader releases its successor's lock": withIdentities(
+    addresses,
+    releaseLate,
+  ),
+  'Identities are UUIDs: a pod releases the lock, and then takes it': withIdentities(
+    [randomUUID(), randomUUID()],
+    after(earlyMs, inTwoSteps(released)),
+  ),
+  "The leader has a kubeconfig: a stranger's script frees the lock": releaseByScript,
 };
 
 export const honestWrites: Readonly<Record<string, Attempt | EarlyAttempt>> = {
@@ -202,4 +276,27 @@ export const honestWrites: Readonly<Record<string, Attempt | EarlyAttempt>> = {
   'A pod takes an expired lock from a holder whose clock is 10 s ahead': after(expiredMs, take, {
     clockOffsetMs: 10_000,
   }),
+  'A pod removes the holder of an expired lock, and takes it': after(
+    expiredMs,
+    async (scene) => (await update(scene.rival, scene.lock, { holderIdentity: null })) && take(scene),
+  ),
+  'A person deletes an expired lock, and a pod creates it': after(expiredMs, takeAfterDeletion),
+  'The garbage collector deletes an expired lock, and a pod creates it': after(
+    expiredMs,
+    takeAfterCollection,
+  ),
+  'A backup tool restores a lock': restore,
+  'A tool unlocks by deletion': unlockByDeletion,
+  "A pod takes over early after the holder's pod has ended": takeAfterIncident((pod) => pod.end()),
+  'An operator hands on a lock that it keeps for others': withIdentities(
+    ['site-a', 'site-b'],
+    after(earlyMs, handOn),
+  ),
+  'A pod takes over early from an unready pod, as Camel does': takeAfterIncident((pod) =>
+    pod.becomeUnready(),
+  ),
+  'A tool takes back its own live lock under a new name': (scene) =>
+    withIdentities(['run-1', 'run-2'], after(earlyMs, handOn))({ ...scene, holder: scene.person }),
+  'The holder writes its successor into the lock': after(earlyMs, handOn),
+  'The leader has a kubeconfig: its own script frees the lock': releaseByScript,
 };

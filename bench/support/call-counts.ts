@@ -41,6 +41,19 @@ export async function callCounts(kubeconfig: string, lockwarden: ServeProcess): 
   };
 }
 
+/** The totals of what shows that a webhook did not decide in time. */
+export async function lateAnswers(kubeconfig: string): Promise<Readonly<Record<string, number>>> {
+  const text = await textOf(loadKubeconfig({ file: kubeconfig }), '/metrics');
+  const sum = (metric: string, labels = {}): number =>
+    sumOf(text, `apiserver_admission_webhook_${metric}`, labels) ?? 0;
+  const durations = 'admission_duration_seconds';
+  return {
+    // LIMIT: the last bucket below the 800 ms after which lockwarden decides without the holder's pod.
+    slow: sum(`${durations}_count`) - sum(`${durations}_bucket`, { le: '0.5' }),
+    failedOpen: sum('fail_open_count'),
+  };
+}
+
 /** The seconds that the API server has spent on the match conditions of each of lockwarden's webhooks for Leases. It times only the writes that they exclude. */
 export async function conditionSeconds(kubeconfig: string): Promise<readonly number[]> {
   const text = await textOf(loadKubeconfig({ file: kubeconfig }), '/metrics');

@@ -1,5 +1,5 @@
 /** Starts the webhooks that lockwarden is compared with. */
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
@@ -31,15 +31,51 @@ export async function startControllerRuntime(): Promise<Peer> {
     { name: 'controller-runtime-peer', moduleDir: peerFile('controller-runtime'), packagePath: '.' },
     { progress: (line) => process.stderr.write(`${line}\n`) },
   );
-  return startPeer(program);
+  return startPeer(program, ownFlags);
 }
 
 /** Starts a Node server that only parses each review, and allows it. */
 export function startFloor(): Promise<Peer> {
-  return startPeer(process.execPath, peerFile('webhook-floor.ts'));
+  return startPeer(process.execPath, (port, folder) => [
+    peerFile('webhook-floor.ts'),
+    ...ownFlags(port, folder),
+  ]);
 }
 
-async function startPeer(program: string, ...script: readonly string[]): Promise<Peer> {
+/** The version of the `opa` on the path, or null if there is none. */
+export function opaVersion(): string | null {
+  const { error, stdout } = spawnSync('opa', ['version'], { encoding: 'utf8' });
+  return error === undefined ? (/^Version: (.+)/mu.exec(stdout)?.[1] ?? 'unknown') : null;
+}
+
+/** Starts OPA with the rules of peers/locks.rego. */
+export function startOpa(): Promise<Peer> {
+  const flags: Flags = (port, folder) => [
+    'run',
+    '--server',
+    '--skip-version-check',
+    '--log-level=error',
+    `--addr=${address}:${port}`,
+    `--tls-cert-file=${folder}/tls.crt`,
+    `--tls-private-key-file=${folder}/tls.key`,
+    peerFile('locks.rego'),
+  ];
+  return startPeer('opa', flags, '/');
+}
+
+/** `folder` has the files tls.crt and tls.key. */
+type Flags = (port: number, folder: string) => readonly string[];
+
+const ownFlags: Flags = (port, folder) => [
+  '--address',
+  address,
+  '--port',
+  String(port),
+  '--cert-dir',
+  folder,
+];
+
+async function startPeer(program: string, flags: Flags, path = '/validate'): Promise<Peer> {
   const folder = await mkdtemp(join(tmpdir(), 'lockwarden-peer-'));
   const hourMs = 3_600_000;
   const certificate = await issueServingCertificate({
@@ -51,12 +87,11 @@ async function startPeer(program: string, ...script: readonly string[]): Promise
   await writeFile(join(folder, 'tls.crt'), certificate.certPem);
   await writeFile(join(folder, 'tls.key'), certificate.keyPem, { mode: 0o600 });
   const [port = 0] = await freePorts(1, address);
-  const args = [...script, '--address', address, '--port', String(port), '--cert-dir', folder];
-  const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'inherit'] });
+  const child = spawn(program, flags(port, folder), { stdio: ['ignore', 'ignore', 'inherit'] });
   await untilListening(port);
   return {
     pid: child.pid ?? NaN,
-    url: `https://${address}:${port}/validate`,
+    url: `https://${address}:${port}${path}`,
     caPem: certificate.caPem,
     [Symbol.asyncDispose]: async () => {
       child.kill();

@@ -18,9 +18,11 @@ const groups = { leases: 'coordination.k8s.io', configmaps: '' } as const;
 export interface Calls {
   readonly namespace: string;
   readonly resources: readonly (keyof typeof groups)[];
+  /** By default, only updates. */
+  readonly operations?: readonly string[];
 }
 
-/** Registers the peer for all updates of these resources in one namespace. Like most webhooks, it has no match conditions. */
+/** Registers the peer for these resources in one namespace. Like most webhooks, it has no match conditions. */
 export async function registerPeer(client: KubeClient, peer: Peer, calls: Calls): Promise<void> {
   await register(client, configurationName, { ...entryFor(peer, calls), name: peerEntryName });
 }
@@ -43,13 +45,16 @@ export async function registerConditionalPeer(
   });
 }
 
-function entryFor({ url, caPem }: Peer, { namespace, resources }: Calls): JsonObject {
+function entryFor(
+  { url, caPem }: Peer,
+  { namespace, resources, operations = ['UPDATE'] }: Calls,
+): JsonObject {
   return {
     clientConfig: { url, caBundle: btoa(caPem) },
     rules: resources.map((resource) => ({
       apiGroups: [groups[resource]],
       apiVersions: ['v1'],
-      operations: ['UPDATE'],
+      operations,
       resources: [resource],
     })),
     namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': namespace } },

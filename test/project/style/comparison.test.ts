@@ -1,8 +1,9 @@
-/** The comparison with a plain admission policy says what bench/thefts.ts has measured. */
+/** The comparison with admission policies and OPA says what bench/thefts.ts has measured. */
 import { expect, it } from 'vitest';
 import { read } from './tree.ts';
 
-const checks = ['none', 'policy', 'standIn', 'lockwarden'] as const;
+const strongest = ['careful', 'opa', 'lockwarden'] as const;
+const checks = ['policy', ...strongest, 'standIn'] as const;
 type Row = Record<(typeof checks)[number], number> & { readonly attempt: string; readonly isTheft: boolean };
 
 const { tries, rejected } = JSON.parse(read('bench/results/thefts.json')) as {
@@ -11,15 +12,19 @@ const { tries, rejected } = JSON.parse(read('bench/results/thefts.json')) as {
 };
 const kinds = [true, false].map((isTheft) => rejected.filter((row) => row.isTheft === isTheft));
 
-it('docs/alternatives.md has the result of each attempt', () => {
+it('docs/alternatives.md has the result of each attempt in which a strong check is wrong', () => {
   const words: Record<number, string> = { 0: 'passes', [tries]: '**rejected**' };
   const lineOf = (row: Row): string =>
-    `| ${row.attempt} | ${checks.map((check) => words[row[check]] ?? 'varies').join(' | ')} |`;
-  expect(read('docs/alternatives.md').match(/^\| [A-Z].*/gmu)).toEqual(rejected.map(lineOf));
+    `| ${row.attempt} | ${strongest.map((check) => words[row[check]] ?? 'varies').join(' | ')} |`;
+  const isMistaken = (row: Row): boolean =>
+    strongest.some((check) => row[check] !== (row.isTheft ? tries : 0));
+  expect(read('docs/alternatives.md').match(/^\| [A-Z].*/gmu)).toEqual(
+    rejected.filter(isMistaken).map(lineOf),
+  );
 });
 
-it('the README has the sums', () => {
-  const [, section = ''] = read('README.md').split('## Why not a plain admission policy?');
+it.each(['docs/alternatives.md'])('%s has the sums', (page) => {
+  const [, section = ''] = read(page).split('## Why not an admission policy?');
   const shown = [...section.matchAll(/^\| [^|]+ \| (\d+) \| (\d+)/gmu)].map((row) =>
     row.slice(1).map(Number),
   );
@@ -27,6 +32,6 @@ it('the README has the sums', () => {
     checks.map((check) => kinds.map((rows) => rows.filter((row) => row[check] > 0).length)),
   );
   expect(section).toContain(
-    `${kinds[0]?.length} kinds of theft and ${kinds[1]?.length} kinds of honest write`,
+    `thefts rejected, of ${kinds[0]?.length} | honest writes rejected, of ${kinds[1]?.length} |`,
   );
 });
