@@ -23,7 +23,7 @@ it('docs/alternatives.md has the result of each attempt in which a strong check 
   );
 });
 
-it.each(['docs/alternatives.md'])('%s has the sums', (page) => {
+it.each(['README.md', 'docs/alternatives.md'])('%s has the sums', (page) => {
   const [, section = ''] = read(page).split('## Why not an admission policy?');
   const shown = [...section.matchAll(/^\| [^|]+ \| (\d+) \| (\d+)/gmu)].map((row) =>
     row.slice(1).map(Number),
