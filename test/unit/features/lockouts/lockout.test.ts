@@ -3,7 +3,7 @@ import type { Decision } from '../../../../src/core/decision.ts';
 import type { Expiry } from '../../../../src/core/time/expiry.ts';
 import type { ViolationReason } from '../../../../src/core/reasons.ts';
 import { lockoutRemedy, lockoutOf } from '../../../../src/features/lockouts/lockout.ts';
-import { heldByA, record, stored, t0, update } from '../../../support/locks.ts';
+import { heldByA, record, stored, t0, update, user } from '../../../support/locks.ts';
 
 const write = update(heldByA, stored(record({ holder: 'b' }), t0, 'b'));
 const silentFor = (seconds: number): Expiry => ({
@@ -19,6 +19,7 @@ function commandFor(
   expiry: Expiry,
   renewals: readonly number[],
   unchanged = 0,
+  rejected = write,
 ) {
   const decision: Decision = {
     outcome: 'Deny',
@@ -30,7 +31,7 @@ function commandFor(
     question: null,
   };
   const renewTimes = [{ holder: 'a', times: renewals.map((seconds) => 1_000 * seconds) }];
-  const lockout = lockoutOf(write, decision, t0, {
+  const lockout = lockoutOf(rejected, decision, t0, {
     renewTimes,
     unchangedMs: 1_000 * unchanged,
   });
@@ -59,6 +60,14 @@ it.each([
 it('a holder whose process has ended need not be silent', () => {
   expect(commandFor(['DeadHolderTakeover'], silentFor(1), [])).toEqual(release);
 });
+
+it.each([
+  ['a person with kubectl is no candidate', { manager: 'kubectl-patch', requester: user() }, null],
+  ['a pod with kubectl is a candidate', { manager: 'kubectl-patch' }, release],
+  ['a program with a kubeconfig is a candidate', { manager: 'manager', requester: user() }, release],
+])('%s', (_, writer, command) =>
+  expect(commandFor(['DeadHolderTakeover'], silentFor(1), [], 0, { ...write, ...writer })).toEqual(command),
+);
 
 it('a record without an age is silent for as long as it stays unchanged', () => {
   expect(commandFor(['UntimedRecord'], { verdict: 'untimed' }, [], 44)).toBeNull();
