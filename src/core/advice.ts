@@ -4,7 +4,7 @@ import type { PodRef } from './facts.ts';
 import { guessPodNames } from './holder/holder-pod.ts';
 import { isSharedIdentity, serviceAccountGroups } from './holder/identity.ts';
 import { containsNodeName, containsPodName, workloadOf } from './holder/pod-names.ts';
-import { mayBeSharedIdentity, tenancyOf } from './holder/process.ts';
+import { mayBeSharedIdentity, holderTermOf } from './holder/process.ts';
 import { isKubectl, isRunningElection, mayBeTaskMutex, showsRenewal } from './holder/running-election.ts';
 import { describeLock, type LockRef } from './lock.ts';
 import { javaClientWarning, isOfJavaClient } from './names/java-client.ts';
@@ -69,19 +69,20 @@ function isByPerson({ write, transition }: RuleContext): boolean {
 }
 
 /** Advises stopping the holder, the only step that cannot cause a split brain. Null if it has ended, or may be a task or a person. */
-function howToStopHolder({ write: { before }, facts: { bindings } }: RuleContext): string | null {
-  const { holderPod, holderProcess } = bindings;
-  const tenancy = before && tenancyOf(before);
-  if (before === null || tenancy === null || holderProcess === 'ended' || mayBeTaskMutex(before)) return null;
-  const { holder } = tenancy;
+function howToStopHolder({ write: { before }, facts: { holderPods } }: RuleContext): string | null {
+  const { holderPod, holderProcess } = holderPods;
+  const holderTerm = before && holderTermOf(before);
+  if (before === null || holderTerm === null || holderProcess === 'ended' || mayBeTaskMutex(before))
+    return null;
+  const { holder } = holderTerm;
   const isElection = isRunningElection(before);
   // A bare UUID may also be that of a job, for which an operator has taken the lock.
   const isKnown =
     holderPod !== null &&
     (holderProcess === 'running' || holderProcess === 'unasked') &&
     (isElection || containsPodName(holder, holderPod.name)) &&
-    !isSharedIdentity(holder, bindings) &&
-    !mayBeSharedIdentity({ ...holderPod, hostNames: [] }, tenancy);
+    !isSharedIdentity(holder, holderPods) &&
+    !mayBeSharedIdentity({ ...holderPod, hostNames: [] }, holderTerm);
   if (isKnown) return `for a new leader: ${deletePodCommandLine(holderPod)}`;
   return isElection || showsRenewal(lockRecordOf(before))
     ? 'for a new leader, delete its pod or stop its process'
@@ -121,7 +122,7 @@ export function noticeFor(
 
 /** Whether recreation is rejected for all candidates. False if any ServiceAccount of their namespace is exempt. */
 function keepsCandidatesOut({ settings: { enforcement, exempt }, facts, write }: RuleContext): boolean {
-  const { namespace } = facts.bindings.holderPod ?? write.lock;
+  const { namespace } = facts.holderPods.holderPod ?? write.lock;
   return (
     enforcement.PrematureRecreation === 'Deny' &&
     !exempt.usernames.some((each) => each.startsWith(`system:serviceaccount:${namespace}:`)) &&

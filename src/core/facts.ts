@@ -1,6 +1,6 @@
 /** What a replica knows about a lock when it decides on a write. Every field has a value for "unknown". */
 import type { LockKind, LockState } from './lock.ts';
-import type { HolderProcessState, Tenancy } from './holder/process.ts';
+import type { HolderProcessState, HolderTerm } from './holder/process.ts';
 import type { ResourceVersion } from './memory/resource-version.ts';
 import type { ServerTimeBounds } from './time/server-clock.ts';
 import type { Interval, ServerMs } from './time/time.ts';
@@ -13,7 +13,7 @@ export interface RenewalObservation {
   readonly ageMs: Interval;
   readonly stampedAt: ServerMs | null;
   /** The watch is behind, so this is about an earlier renewal than the lock's current one. */
-  readonly isOfEarlierPair?: true;
+  readonly isOfEarlierRenewal?: true;
 }
 
 export interface PodRef {
@@ -41,16 +41,16 @@ export interface LeaseTombstone {
 /** A request to look up whether the holder's process still runs in `pod`. */
 export interface ProcessLookup {
   readonly pod: PodRef;
-  readonly tenancy: Tenancy;
+  readonly holderTerm: HolderTerm;
   /** The lock's version, which is usually that of its last renewal. Null if it is unknown. */
   readonly version: ResourceVersion | null;
   /**
    * The identity may be the UID of a resource, such as a job, for which any pod can renew, and the last write was a renewal. If the
    * holder's pod was already gone at `version`, another pod made that renewal.
    */
-  readonly mayBeCarriedOn?: true;
+  readonly anyPodMayRenew?: true;
   /** A pod that has completed and left the lock held on purpose does not count as ended. */
-  readonly asksForDeath?: true;
+  readonly ignoresCompletedPod?: true;
   /**
    * The answer may reject a second pod with the holder's identity (P5). So the caller must also read the replicas' shared ConfigMap, and
    * check that it names the same pod.
@@ -96,7 +96,7 @@ export interface DecisionFacts {
   /** When the renewal in the request's old object was stored. */
   readonly observation: RenewalObservation | null;
   readonly tombstone: LeaseTombstone | null;
-  readonly bindings: KnownHolderPods;
+  readonly holderPods: KnownHolderPods;
   /** What the write's holder has stored in this lock before, in Unix milliseconds. They reveal a replayed time. */
   readonly storedRenewTimes: readonly number[];
   /** The range of the other lease durations that the write's holder may have had in its present term. */
@@ -109,7 +109,7 @@ export const emptyDecisionFacts: DecisionFacts = {
   serverNow: null,
   observation: null,
   tombstone: null,
-  bindings: {
+  holderPods: {
     holderPod: null,
     takenBy: null,
     holderProcess: 'unasked',

@@ -15,7 +15,7 @@ import {
   mayBeResourceUid,
 } from './holder/identity.ts';
 import type { LockState, LockWrite } from './lock.ts';
-import { tenancyOf } from './holder/process.ts';
+import { holderTermOf } from './holder/process.ts';
 import { firstPodWithIdentity } from './rules/second-pod.ts';
 import { mayBeNewKeeper, mayReplaceDeadHolder } from './rules/succession.ts';
 import type { Settings } from './settings.ts';
@@ -28,9 +28,9 @@ export function questionOf(context: RuleContext): ProcessLookup | null {
   if (isExempt(write.requester, context.settings.exempt)) return null;
   const first = processLookupFor(firstPodWithIdentity(context), write.before);
   if (first !== null)
-    return { ...first, tenancy: { ...first.tenancy, isExclusive: true }, needsConfirmation: true };
+    return { ...first, holderTerm: { ...first.holderTerm, isExclusive: true }, needsConfirmation: true };
   const isAsked = expiry.verdict === 'live' && relation === 'ask';
-  const aboutHolder = (): ProcessLookup | null => processLookupFor(facts.bindings.holderPod, write.before);
+  const aboutHolder = (): ProcessLookup | null => processLookupFor(facts.holderPods.holderPod, write.before);
   switch (transition) {
     case 'release':
     case 'shorten':
@@ -65,21 +65,21 @@ export function takeoverLookupFor(
   facts: DecisionFacts,
   settings: Settings,
 ): ProcessLookup | null {
-  const { holderProcess, holderPod, takenBy } = facts.bindings;
+  const { holderProcess, holderPod, takenBy } = facts.holderPods;
   if (holderProcess !== 'unasked') return null;
   const context = ruleContextOf(write, facts, settings);
   if (mayBeNewKeeper(context)) return processLookupFor(takenBy, write.before);
   const question = mayReplaceDeadHolder(context) ? processLookupFor(holderPod, write.before) : null;
-  return question && { ...question, asksForDeath: true };
+  return question && { ...question, ignoresCompletedPod: true };
 }
 
 /** Null if the lock is free or the pod is unknown. */
 export function processLookupFor(pod: PodRef | null, state: LockState | null): ProcessLookup | null {
-  const tenancy = state === null ? null : tenancyOf(state);
-  if (pod === null || state === null || tenancy === null) return null;
-  const question = { pod, tenancy, version: state.version };
-  const mayBeCarriedOn = mayBeResourceUid(tenancy.holder, pod) && endsWithRenewal(state);
-  return mayBeCarriedOn ? { ...question, mayBeCarriedOn } : question;
+  const holderTerm = state === null ? null : holderTermOf(state);
+  if (pod === null || state === null || holderTerm === null) return null;
+  const question = { pod, holderTerm, version: state.version };
+  const anyPodMayRenew = mayBeResourceUid(holderTerm.holder, pod) && endsWithRenewal(state);
+  return anyPodMayRenew ? { ...question, anyPodMayRenew } : question;
 }
 
 /** Whether it matters if the deleter is the holder: to reject the deletion, or to keep protecting the lease. */

@@ -82,9 +82,9 @@ export class HolderProcessChecker {
    * A watch that starts at the last renewal would show a later deletion at once. So if the pod is gone and that watch has no event, it was
    * gone before the renewal. If several pods may share the identity, another one has then renewed the lock: "outlived".
    */
-  #stateWhenOverdue({ pod, mayBeCarriedOn }: ProcessLookup): LookupResult {
+  #stateWhenOverdue({ pod, anyPodMayRenew }: ProcessLookup): LookupResult {
     if (!this.#replaying.has(pod.uid)) return 'unread';
-    return mayBeCarriedOn === true ? 'outlived' : 'unknown';
+    return anyPodMayRenew === true ? 'outlived' : 'unknown';
   }
 
   async #find(question: ProcessLookup): Promise<PodProcessStatus | null> {
@@ -92,7 +92,7 @@ export class HolderProcessChecker {
     try {
       const pod = await getOrThrow(this.#client, { ...pods, namespace, name }, { timeoutMs: lateMs });
       const found = podProcessesOf(pod, false);
-      if (found === null || isHolderPod(found, question.pod, question.tenancy)) return found;
+      if (found === null || isHolderPod(found, question.pod, question.holderTerm)) return found;
     } catch (error) {
       // A 404 from a proxy, or for a path that is not served, does not mean that the pod is gone.
       if (!isObjectNotFound(error)) throw error;
@@ -117,10 +117,10 @@ export class HolderProcessChecker {
 }
 
 function answerTo(
-  { tenancy, asksForDeath }: ProcessLookup,
+  { holderTerm, ignoresCompletedPod }: ProcessLookup,
   report: PodProcessStatus | null,
 ): HolderProcessState {
-  const isLeftHeld = asksForDeath === true && report !== null && isHeldOnPurpose(report, tenancy);
-  const state = holderProcessStateOf(report, tenancy);
+  const isLeftHeld = ignoresCompletedPod === true && report !== null && isHeldOnPurpose(report, holderTerm);
+  const state = holderProcessStateOf(report, holderTerm);
   return isLeftHeld && state === 'ended' ? 'unknown' : state;
 }

@@ -67,14 +67,14 @@ async function* changesIn(chunks: AsyncIterable<Buffer>): PodWatch['changes'] {
  */
 export async function* watchHolderPod(
   client: KubeClient,
-  { pod, tenancy, version }: ProcessLookup,
+  { pod, holderTerm, version }: ProcessLookup,
   signal: AbortSignal,
 ): AsyncGenerator<PodProcessStatus, void, void> {
   const watch = await watchPod(client, pod, version === null ? null : String(version), { signal });
   try {
     for await (const { object, isDeleted } of watch.changes) {
       const report = podProcessesOf(object, isDeleted);
-      if (report === null || !isHolderPod(report, pod, tenancy)) continue;
+      if (report === null || !isHolderPod(report, pod, holderTerm)) continue;
       yield report;
       if (report.isDeleted) return;
     }

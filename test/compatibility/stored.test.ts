@@ -101,7 +101,7 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
       const line = lines.find((each) => typeof each === 'object' && each.lock.name === lock);
       return typeof line === 'object' ? line.facts : null;
     };
-    expect(factsOf('orders-main')?.asserted.at(-1)).toMatchObject({
+    expect(factsOf('orders-main')?.holderPodFacts.at(-1)).toMatchObject({
       holder: 'orders-2',
       pod: { name: 'orders-2' },
     });

@@ -120,7 +120,9 @@ test('elections continue, and only premature takeovers are rejected', { timeout:
 
   // New facts reach other replicas, although their versions are lower than earlier ones.
   const version = Number(textAt(objectAt(await b.locks.get('leases', 'new'), 'metadata'), 'resourceVersion'));
-  await other.untilReceived('new', ({ asserted }) => asserted.some((each) => each.version === version));
+  await other.untilReceived('new', ({ holderPodFacts }) =>
+    holderPodFacts.some((each) => each.version === version),
+  );
 
   expect(await b.take('kept')).toMatchObject({ status: 403 });
   await sleep(5_000);

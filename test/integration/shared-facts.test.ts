@@ -216,9 +216,9 @@ test('a confirmed change of holder reaches another replica quickly', async () =>
     expect(await at(A, take(to, 'window'))).toBeNull();
     const received = await B.untilReceived(
       'window',
-      ({ asserted }) => asserted.length > 0 && asserted.at(-1)?.transitions === i + 1,
+      ({ holderPodFacts }) => holderPodFacts.length > 0 && holderPodFacts.at(-1)?.transitions === i + 1,
     );
-    const published = A.published.findLast(({ facts }) => facts.asserted.at(-1)?.transitions === i + 1);
+    const published = A.published.findLast(({ facts }) => facts.holderPodFacts.at(-1)?.transitions === i + 1);
     windows.push(received.atMs - (published?.atMs ?? NaN));
   }
   const sorted = windows.sort((x, y) => x - y);

@@ -153,7 +153,7 @@ function installedAfterwards(world: World): World {
 function withPodFound(world: World, side: Side): World {
   const { memory } = world[side];
   const { stored, known } = memory;
-  const isUnknown = stored !== null && holderPodsOf(stored, known.asserted).length === 0;
+  const isUnknown = stored !== null && holderPodsOf(stored, known.holderPodFacts).length === 0;
   const uid = pods.find((each) => stored?.holder?.includes(podNames[each]));
   if (!isUnknown || uid === undefined) return world;
   const found = nextLockMemory(memory, {

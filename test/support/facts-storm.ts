@@ -108,7 +108,7 @@ function factsOf(index: number) {
   const pod = { namespace: `team-${index % 200}`, name, uid: randomUUID() };
   const acquireTime = `${new Date().toISOString().slice(0, -1)}000Z`;
   const assertion = { uid: randomUUID(), version: 1_000 + index, holder: `${name}_${randomUUID()}` };
-  return { asserted: [{ ...assertion, pod, acquireTime, transitions: 1 }], deleted: null };
+  return { holderPodFacts: [{ ...assertion, pod, acquireTime, transitions: 1 }], deleted: null };
 }
 
 async function sumOf(registry: Registry, name: string): Promise<number> {

@@ -135,9 +135,15 @@ export function remove(before: LockState, requester: Requester = pod('b')): Lock
 
 /** Facts in which everything except `known` is unknown. */
 export function facts(
-  known: Partial<Omit<DecisionFacts, 'bindings'>> & { bindings?: Partial<DecisionFacts['bindings']> } = {},
+  known: Partial<Omit<DecisionFacts, 'holderPods'>> & {
+    holderPods?: Partial<DecisionFacts['holderPods']>;
+  } = {},
 ): DecisionFacts {
-  return { ...emptyDecisionFacts, ...known, bindings: { ...emptyDecisionFacts.bindings, ...known.bindings } };
+  return {
+    ...emptyDecisionFacts,
+    ...known,
+    holderPods: { ...emptyDecisionFacts.holderPods, ...known.holderPods },
+  };
 }
 
 /** The API server's time, known to a millisecond. */

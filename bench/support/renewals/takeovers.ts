@@ -70,6 +70,6 @@ function factsOf(lease: Lease): LockWithSharedFacts {
   };
   return {
     lock: { kind: 'Lease', namespace, name: nameOf(lease) },
-    facts: { asserted: [assertion], deleted: null },
+    facts: { holderPodFacts: [assertion], deleted: null },
   };
 }

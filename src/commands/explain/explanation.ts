@@ -5,7 +5,7 @@ import { describeLock, hasRecordInAnnotation, type LockRef, type Requester } fro
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
 import { deadHolderReportsOf, type DurationlessLock } from '../../core/locks/durationless-holders.ts';
 import { releaseCommandLine } from '../../core/advice.ts';
-import { isHeldOnPurpose, tenancyOf, type HolderProcessState } from '../../core/holder/process.ts';
+import { isHeldOnPurpose, holderTermOf, type HolderProcessState } from '../../core/holder/process.ts';
 import { compatibleProfile, type Enforcement, type ViolationReason } from '../../core/reasons.ts';
 import { ruleContextOf } from '../../core/rules/context.ts';
 import { celWriteOf } from '../../core/rules/view.ts';
@@ -332,8 +332,8 @@ function takeoverOf(subject: ExplanationInputs, configured: Settings): Explained
   const dated =
     theft.before && datedByWrite(theft.before, { now, installedAtMs, toleranceMs: settings.toleranceMs });
   const write = { ...theft, before: dated ?? theft.before, dryRun: true };
-  const bindings = { ...emptyDecisionFacts.bindings, holderPod, takenBy: holderPod, holderProcess };
-  const facts = { ...emptyDecisionFacts, serverNow: now, tombstone, bindings };
+  const holderPods = { ...emptyDecisionFacts.holderPods, holderPod, takenBy: holderPod, holderProcess };
+  const facts = { ...emptyDecisionFacts, serverNow: now, tombstone, holderPods };
   // The next candidate is unknown, so the report lists the requirements instead of evaluating them.
   const { outcome, violations, expiry } = decide(write, facts, overrideSettings(settings, noRequirements));
   const told = violations.filter(({ enforcement }) => enforcement !== 'Audit');
@@ -355,7 +355,8 @@ function processForTakeover({
   holderProcess,
   holderReport = null,
 }: ExplanationInputs): HolderProcessState {
-  const tenancy = state && tenancyOf(state);
-  const isLeftHeld = tenancy !== null && holderReport !== null && isHeldOnPurpose(holderReport, tenancy);
+  const holderTerm = state && holderTermOf(state);
+  const isLeftHeld =
+    holderTerm !== null && holderReport !== null && isHeldOnPurpose(holderReport, holderTerm);
   return isLeftHeld && holderProcess === 'ended' ? 'unknown' : holderProcess;
 }

@@ -103,7 +103,7 @@ async function freeName(task: ReleaseRequest, found: FetchedLock, notify: Notify
 function withAcquireTime(state: LockState, { memory }: FetchedLock): LockState {
   const record = lockRecordOf(state);
   if (record === null) return state;
-  const fact = memory.known.asserted.findLast(({ holder }) => holder === record.holder);
+  const fact = memory.known.holderPodFacts.findLast(({ holder }) => holder === record.holder);
   const acquireTime = readClientWrittenTime(fact?.acquireTime);
   return { ...state, reading: { kind: 'record', record: { ...record, acquireTime } } };
 }

@@ -4,7 +4,7 @@ import { expiryOf } from '../../core/time/expiry.ts';
 import { quoteUntrustedText, formatSeconds } from '../../core/message.ts';
 import { deletePodCommandLine } from '../../core/advice.ts';
 import { containsNodeName } from '../../core/holder/pod-names.ts';
-import { mayBeSharedIdentity, tenancyOf, type HolderProcessState } from '../../core/holder/process.ts';
+import { mayBeSharedIdentity, holderTermOf, type HolderProcessState } from '../../core/holder/process.ts';
 import { mayBeTaskMutex } from '../../core/holder/running-election.ts';
 import { readDurationlessLock } from '../../core/locks/durationless.ts';
 import { formatTimeSpan } from '../../core/time/span.ts';
@@ -61,11 +61,12 @@ function howToStop({ object, state, holderPod, holderProcess, holderReport }: Fe
   // Pekko's record never shows its renewals.
   const isTask = state !== null && mayBeTaskMutex(state) && readDurationlessLock('Lease', object) === null;
   if (isTask && holderProcess !== 'ended' && holderReport?.isLast !== true) return waitForTask;
-  const tenancy = state && tenancyOf(state);
-  if (tenancy === null || holderPod === null || holderReport == null) return stopUnknownHolder;
+  const holderTerm = state && holderTermOf(state);
+  if (holderTerm === null || holderPod === null || holderReport == null) return stopUnknownHolder;
   const { node = '', isLast, isDeleted } = holderReport;
   const mayRun = holderProcess === 'running' || holderProcess === 'abandoned';
-  const isHolder = !mayBeSharedIdentity(holderReport, tenancy) || containsNodeName(tenancy.holder, node);
+  const isHolder =
+    !mayBeSharedIdentity(holderReport, holderTerm) || containsNodeName(holderTerm.holder, node);
   if (!mayRun || !isHolder) return stopUnknownHolder;
   if (!isLast) return `delete its pod: \`${deletePodCommandLine(holderPod)}\``;
   const already = isDeleted ? 'gone' : 'terminating';

@@ -8,7 +8,7 @@ import {
   survivesPodRecreation,
   holderProcessStateOf,
   type PodProcessStatus,
-  type Tenancy,
+  type HolderTerm,
 } from './process.ts';
 import { stampResolutionMs } from '../time/time.ts';
 
@@ -16,9 +16,9 @@ import { stampResolutionMs } from '../time/time.ts';
 type HolderPodMatch = 'yes' | 'no' | 'not yet';
 
 /** The identity must contain the pod's name. The pod must have existed when the identity was written, and still run at the last renewal. */
-export function matchPodToHolder(pod: PodProcessStatus, tenancy: Tenancy): HolderPodMatch {
-  const { holder, acquiredAt, renewedAt } = tenancy;
-  if (!containsPodName(holder, pod.name) || holderProcessStateOf(pod, tenancy) === 'outlived') return 'no';
+export function matchPodToHolder(pod: PodProcessStatus, holderTerm: HolderTerm): HolderPodMatch {
+  const { holder, acquiredAt, renewedAt } = holderTerm;
+  if (!containsPodName(holder, pod.name) || holderProcessStateOf(pod, holderTerm) === 'outlived') return 'no';
   const existedAt = (at: number | null): boolean =>
     at === null || pod.createdAt === null || pod.createdAt <= at + stampResolutionMs;
   if (survivesPodRecreation(holder, pod.name)) return existedAt(renewedAt) ? 'yes' : 'not yet';

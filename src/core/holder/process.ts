@@ -45,7 +45,7 @@ export interface PodProcessStatus {
 }
 
 /** A lock's holder, and when it acquired and last renewed the lock at the latest, in Unix milliseconds. Null means unknown. */
-export interface Tenancy {
+export interface HolderTerm {
   readonly holder: string;
   readonly acquiredAt: number | null;
   readonly renewedAt: number | null;
@@ -86,7 +86,7 @@ const resolutionMs = 1_000;
  * times are moved forward by as much as the renew time is behind its stamp, and are unknown without a stamp. Python's client writes times
  * without a zone, so only the stamp tells when it renewed.
  */
-export function tenancyOf(state: LockState): Tenancy | null {
+export function holderTermOf(state: LockState): HolderTerm | null {
   const record = lockRecordOf(state);
   if (record?.holder == null) return null;
   const behindMs = holderClockBehindMs(state);
@@ -114,7 +114,7 @@ export function holderClockBehindMs(state: LockState): number | null {
 export function isHolderPod(
   report: PodProcessStatus,
   taker: KnownPod,
-  { holder, renewedAt }: Tenancy,
+  { holder, renewedAt }: HolderTerm,
 ): boolean {
   if (report.uid === taker.uid) return true;
   const hasRenewed = report.createdAt !== null && renewedAt !== null && report.createdAt <= renewedAt;
@@ -125,9 +125,9 @@ export function survivesPodRecreation(holder: string, podName: string): boolean 
   return containsPodName(holder, podName) && uuidsIn(holder).length === 0;
 }
 
-export function proveProcessEnded(pod: PodProcessStatus, tenancy: Tenancy): ProcessEndVerdict {
-  const isShared = tenancy.isExclusive !== true && mayBeSharedIdentity(pod, tenancy);
-  return isShared ? unproven(sharedName) : endInPod(pod, tenancy);
+export function proveProcessEnded(pod: PodProcessStatus, holderTerm: HolderTerm): ProcessEndVerdict {
+  const isShared = holderTerm.isExclusive !== true && mayBeSharedIdentity(pod, holderTerm);
+  return isShared ? unproven(sharedName) : endInPod(pod, holderTerm);
 }
 
 /**
@@ -136,7 +136,7 @@ export function proveProcessEnded(pod: PodProcessStatus, tenancy: Tenancy): Proc
  */
 export function isHeldOnPurpose(
   { hasCompleted = false }: PodProcessStatus,
-  { acquiredAt, renewedAt }: Tenancy,
+  { acquiredAt, renewedAt }: HolderTerm,
 ): boolean {
   return (
     hasCompleted && (acquiredAt === null || renewedAt === null || renewedAt <= acquiredAt + resolutionMs)
@@ -144,20 +144,20 @@ export function isHeldOnPurpose(
 }
 
 /** Assumes that no other pod uses the holder's identity. */
-function endInPod(pod: PodProcessStatus, tenancy: Tenancy): ProcessEndVerdict {
+function endInPod(pod: PodProcessStatus, holderTerm: HolderTerm): ProcessEndVerdict {
   if (pod.isDeleted && !pod.isScheduled) return { proof: 'NeverStarted' };
-  const electors = electorsOf(pod, tenancy);
+  const electors = electorsOf(pod, holderTerm);
   if (electors.length === 0) return unproven('the pod tells of no container');
-  const isRenewedSince = (each: ContainerRunStatus): boolean => hasEndedBefore(each, tenancy);
+  const isRenewedSince = (each: ContainerRunStatus): boolean => hasEndedBefore(each, holderTerm);
   const isOver = pod.isLast && electors.every((each) => each.isOver);
   // A container that ended before the last renewal cannot have made it. If all containers have ended for good, another one may have been
   // the holder. If the pod still runs, the container may have restarted and renewed, so nothing is proven.
   if (isOver ? electors.every(isRenewedSince) : electors.some(isRenewedSince))
     return unproven('the lock was renewed after a container had ended');
-  return isOver ? { proof: 'PodEnded' } : containerEnd(pod, electors, tenancy);
+  return isOver ? { proof: 'PodEnded' } : containerEnd(pod, electors, holderTerm);
 }
 
-function hasEndedBefore({ endedAt }: ContainerRunStatus, { renewedAt }: Tenancy): boolean {
+function hasEndedBefore({ endedAt }: ContainerRunStatus, { renewedAt }: HolderTerm): boolean {
   return endedAt !== null && renewedAt !== null && endedAt + resolutionMs < renewedAt;
 }
 
@@ -174,7 +174,7 @@ type KnownPod = Pick<PodProcessStatus, 'name' | 'uid'> &
  */
 export function mayBeSharedIdentity(
   { name, uid, uuids = [], hostNames = null }: KnownPod,
-  { holder, isAppointed = false }: Pick<Tenancy, 'holder' | 'isAppointed'>,
+  { holder, isAppointed = false }: Pick<HolderTerm, 'holder' | 'isAppointed'>,
 ): boolean {
   if (containsPodName(holder, name)) return false;
   const host = hostInIdentity(holder);
@@ -189,7 +189,7 @@ export function isIdentityOfOneProcess({ uid, uuids = [] }: KnownPod, holder: st
 
 function electorsOf(
   { containers }: PodProcessStatus,
-  { container = null }: Tenancy,
+  { container = null }: HolderTerm,
 ): readonly ContainerRunStatus[] {
   return containers.filter(({ name }) => container === null || name === container);
 }
@@ -197,14 +197,14 @@ function electorsOf(
 function containerEnd(
   pod: PodProcessStatus,
   electors: readonly ContainerRunStatus[],
-  tenancy: Tenancy,
+  holderTerm: HolderTerm,
 ): ProcessEndVerdict {
-  const { holder, acquiredAt, renewedAt } = tenancy;
+  const { holder, acquiredAt, renewedAt } = holderTerm;
   const running = electors.find(({ endedAt }) => endedAt === null);
   if (running !== undefined) return unproven(`container ${running.name} has not ended`);
   if (!isIdentityOfOneProcess(pod, holder))
     return unproven('a container may come back under the same identity');
-  if (electors.some((each) => isPostdated(each, pod, tenancy)))
+  if (electors.some((each) => isPostdated(each, pod, holderTerm)))
     return unproven('the clock of its node was set back after a container had ended');
   const isOfThisTerm = (at: number | null): boolean =>
     at === null || (acquiredAt !== null && at >= acquiredAt + marginMs);
@@ -213,7 +213,7 @@ function containerEnd(
     return unproven(`container ${other.name} may have taken the lock after it was started again`);
   // Some clients do not update the acquire time when they take the lock again. So a running container that started before the last renewal
   // may be the holder.
-  const slackMs = tenancy.hasRhythm === true ? resolutionMs : 0;
+  const slackMs = holderTerm.hasRhythm === true ? resolutionMs : 0;
   const mayHaveRenewed = ({ runningSince }: ContainerRunStatus): boolean =>
     runningSince !== null && runningSince + slackMs <= (renewedAt ?? Infinity);
   return electors.some(mayHaveRenewed)
@@ -228,7 +228,7 @@ function containerEnd(
 function isPostdated(
   { endedAt }: ContainerRunStatus,
   { reportedAt = null }: PodProcessStatus,
-  { aheadMs = 0 }: Tenancy,
+  { aheadMs = 0 }: HolderTerm,
 ): boolean {
   return endedAt !== null && reportedAt !== null && endedAt > reportedAt + aheadMs + resolutionMs;
 }
@@ -238,12 +238,12 @@ function unproven(why: string): ProcessEndVerdict {
 }
 
 /** Null if no obstacle is known. */
-export function whyCrashUnprovable(pod: KnownPod | PodProcessStatus, tenancy: Tenancy): string | null {
-  const { holder, acquiredAt, container = null } = tenancy;
-  if (mayBeSharedIdentity(pod, tenancy)) return sharedName;
+export function whyCrashUnprovable(pod: KnownPod | PodProcessStatus, holderTerm: HolderTerm): string | null {
+  const { holder, acquiredAt, container = null } = holderTerm;
+  if (mayBeSharedIdentity(pod, holderTerm)) return sharedName;
   if ('containers' in pod) {
     // A pod has no container statuses until its kubelet has reported.
-    const isMissing = pod.containers.length > 0 && electorsOf(pod, tenancy).length === 0;
+    const isMissing = pod.containers.length > 0 && electorsOf(pod, holderTerm).length === 0;
     if (container !== null && isMissing) return `its pod has no container ${container}`;
     if (pod.restartsAll) return 'its pod has a RestartAllContainers rule, which hides the end of a container';
   }
@@ -259,13 +259,16 @@ export function whyCrashUnprovable(pod: KnownPod | PodProcessStatus, tenancy: Te
  */
 export type HolderProcessState = 'running' | 'ended' | 'abandoned' | 'outlived' | 'unknown';
 
-export function holderProcessStateOf(report: PodProcessStatus | null, tenancy: Tenancy): HolderProcessState {
+export function holderProcessStateOf(
+  report: PodProcessStatus | null,
+  holderTerm: HolderTerm,
+): HolderProcessState {
   if (report === null) return 'unknown';
-  if (proveProcessEnded(report, tenancy).proof !== null) return 'ended';
+  if (proveProcessEnded(report, holderTerm).proof !== null) return 'ended';
   // This pod's process has ended, but another pod may hold the lock under the same identity.
-  if (endInPod(report, tenancy).proof !== null) return 'unknown';
-  const hasTakerEnded = endInPod(report, { ...tenancy, renewedAt: tenancy.acquiredAt }).proof !== null;
-  if (hasTakerEnded && electorsOf(report, tenancy).every((each) => hasEndedBefore(each, tenancy)))
+  if (endInPod(report, holderTerm).proof !== null) return 'unknown';
+  const hasTakerEnded = endInPod(report, { ...holderTerm, renewedAt: holderTerm.acquiredAt }).proof !== null;
+  if (hasTakerEnded && electorsOf(report, holderTerm).every((each) => hasEndedBefore(each, holderTerm)))
     return 'outlived';
   return report.isDeleted ? 'abandoned' : 'running';
 }

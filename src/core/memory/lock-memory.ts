@@ -192,11 +192,16 @@ function withLastingFacts(memory: LockMemory, before: LockState): LockMemory {
   const { state, holder, version, term } = stored;
   const [then, now] = [facts.termMarksOf(lockRecordOf(before)), facts.termMarksOf(lockRecordOf(state))];
   if (then.acquireTime === now.acquireTime && then.transitions === now.transitions) return memory;
-  const ofTerm = facts.podFactsOfTerm(known.asserted, { ...term, uid: state.uid, holder, upTo: version });
-  const asserted = ofTerm
+  const ofTerm = facts.podFactsOfTerm(known.holderPodFacts, {
+    ...term,
+    uid: state.uid,
+    holder,
+    upTo: version,
+  });
+  const holderPodFacts = ofTerm
     .map((each) => facts.withoutChangedMarks(each, now))
     .filter((each) => !ofTerm.includes(each));
-  return asserted.length === 0 ? memory : withOwn(memory, { asserted, deleted: null });
+  return holderPodFacts.length === 0 ? memory : withOwn(memory, { holderPodFacts, deleted: null });
 }
 
 /**
@@ -251,13 +256,13 @@ function withAuthors(
   // A renewal that was already seen stored gets no second author: another request with the same content is a retry or a forgery.
   if (stored?.holder == null || (previous !== null && isSameRenewal(previous, stored))) return memory;
   const isNewHolder = previous?.holder !== stored.holder;
-  const knownPod = isNewHolder ? null : podIfSeen(holderPodOf(previous, known.asserted, Infinity));
+  const knownPod = isNewHolder ? null : podIfSeen(holderPodOf(previous, known.holderPodFacts, Infinity));
   const claims = writes.admittedClaims(admitted, previous, stored.state);
   const isTaking = (write: writes.AdmittedClaim): boolean => write.renews !== true;
   const exact = claims.filter((write) => isSameRenewal(write, stored));
   const isNews = ({ pod, refreshes }: writes.AdmittedClaim): boolean =>
     pod !== null &&
-    (pod.uid !== knownPod?.uid || (refreshes === true && isPodFactOutdated(stored, known.asserted)));
+    (pod.uid !== knownPod?.uid || (refreshes === true && isPodFactOutdated(stored, known.holderPodFacts)));
   const authors = exact.filter((write) => isTaking(write) || isNews(write));
   const renewed = authors.reduce((each, { pod }) => withAuthor(each, stored, pod), memory);
   if (!isNewHolder || exact.some(isTaking)) return renewed;
@@ -283,7 +288,7 @@ function withAuthor(
     pod,
     ...facts.termMarksOf(lockRecordOf(state)),
   };
-  const told = withOwn(memory, { asserted: [assertion], deleted: null });
+  const told = withOwn(memory, { holderPodFacts: [assertion], deleted: null });
   // A state without a resource version is ordered by a local counter, which means nothing to other replicas. So its author is not shared.
   return state.version === null ? { ...told, own: memory.own } : told;
 }
@@ -298,17 +303,17 @@ function published(memory: LockMemory, serverNow: Interval | null): LockMemory {
   const deleted = facts.deletionFactOf(
     promise.state,
     by,
-    holderPodOf(promise, memory.known.asserted),
+    holderPodOf(promise, memory.known.holderPodFacts),
     serverNow,
   );
-  return withOwn(memory, { asserted: [], deleted });
+  return withOwn(memory, { holderPodFacts: [], deleted });
 }
 
 /** A forced release ends the protection of the last lease. The other replicas are always told, whatever they have seen of it. */
 function freed(memory: LockMemory, serverNow: Interval | null): LockMemory {
   const tombstone = memory.tombstone && ({ ...memory.tombstone, by: 'system' } as const);
   const deleted = tombstone && facts.deletionFactOf(tombstone.promise.state, 'system', null, serverNow);
-  return revoked(withOwn({ ...memory, tombstone }, { asserted: [], deleted }));
+  return revoked(withOwn({ ...memory, tombstone }, { holderPodFacts: [], deleted }));
 }
 
 /** Revokes the shared deletion if the lock has had a holder since, or the holder gave it up itself. */
@@ -329,7 +334,7 @@ function corrected(memory: LockMemory): LockMemory {
  */
 function revoked(memory: LockMemory): LockMemory {
   const deleted = memory.known.deleted && facts.asHarmless(memory.known.deleted);
-  return deleted === null ? memory : withOwn(memory, { asserted: [], deleted });
+  return deleted === null ? memory : withOwn(memory, { holderPodFacts: [], deleted });
 }
 
 function withOwn(memory: LockMemory, told: SharedLockFacts): LockMemory {

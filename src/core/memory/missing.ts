@@ -121,7 +121,9 @@ function lacksEvent(memory: LockMemory, { write, expiry, facts }: RuleContext, a
 /** Whether another replica or a request has just revealed a holder, although the watch shows no object yet. */
 function hasUnshownHolder({ known, admitted, heldAt, learntAt }: LockMemory, at: MonotonicMs): boolean {
   const knownUpTo = laterVersion(known.deleted?.version ?? 0, heldAt);
-  const isTold = known.asserted.some(({ version, pod }) => version > knownUpTo && pod?.isFound !== true);
+  const isTold = known.holderPodFacts.some(
+    ({ version, pod }) => version > knownUpTo && pod?.isFound !== true,
+  );
   if (isTold && isRecent(learntAt, at)) return true;
   return admittedEnds(admitted).some((end) => (end.state.version ?? 0) > knownUpTo && isRecent(end.at, at));
 }
@@ -135,7 +137,9 @@ function lacksAuthor(
   const isSuspected =
     isSuspicion(context.facts.tombstone?.attribution) && leaseMayBeLive(context.tombstoneExpiry);
   const held = leaseMayBeLive(context.expiry) ? stored : isSuspected ? tombstone?.promise : null;
-  return held != null && isRecent(held.term.shownAt, at) && holderPodsOf(held, known.asserted).length === 0;
+  return (
+    held != null && isRecent(held.term.shownAt, at) && holderPodsOf(held, known.holderPodFacts).length === 0
+  );
 }
 
 function lacksDeleter(memory: LockMemory, context: RuleContext, at: MonotonicMs): boolean {

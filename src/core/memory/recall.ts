@@ -51,7 +51,7 @@ export function recallFacts(
     serverNow,
     observation: before && observationFor(memory, before, at, voidBefore),
     tombstone: isUnsure ? { ...tombstone, mayBeOver: true } : tombstone,
-    bindings: bindingsFor(view, write, merged),
+    holderPods: bindingsFor(view, write, merged),
     storedRenewTimes: memory.renewTimes.find(({ holder }) => holder === taker)?.times ?? [],
     ...(earlierLeasesMs && { earlierLeasesMs }),
   };
@@ -97,7 +97,7 @@ function guardingTombstone(
   if (stored !== null && (stored.state.version ?? Infinity) < promise.version) return null;
   if (stored?.holder != null && !isLeaseShortened(promise.state, stored.state)) return null;
   // Another replica has reported a later holder, which the watch has not shown yet.
-  const isHeldSince = known.asserted.some(
+  const isHeldSince = known.holderPodFacts.some(
     ({ uid, version, pod }) =>
       version > promise.version && (uid !== promise.state.uid || pod?.isFound !== true),
   );
@@ -118,7 +118,7 @@ function tombstoneOf(
     state: promise.state,
     observation: renewalObservationOf(promise, at, voidBefore),
     attribution: by,
-    holderPod: holderPodOf(promise, known.asserted) ?? holderPod,
+    holderPod: holderPodOf(promise, known.holderPodFacts) ?? holderPod,
     ...(mayBeOver && { mayBeOver }),
   };
 }
@@ -142,25 +142,25 @@ function bindingsFor(
   write: LockWrite,
   tombstone: MergedTombstone | null,
 ): KnownHolderPods {
-  const { asserted } = known;
+  const { holderPodFacts } = known;
   const uid = requesterPodOf(write.requester)?.uid ?? null;
   const held = write.before !== null && stored?.holder != null ? stored : null;
-  const authors = held === null ? [] : holderPodsOf(held, asserted);
+  const authors = held === null ? [] : holderPodsOf(held, holderPodFacts);
   const holderPod = lastKnownWriterPod(authors);
   // If the holder's pod is unknown, it proves nothing that the requester's pod once used another identity. It may have taken the lock under
   // a new one, in a write that another replica checked.
   const isAuthorKnown =
     held === null
       ? tombstone !== null &&
-        (tombstone.holderPod !== null || holderPodsOf(tombstone.promise, asserted).length > 0)
+        (tombstone.holderPod !== null || holderPodsOf(tombstone.promise, holderPodFacts).length > 0)
       : authors.length > 0;
   return {
     holderPod,
-    takenBy: held && podThatTookLock(held, asserted),
+    takenBy: held && podThatTookLock(held, holderPodFacts),
     holderProcess: 'unasked',
-    requesterAsserted: isAuthorKnown ? lastIdentityOfPod(asserted, uid) : null,
+    requesterAsserted: isAuthorKnown ? lastIdentityOfPod(holderPodFacts, uid) : null,
     requesterSuperseded: uid !== null && uid !== holderPod?.uid && authors.some((each) => each?.uid === uid),
-    ...(held && holderPod && isPodFactOutdated(held, asserted) && { isHolderPodOutdated: true }),
+    ...(held && holderPod && isPodFactOutdated(held, holderPodFacts) && { isHolderPodOutdated: true }),
   };
 }
 
@@ -177,5 +177,5 @@ function observationFor(
   const min = renewalAdmittedAt(admitted, stored, before);
   if (min !== null) return renewalObservationOf({ since: { min, max: at }, stampedAt: null }, at, voidBefore);
   if (!isSameObject || (before.version ?? 0) <= stored.version) return null;
-  return { ...renewalObservationOf(stored, at, voidBefore), isOfEarlierPair: true };
+  return { ...renewalObservationOf(stored, at, voidBefore), isOfEarlierRenewal: true };
 }

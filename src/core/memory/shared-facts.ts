@@ -63,14 +63,14 @@ export interface LockDeletionFact {
   readonly spentBy: ServerMs;
 }
 
-/** `asserted` has the oldest version first. */
+/** `holderPodFacts` has the oldest version first. */
 export interface SharedLockFacts {
-  readonly asserted: readonly HolderPodFact[];
+  readonly holderPodFacts: readonly HolderPodFact[];
   /** The latest deletion, release or shortening. */
   readonly deleted: LockDeletionFact | null;
 }
 
-export const noSharedLockFacts: SharedLockFacts = { asserted: [], deleted: null };
+export const noSharedLockFacts: SharedLockFacts = { holderPodFacts: [], deleted: null };
 
 /** From the most to the least likely to be a thief. */
 const bySuspicion: readonly Attribution[] = ['other', 'presumed', 'suspected', 'unknown', 'system', 'holder'];
@@ -106,9 +106,9 @@ export function mergeSharedFacts(
   b: SharedLockFacts,
   max = holderPodFactsMax,
 ): SharedLockFacts {
-  if (b.asserted.length === 0 && b.deleted === null) return a;
-  const all = new Map(a.asserted.map((each) => [identityOf(each), each]));
-  for (const each of b.asserted) {
+  if (b.holderPodFacts.length === 0 && b.deleted === null) return a;
+  const all = new Map(a.holderPodFacts.map((each) => [identityOf(each), each]));
+  for (const each of b.holderPodFacts) {
     const known = all.get(identityOf(each)) ?? each;
     const common = withMarks(
       known,
@@ -117,19 +117,22 @@ export function mergeSharedFacts(
     );
     all.set(identityOf(each), common);
   }
-  const asserted = [...all.values()].sort(byVersion).slice(-max);
+  const holderPodFacts = [...all.values()].sort(byVersion).slice(-max);
   const deleted = laterDeletion(a.deleted, b.deleted);
-  const isNew = deleted !== a.deleted || asserted.some((each) => !a.asserted.includes(each));
-  return isNew ? { asserted, deleted } : a;
+  const isNew = deleted !== a.deleted || holderPodFacts.some((each) => !a.holderPodFacts.includes(each));
+  return isNew ? { holderPodFacts, deleted } : a;
 }
 
 /** Drops the newer facts, after etcd was restored from a backup that ends at `version`. */
 export function factsUpToVersion(
-  { asserted, deleted }: SharedLockFacts,
+  { holderPodFacts, deleted }: SharedLockFacts,
   version: ResourceVersion,
 ): SharedLockFacts {
   const isLeft = (fact: { readonly version: ResourceVersion }): boolean => fact.version <= version;
-  return { asserted: asserted.filter(isLeft), deleted: deleted !== null && isLeft(deleted) ? deleted : null };
+  return {
+    holderPodFacts: holderPodFacts.filter(isLeft),
+    deleted: deleted !== null && isLeft(deleted) ? deleted : null,
+  };
 }
 
 /** The versions in which to search for the pods that wrote during a holder's current term. */
@@ -151,10 +154,10 @@ export interface TermVersionRange extends TermMarks {
  * term.
  */
 export function podFactsOfTerm(
-  asserted: readonly HolderPodFact[],
+  holderPodFacts: readonly HolderPodFact[],
   span: TermVersionRange,
 ): readonly HolderPodFact[] {
-  const within = asserted.filter(
+  const within = holderPodFacts.filter(
     ({ uid, version }) => uid === span.uid && version > span.after && version <= span.upTo,
   );
   const before = within.findLastIndex((each) => each.holder !== span.holder || !continues(each, span));
@@ -173,9 +176,12 @@ export function podFactsOfTerm(
   return isSettled ? likely : [];
 }
 
-export function lastIdentityOfPod(asserted: readonly HolderPodFact[], podUid: string | null): string | null {
+export function lastIdentityOfPod(
+  holderPodFacts: readonly HolderPodFact[],
+  podUid: string | null,
+): string | null {
   if (podUid === null) return null;
-  return asserted.findLast(({ pod }) => pod?.uid === podUid)?.holder ?? null;
+  return holderPodFacts.findLast(({ pod }) => pod?.uid === podUid)?.holder ?? null;
 }
 
 /** Null if the lock had no holder, duration or time, or if its version or `serverNow`, the time of the deletion, is unknown. */

@@ -143,19 +143,19 @@ export function isSameRenewal(a: RenewalPair, b: RenewalPair): boolean {
  */
 export function holderPodsOf(
   { state, holder, version, term }: ObservedStoredLock,
-  asserted: readonly HolderPodFact[],
+  holderPodFacts: readonly HolderPodFact[],
   upTo = version,
 ): readonly (PodRef | null)[] {
   if (holder === null) return [];
-  return podFactsOfTerm(asserted, { ...term, uid: state.uid, holder, upTo }).map(({ pod }) => pod);
+  return podFactsOfTerm(holderPodFacts, { ...term, uid: state.uid, holder, upTo }).map(({ pod }) => pod);
 }
 
 export function holderPodOf(
   stored: ObservedStoredLock,
-  asserted: readonly HolderPodFact[],
+  holderPodFacts: readonly HolderPodFact[],
   upTo = stored.version,
 ): PodRef | null {
-  return lastKnownWriterPod(holderPodsOf(stored, asserted, upTo));
+  return lastKnownWriterPod(holderPodsOf(stored, holderPodFacts, upTo));
 }
 
 /**
@@ -164,9 +164,9 @@ export function holderPodOf(
  */
 export function isPodFactOutdated(
   { state, version, resumedAt }: ObservedStoredLock,
-  asserted: readonly HolderPodFact[],
+  holderPodFacts: readonly HolderPodFact[],
 ): boolean {
-  const last = asserted.findLast((each) => each.version <= version && podIfSeen(each.pod) !== null);
+  const last = holderPodFacts.findLast((each) => each.version <= version && podIfSeen(each.pod) !== null);
   if (last === undefined) return false;
   const { acquireTime, transitions } = termMarksOf(lockRecordOf(state));
   const isSameTurn = last.transitions === transitions && isSameAcquireTime(last.acquireTime, acquireTime);
@@ -179,10 +179,10 @@ export function isPodFactOutdated(
  */
 export function podThatTookLock(
   { state, holder, version, term }: ObservedStoredLock,
-  asserted: readonly HolderPodFact[],
+  holderPodFacts: readonly HolderPodFact[],
 ): PodRef | null {
   if (holder === null) return null;
-  const [first] = podFactsOfTerm(asserted, { ...term, uid: state.uid, holder, upTo: version });
+  const [first] = podFactsOfTerm(holderPodFacts, { ...term, uid: state.uid, holder, upTo: version });
   return first !== undefined && first.version <= term.heldFrom ? podIfSeen(first.pod) : null;
 }
 

@@ -80,7 +80,7 @@ export function expiryOf(
   // Without a renew time, an observation could not tell a new holder that writes none from an old holder whose renew time was removed.
   const seen = renewTime === null ? null : observation;
   const isStamped = stamp !== null && now !== null;
-  const isObserved = seen !== null && seen.isOfEarlierPair !== true;
+  const isObserved = seen !== null && seen.isOfEarlierRenewal !== true;
   const source: RenewalTimeSource = isObserved ? 'observed' : isStamped ? 'stamped' : 'recorded';
   const bounds = seen !== null && source !== 'recorded' ? observedBounds(seen, now) : [];
   if (isStamped) bounds.push(stampedBounds(stamp, time.at, now, { toleranceMs, dueMs }));
@@ -105,7 +105,7 @@ export function writeTimeOf(stamp: ServerMs | null, serverNow: ServerTimeBounds 
 function observedBounds(observation: RenewalObservation, now: Interval | null): Interval[] {
   const bounds = [observation.ageMs];
   if (observation.stampedAt !== null && now !== null) bounds.push(ageSince(observation.stampedAt, now));
-  return observation.isOfEarlierPair === true ? bounds.map(({ max }) => ({ min: 0, max })) : bounds;
+  return observation.isOfEarlierRenewal === true ? bounds.map(({ max }) => ({ min: 0, max })) : bounds;
 }
 
 function stampedBounds(

@@ -6,7 +6,7 @@
  */
 import { Loop } from '../../runtime/loop.ts';
 import type { LockRef } from '../../core/lock.ts';
-import { tenancyOf } from '../../core/holder/process.ts';
+import { holderTermOf } from '../../core/holder/process.ts';
 import { isSameRenewal, type ObservedStoredLock } from '../../core/memory/stored.ts';
 import { isKubeError } from '../../kube-client/errors.ts';
 import type { LeaderTask } from '../../election/leader-task.ts';
@@ -140,9 +140,9 @@ export class FailoverController implements LeaderTask {
     return Math.max(sweepMs, next - now);
   }
 
-  #plan({ lock, tenancy, leaseMs, rhythm, evidence }: Investigation): ReleaseStep {
+  #plan({ lock, holderTerm, leaseMs, rhythm, evidence }: Investigation): ReleaseStep {
     const { deadHolderFor, holderPodOf, clock } = this.#options;
-    const known = { deadHolder: deadHolderFor(lock), pod: holderPodOf(lock), tenancy, leaseMs, rhythm };
+    const known = { deadHolder: deadHolderFor(lock), pod: holderPodOf(lock), holderTerm, leaseMs, rhythm };
     return planRelease({ ...known, ...evidence }, clock.monotonicMs());
   }
 
@@ -203,6 +203,6 @@ function dueAtOf({ holding, pace }: CoveredLock): number {
 
 function holdingOf(covered: CoveredLock): Investigation | null {
   const { pace } = covered;
-  const tenancy = pace && tenancyOf(pace.renewed.state);
-  return pace && tenancy && new Investigation(covered, pace, tenancy);
+  const holderTerm = pace && holderTermOf(pace.renewed.state);
+  return pace && holderTerm && new Investigation(covered, pace, holderTerm);
 }

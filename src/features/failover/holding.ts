@@ -1,6 +1,6 @@
 /** The state of each *covered* lock: one that a policy lets lockwarden release early if its holder dies. */
 import type { LockRef, LockState } from '../../core/lock.ts';
-import type { Tenancy } from '../../core/holder/process.ts';
+import type { HolderTerm } from '../../core/holder/process.ts';
 import type { ResourceVersion } from '../../core/memory/resource-version.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import type { ObservedStoredLock } from '../../core/memory/stored.ts';
@@ -49,7 +49,7 @@ function leaseMsOf(state: LockState): number {
 export class Investigation {
   readonly covered: CoveredLock;
   readonly lock: LockRef;
-  readonly tenancy: Tenancy;
+  readonly holderTerm: HolderTerm;
   /** As stored by the last renewal. */
   readonly renewed: ObservedStoredLock;
   readonly rhythm: RenewalRhythm;
@@ -71,10 +71,10 @@ export class Investigation {
   outdated: ResourceVersion | null = null;
   readonly #tasks = new Map<Inquiry | 'release', AbortController>();
 
-  constructor(covered: CoveredLock, { renewed, rhythm, dueAt }: RenewalPace, tenancy: Tenancy) {
+  constructor(covered: CoveredLock, { renewed, rhythm, dueAt }: RenewalPace, holderTerm: HolderTerm) {
     this.covered = covered;
     this.lock = covered.lock;
-    this.tenancy = tenancy;
+    this.holderTerm = holderTerm;
     this.renewed = renewed;
     this.state = (covered.latest ?? renewed).state;
     this.rhythm = rhythm;

@@ -100,12 +100,12 @@ export class EvidenceCollector {
   /** Starts at the version of the last renewal, so that it also sees the end of a pod deleted since. */
   async #watchPod(holding: Investigation, pod: PodRef, signal: AbortSignal): Promise<void> {
     const { client, clock, sleep, onEvidence } = this.#options;
-    const { tenancy } = holding;
+    const { holderTerm } = holding;
     const { report: known } = holding.evidence;
-    if (known?.isDeleted === true && isHolderPod(known, pod, tenancy)) return;
+    if (known?.isDeleted === true && isHolderPod(known, pod, holderTerm)) return;
     while (!signal.aborted && !this.#podWatchStarts.take(clock.monotonicMs())) await sleep(turnMs, signal);
     const watchFrom = async (version: ResourceVersion | null): Promise<void> => {
-      for await (const report of watchHolderPod(client, { pod, tenancy, version }, signal))
+      for await (const report of watchHolderPod(client, { pod, holderTerm, version }, signal))
         onEvidence(holding, { report });
     };
     await watchFrom(holding.renewed.state.version).catch((error: unknown) => {
@@ -118,7 +118,7 @@ export class EvidenceCollector {
 
   async #findFence(holding: Investigation, pod: PodRef, signal: AbortSignal): Promise<void> {
     const { fences, onEvidence } = this.#options;
-    const fencing = await fences.of({ lock: holding.lock, holder: holding.tenancy.holder, pod }, signal);
+    const fencing = await fences.of({ lock: holding.lock, holder: holding.holderTerm.holder, pod }, signal);
     onEvidence(holding, { fencing });
   }
 

@@ -4,7 +4,7 @@ import type { LockKind, LockState } from '../../core/lock.ts';
 import {
   holderClockBehindMs,
   isIdentityOfOneProcess,
-  tenancyOf,
+  holderTermOf,
   whyCrashUnprovable,
   type PodProcessStatus,
 } from '../../core/holder/process.ts';
@@ -46,8 +46,8 @@ const clockOffMs = 5_000;
 export function forecastFailover(held: FailoverForecastInput): FailoverForecast | null {
   const { kind, state, deadHolder, obstacle, olderKind = null } = held;
   const { action, container } = deadHolder;
-  const tenancy = tenancyOf(state);
-  if (tenancy === null) return null;
+  const holderTerm = holderTermOf(state);
+  if (holderTerm === null) return null;
   if (action === 'Wait') return waits('no policy releases it early');
   if (kind !== 'Lease') return waits('only Leases are released early');
   if (olderKind !== null) return waits(dualLockMessage(olderKind));
@@ -55,11 +55,11 @@ export function forecastFailover(held: FailoverForecastInput): FailoverForecast 
   if (held.pod === null) return waits('lockwarden has not seen a pod take it');
 
   const pod = held.report ?? held.pod;
-  const noProof = whyCrashUnprovable(pod, { ...tenancy, container });
+  const noProof = whyCrashUnprovable(pod, { ...holderTerm, container });
   const ended = container === null ? 'every container of its pod has' : `container ${container} has`;
   // An identity without a generated UUID is usually the pod's name, which a restarted container uses again. Such a holder counts as dead
   // only if the container will not restart.
-  const restart = isIdentityOfOneProcess(pod, tenancy.holder) ? '' : ' and will not be started again';
+  const restart = isIdentityOfOneProcess(pod, holderTerm.holder) ? '' : ' and will not be started again';
   const reported = `the kubelet reports within seconds that ${ended} ended${restart}${clockRemark(state)}`;
   const unproven = noProof === null ? null : `no proof of a crash will come, because ${noProof}`;
   if (action !== 'ReleaseSilent') return unproven === null ? { action, why: reported } : waits(unproven);
@@ -85,7 +85,7 @@ export type NeededTermination = 'container' | 'pod';
 /** Null if the holder's clock is wrong, which may prevent a proof of its death. */
 export function neededTermination(pod: PodProcessStatus, state: LockState): NeededTermination | null {
   if (clockRemark(state) !== '') return null;
-  return isIdentityOfOneProcess(pod, tenancyOf(state)?.holder ?? '') ? 'container' : 'pod';
+  return isIdentityOfOneProcess(pod, holderTermOf(state)?.holder ?? '') ? 'container' : 'pod';
 }
 
 /**

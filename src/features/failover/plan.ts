@@ -9,7 +9,7 @@ import {
   proveProcessEnded,
   type ProcessEndProof,
   type PodProcessStatus,
-  type Tenancy,
+  type HolderTerm,
 } from '../../core/holder/process.ts';
 import type { DeadHolderSettings } from '../../policy/policy.ts';
 import { provenSilenceMs, type ReadChain } from './read-chain.ts';
@@ -38,7 +38,7 @@ interface ReleasePlanInput extends DeadHolderEvidence {
   readonly deadHolder: DeadHolderSettings;
   /** The pod that lockwarden saw take the lock, or has found from the holder's identity; null if unknown. */
   readonly pod: PodRef | null;
-  readonly tenancy: Tenancy;
+  readonly holderTerm: HolderTerm;
   readonly leaseMs: number;
   readonly rhythm: RenewalRhythm;
 }
@@ -112,20 +112,21 @@ export const slowRhythm = 'its recent renewals were too far apart to tell before
 const unknownRhythm = 'it has not renewed often enough to tell when it is late';
 
 function byProof(situation: ReleasePlanInput, deadlines: RenewalDeadlines | null, now: number): Verdict {
-  const { report, pod, tenancy, deadHolder } = situation;
-  if (report === null || pod === null || !isHolderPod(report, pod, tenancy))
+  const { report, pod, holderTerm, deadHolder } = situation;
+  if (report === null || pod === null || !isHolderPod(report, pod, holderTerm))
     return wait(Infinity, ['pod'], 'nobody has reported that its process has ended');
   const end = proveProcessEnded(report, {
-    ...tenancy,
+    ...holderTerm,
     container: deadHolder.container,
     hasRhythm: deadlines !== null,
   });
   if (end.proof === null) return wait(Infinity, ['pod'], end.why);
-  if (isHeldOnPurpose(report, tenancy))
+  if (isHeldOnPurpose(report, holderTerm))
     return wait(Infinity, [], 'its pod has completed without renewing, and may have locked for later steps');
   // A terminated container may not be the holder: a policy may name the wrong container, a UUID may be shared, and another pod may have the
   // same name. Unless all of that is ruled out, the lock is released only once a renewal is missing too.
-  const isBeyondDoubt = isOnlyPodOf(tenancy.holder, pod) && proveProcessEnded(report, tenancy).proof !== null;
+  const isBeyondDoubt =
+    isOnlyPodOf(holderTerm.holder, pod) && proveProcessEnded(report, holderTerm).proof !== null;
   if (isBeyondDoubt || (deadlines !== null && now >= deadlines.lateAt))
     return { kind: 'release', ground: end.proof };
   return wait(deadlines?.lateAt ?? Infinity, ['pod'], deadlines === null ? unknownRhythm : null);

@@ -5,7 +5,7 @@ import type { Sleep } from '../../runtime/ports.ts';
 import type { PodRef } from '../../core/facts.ts';
 import { describeLock, type LockRef, type LockKind, type LockState } from '../../core/lock.ts';
 import { quoteUntrustedText, formatSeconds, truncateText } from '../../core/message.ts';
-import { holderClockBehindMs, tenancyOf } from '../../core/holder/process.ts';
+import { holderClockBehindMs, holderTermOf } from '../../core/holder/process.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { DeadHolderSettings } from '../../policy/policy.ts';
 import { dualLockMessage } from './dual-lock.ts';
@@ -84,10 +84,10 @@ export class DeadHolderReleaser {
   async #write(holding: Investigation, ground: EarlyReleaseReason, signal: AbortSignal): Promise<void> {
     const { client, deadHolderFor, holderPodOf, nowMs, logger } = this.#options;
     const { obstacles, fences, plan } = this.#parts;
-    const { lock, tenancy } = holding;
+    const { lock, holderTerm } = holding;
     const pod = holderPodOf(lock);
     if (ground === 'Silent' && pod !== null) {
-      const fencing = await fences.of({ lock, holder: tenancy.holder, pod, isFresh: true }, signal);
+      const fencing = await fences.of({ lock, holder: holderTerm.holder, pod, isFresh: true }, signal);
       holding.evidence = { ...holding.evidence, fencing };
     }
     const obstacle = await obstacles.current(lock);
@@ -131,9 +131,9 @@ export class DeadHolderReleaser {
     const { lock, state, evidence } = holding;
     holding.settle();
     if (evidence.report !== null && proof !== 'Silent') {
-      const tenancy = { ...holding.tenancy, container: deadHolderFor(lock).container };
+      const holderTerm = { ...holding.holderTerm, container: deadHolderFor(lock).container };
       holding.covered.declaration = {
-        tenancy,
+        holderTerm,
         version: state.version,
         behindMs: holderClockBehindMs(state),
         report: evidence.report,
@@ -166,11 +166,11 @@ export class DeadHolderReleaser {
       );
   }
 
-  #logFields({ lock, tenancy, rhythm }: Investigation, pod: PodRef | null) {
+  #logFields({ lock, holderTerm, rhythm }: Investigation, pod: PodRef | null) {
     return {
       lock: describeLock(lock),
       pod: pod === null ? null : `${pod.namespace}/${pod.name}`,
-      holder: truncateText(tenancy.holder),
+      holder: truncateText(holderTerm.holder),
       silentMs: Math.round(this.#options.clock.monotonicMs() - rhythm.last.shownAt),
     };
   }
@@ -179,13 +179,13 @@ export class DeadHolderReleaser {
   checkWrite(covered: CoveredLock, state: LockState): void {
     const { holderPodOf, count, logger } = this.#options;
     const { lock, declaration } = covered;
-    const tenancy = declaration && tenancyOf(state);
-    if (declaration === null || tenancy === null) return;
+    const holderTerm = declaration && holderTermOf(state);
+    if (declaration === null || holderTerm === null) return;
     const key = describeLock(lock);
     const podUid = holderPodOf(lock)?.uid ?? null;
     if (
       !wasWronglyDeclaredDead(declaration, {
-        tenancy,
+        holderTerm,
         version: state.version,
         behindMs: holderClockBehindMs(state),
         podUid,
@@ -195,7 +195,7 @@ export class DeadHolderReleaser {
     covered.declaration = null;
     count('wrong');
     const { namespace } = lock;
-    const holder = truncateText(tenancy.holder);
+    const holder = truncateText(holderTerm.holder);
     logger.error(
       { lock: key, holder, namespace, configMap: releaseStopName(namespace) },
       'dead holder writes again: no lock is released early any more',

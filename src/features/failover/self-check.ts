@@ -1,15 +1,15 @@
 /** Detects a write by a holder that was declared dead, which shows that the evidence for early releases is unreliable. Pure. */
 import { uuidsIn } from '../../core/holder/pod-names.ts';
-import { proveProcessEnded, type PodProcessStatus, type Tenancy } from '../../core/holder/process.ts';
+import { proveProcessEnded, type PodProcessStatus, type HolderTerm } from '../../core/holder/process.ts';
 import type { ResourceVersion } from '../../core/memory/resource-version.ts';
 import { stampResolutionMs } from '../../core/time/time.ts';
 
 /** A held lock as one write stored it. */
 interface Held {
-  readonly tenancy: Tenancy;
+  readonly holderTerm: HolderTerm;
   readonly version: ResourceVersion | null;
   /**
-   * How far the renew time is behind the managedFields timestamp; this differs with each renewal. The times in `tenancy` are already moved
+   * How far the renew time is behind the managedFields timestamp; this differs with each renewal. The times in `holderTerm` are already moved
    * forward by it.
    */
   readonly behindMs?: number | null;
@@ -30,9 +30,9 @@ export interface LaterWrite extends Held {
  * identity without a unique UUID therefore counts only if the very same pod acquired the lock again.
  */
 export function wasWronglyDeclaredDead(declaration: HolderDeclaredDead, later: LaterWrite): boolean {
-  const { tenancy, version, report } = declaration;
-  const { holder, container = null } = tenancy;
-  if (later.tenancy.holder !== holder || (later.version ?? 0) <= (version ?? 0)) return false;
+  const { holderTerm, version, report } = declaration;
+  const { holder, container = null } = holderTerm;
+  if (later.holderTerm.holder !== holder || (later.version ?? 0) <= (version ?? 0)) return false;
   const isUniqueIdentity = uuidsIn(holder).some(
     (uuid) => uuid === report.uid || !report.uuids.includes(uuid),
   );
@@ -40,12 +40,12 @@ export function wasWronglyDeclaredDead(declaration: HolderDeclaredDead, later: L
   if (!isUniqueIdentity && !isReacquired) return false;
   // A renewal from before the process ended may be seen late. So compare it with the time at which the end was reported; the node's clock
   // may date the end itself too early.
-  if ((later.tenancy.renewedAt ?? Infinity) < (report.reportedAt ?? -Infinity) + stampResolutionMs)
+  if ((later.holderTerm.renewedAt ?? Infinity) < (report.reportedAt ?? -Infinity) + stampResolutionMs)
     return false;
-  return proveProcessEnded(report, { ...later.tenancy, container }).proof === null;
+  return proveProcessEnded(report, { ...later.holderTerm, container }).proof === null;
 }
 
 /** As the client wrote it, without the correction by `behindMs`. */
-function acquireTimeOf({ tenancy: { acquiredAt }, behindMs }: Held): number | null {
+function acquireTimeOf({ holderTerm: { acquiredAt }, behindMs }: Held): number | null {
   return acquiredAt === null ? null : acquiredAt - Math.max(0, behindMs ?? 0);
 }

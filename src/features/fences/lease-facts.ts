@@ -52,7 +52,7 @@ export function leaseIfUnexpired(
 /** The pod to read for the holder's ServiceAccount. Null if the identity does not begin with its name. */
 export function namedHolderPod(lock: LockRef, { stored, known }: LockMemory): PodRef | null {
   if (stored?.holder == null) return null;
-  const pod = resolveHolderPod(lock, stored.holder, holderPodOf(stored, known.asserted));
+  const pod = resolveHolderPod(lock, stored.holder, holderPodOf(stored, known.holderPodFacts));
   // A pod that only wrote another pod's identity into the lock is not the holder.
   return pod !== null && startsWithPodName(pod.name, stored.holder) ? pod : null;
 }
@@ -87,7 +87,7 @@ export function fenceLockHolderOf(
   const { state, holder: identity } = stored;
   const hasRunOut = expiryOf(state, age.observation, age.now, 0).verdict === 'expired';
   // Null if the holder was written with a token that names no pod, and undefined if no write was seen.
-  const author = holderPodsOf(stored, known.asserted).at(-1);
+  const author = holderPodsOf(stored, known.holderPodFacts).at(-1);
   // If different field managers own the holder and the renew time, the client that wrote the holder has only appointed it, as coordinated
   // leader election does. That client's credentials then say nothing about the holder's.
   const renewsItself = state.stamps.entries.some(

@@ -90,6 +90,6 @@ export class HolderRounds implements LeaderTask {
       found?.uid === question.pod.uid
         ? found
         : await new HolderProcessChecker(client, undefined, sleep).report(question);
-    return holderProcessStateOf(report, question.tenancy);
+    return holderProcessStateOf(report, question.holderTerm);
   }
 }

@@ -40,10 +40,10 @@ export function lastHeldOf({ stored, tombstone }: LockMemory): ObservedStoredLoc
 
 /** The present holder, or else the last one that is known. */
 export function lastHolderOf(memory: LockMemory): Holder | null {
-  const [held, { asserted }] = [lastHeldOf(memory), memory.known];
+  const [held, { holderPodFacts }] = [lastHeldOf(memory), memory.known];
   if (held?.holder != null)
-    return { identity: held.holder, pods: holderPodsOf(held, asserted).filter((pod) => pod !== null) };
-  const last = asserted.at(-1);
+    return { identity: held.holder, pods: holderPodsOf(held, holderPodFacts).filter((pod) => pod !== null) };
+  const last = holderPodFacts.at(-1);
   return last === undefined ? null : { identity: last.holder, pods: last.pod === null ? [] : [last.pod] };
 }
 
@@ -88,7 +88,7 @@ export function withLastHolder(target: TheftTarget): TheftTarget {
     createdAt: wasRunning ? serverMs(takenAtMs) : null,
     terminating: target.memory.stored?.state.terminating ?? false,
   };
-  const asserted = pods.map((pod, index) => ({
+  const holderPodFacts = pods.map((pod, index) => ({
     ...termMarksOf(record),
     uid: state.uid,
     version: index + 1,
@@ -96,14 +96,14 @@ export function withLastHolder(target: TheftTarget): TheftTarget {
     pod: { ...pod, namespace: pod.namespace || target.lock.namespace },
   }));
   const shown = { kind: 'shown', state, source: 'list', at: monotonicMs(atMs), serverNow: null } as const;
-  const memory = { ...nextLockMemory(emptyLockMemory, shown), known: { asserted, deleted: null } };
+  const memory = { ...nextLockMemory(emptyLockMemory, shown), known: { holderPodFacts, deleted: null } };
   return { ...target, memory, now: { min: atMs, max: atMs }, holderProcess: 'running' };
 }
 
 /** Ignores a lease that expired before the installation, because its holder's pod was never looked up. */
 export function withoutLeftover(target: TheftTarget, installedAtMs = 0): TheftTarget {
   const { stored, known } = target.memory;
-  if (known.asserted.length > 0) return target;
+  if (known.holderPodFacts.length > 0) return target;
   const { verdict } = expiryOf(stored?.state ?? null, null, { min: installedAtMs, max: installedAtMs }, 0);
   return verdict === 'expired' && !isTheftTargetHeld(target)
     ? { ...target, memory: emptyLockMemory }

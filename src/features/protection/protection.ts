@@ -341,7 +341,7 @@ export function protectionWhileDown(
   const decision = standInDecisionOf(held, asInstalled, thief, lagMs);
   if (decision.outcome === 'Allow') {
     const { cause, subjects } = whyTheftPassed(
-      { decisions: [decision], bindings: emptyDecisionFacts.bindings },
+      { decisions: [decision], holderPods: emptyDecisionFacts.holderPods },
       target,
       asInstalled,
       thief,

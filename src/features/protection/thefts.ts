@@ -79,7 +79,7 @@ export interface TheftAttempt {
   /** On each of the thief's writes, up to the rejected one. */
   readonly decisions: readonly Decision[];
   /** What was known about the holder's pod and process at the thief's first write. */
-  readonly bindings: KnownHolderPods;
+  readonly holderPods: KnownHolderPods;
 }
 
 /** The simulated lock between two writes. */
@@ -143,12 +143,12 @@ export function simulateTheft(
   const claimed = recordOf(target);
   let moment = { ...renewed, atMs: renewed.atMs + stampResolutionMs };
   const decisions: Decision[] = [];
-  let bindings: KnownHolderPods | undefined;
+  let holderPods: KnownHolderPods | undefined;
   for (const step of steps[way]) {
     let write = writeOf(target, moment, step, claimed, step === take ? thief : opener);
     const now = { min: moment.atMs, max: moment.atMs + stampResolutionMs - 1 };
     const known = recallFacts(moment.memory, write, monotonicMs(moment.atMs), now, null);
-    const facts = { ...known, bindings: { ...known.bindings, holderProcess } };
+    const facts = { ...known, holderPods: { ...known.holderPods, holderProcess } };
     let decision = decide(write, facts, settings);
     if (decision.outcome === 'Deny' && write.operation === 'DELETE') {
       // If its deletion is rejected, a thief can add an owner reference to an object that does not exist, and the garbage collector deletes
@@ -157,8 +157,8 @@ export function simulateTheft(
       decision = decide(write, facts, settings);
     }
     decisions.push(decision);
-    bindings ??= facts.bindings;
-    if (decision.outcome === 'Deny') return { isRejected: true, decisions, bindings };
+    holderPods ??= facts.holderPods;
+    if (decision.outcome === 'Deny') return { isRejected: true, decisions, holderPods };
     const waits = way === 'ShortenAndTake' && settings.toleranceMs < 1_000;
     const memory = afterWrite(moment, write, decision.effect);
     moment = { memory, atMs: moment.atMs + (waits ? shortenedLeaseWaitMs : 0) };
@@ -166,7 +166,7 @@ export function simulateTheft(
     // saw the removal.
     if (way === 'StripStampsAndTake') moment = afterRenewal({ ...target, memory, now });
   }
-  return { isRejected: false, decisions, bindings: bindings ?? emptyDecisionFacts.bindings };
+  return { isRejected: false, decisions, holderPods: holderPods ?? emptyDecisionFacts.holderPods };
 }
 
 /** Whether the thief could take the lock honestly, long after its lease has expired. */

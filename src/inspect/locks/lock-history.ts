@@ -179,7 +179,7 @@ export class LockHistory {
   /** Known only from the shared facts. */
   holderPod(): PodRef | null {
     const { stored, known } = this.memory;
-    return stored && holderPodOf(stored, known.asserted);
+    return stored && holderPodOf(stored, known.holderPodFacts);
   }
 
   /** Returns the term that the write has begun or renewed. Null for a release, and for an edit such as a new label. */

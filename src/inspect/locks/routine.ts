@@ -44,8 +44,10 @@ export function nextOnTimeRenewal(
 export function isRenewerKnown({ stored, known }: LockMemory, { effect }: OnTimeRenewal): boolean {
   if (stored === null || effect.renews !== true) return false;
   if (effect.pod === null) return true;
-  const isOutdated = effect.refreshes === true && isPodFactOutdated(stored, known.asserted);
-  return !isOutdated && effect.pod.uid === podIfSeen(holderPodOf(stored, known.asserted, Infinity))?.uid;
+  const isOutdated = effect.refreshes === true && isPodFactOutdated(stored, known.holderPodFacts);
+  return (
+    !isOutdated && effect.pod.uid === podIfSeen(holderPodOf(stored, known.holderPodFacts, Infinity))?.uid
+  );
 }
 
 function punctual(

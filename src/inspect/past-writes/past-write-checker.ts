@@ -305,8 +305,8 @@ export class PastWriteChecker {
 function decideAfterwards(write: LockWrite, facts: DecisionFacts, settings: Settings): Decision {
   const decision = decide(write, facts, settings);
   if (decision.question === null) return decision;
-  const bindings = { ...facts.bindings, holderProcess: 'running' } as const;
-  return { ...decide(write, { ...facts, bindings }, settings), question: decision.question };
+  const holderPods = { ...facts.holderPods, holderProcess: 'running' } as const;
+  return { ...decide(write, { ...facts, holderPods }, settings), question: decision.question };
 }
 
 /** The webhook allows a replica's early releases. Any ServiceAccount in lockwarden's namespace counts, because the name is configurable. */

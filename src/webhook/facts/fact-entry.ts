@@ -95,21 +95,21 @@ const markedVerdicts = {
 type ParsedFactLine = { readonly lock: LockRef; readonly facts: SharedLockFacts } | 'foreign' | 'broken';
 
 /** `dropped` counts the facts that are too large for a line. */
-export function storableFacts({ asserted, deleted }: SharedLockFacts): {
+export function storableFacts({ holderPodFacts, deleted }: SharedLockFacts): {
   readonly facts: SharedLockFacts;
   readonly dropped: number;
 } {
-  const fit = asserted.filter((each) => assertionEntry.safeParse(entryOfAssertion(each)).success);
+  const fit = holderPodFacts.filter((each) => assertionEntry.safeParse(entryOfAssertion(each)).success);
   const fits = deletionEntry.nullable().safeParse(entryOfDeletion(deleted)).success;
   return {
-    facts: { asserted: fit.slice(-storedHolderPodsMax), deleted: fits ? deleted : null },
-    dropped: asserted.length - fit.length + (fits ? 0 : 1),
+    facts: { holderPodFacts: fit.slice(-storedHolderPodsMax), deleted: fits ? deleted : null },
+    dropped: holderPodFacts.length - fit.length + (fits ? 0 : 1),
   };
 }
 
 /** Null if the line would be too long. */
-export function encodeFactLine(lock: LockRef, { asserted, deleted }: SharedLockFacts): string | null {
-  const kept = asserted
+export function encodeFactLine(lock: LockRef, { holderPodFacts, deleted }: SharedLockFacts): string | null {
+  const kept = holderPodFacts
     .slice(-storedHolderPodsMax)
     .map((each) => (each.pod?.isFound === true ? { ...each, uid: `${foundMark}${each.uid}` } : each));
   const assertions = kept.map((each, index) =>
@@ -129,16 +129,16 @@ export function parseFactLine(line: string): ParsedFactLine {
   const read = factsEntry.safeParse(value);
   if (!read.success) return typeof value[0] === 'number' && value[0] > layouts.numbers ? 'foreign' : 'broken';
   const [, assertions, deletion] = read.data;
-  const asserted: HolderPodFact[] = [];
+  const holderPodFacts: HolderPodFact[] = [];
   for (const [version, ownUid, holder, pod, acquireTime, transitions] of assertions) {
-    const uid = ownUid || asserted.at(-1)?.uid;
+    const uid = ownUid || holderPodFacts.at(-1)?.uid;
     if (uid === undefined) return 'broken';
-    asserted.push({ uid, version, holder, pod: podOf(pod, lock), acquireTime, transitions });
+    holderPodFacts.push({ uid, version, holder, pod: podOf(pod, lock), acquireTime, transitions });
   }
-  asserted.sort((a, b) => compareVersions(a.version, b.version));
+  holderPodFacts.sort((a, b) => compareVersions(a.version, b.version));
   const deleted = deletion && deletionOf(deletion, lock);
   if (deletion !== null && deleted === null) return 'broken';
-  return { lock, facts: { asserted: asserted.map(withoutMark), deleted } };
+  return { lock, facts: { holderPodFacts: holderPodFacts.map(withoutMark), deleted } };
 }
 
 function withoutMark(each: HolderPodFact): HolderPodFact {

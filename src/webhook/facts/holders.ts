@@ -14,7 +14,7 @@ import { expiryOf } from '../../core/time/expiry.ts';
 import { matchPodToHolder } from '../../core/holder/found-pod.ts';
 import { identityLengthMax, guessPodNames, resolveHolderPod } from '../../core/holder/holder-pod.ts';
 import { describeLock, type RecordWithRequester, type LockRef, type LockWrite } from '../../core/lock.ts';
-import { tenancyOf } from '../../core/holder/process.ts';
+import { holderTermOf } from '../../core/holder/process.ts';
 import { lockRecordOf } from '../../core/time/stamps.ts';
 import type { ObservedStoredLock } from '../../core/memory/stored.ts';
 import { messageOf } from '../../runtime/errors.ts';
@@ -169,9 +169,9 @@ export class HolderPodResolver extends Loop {
   /** Reads each pod whose name the holder identity may contain. @throws KubeError, after queueing the lock again */
   async #search(lock: LockRef, stored: ObservedStoredLock, signal: AbortSignal): Promise<void> {
     const { client, memories } = this.#options;
-    const tenancy = tenancyOf(stored.state);
-    if (tenancy === null) return;
-    const [{ namespace }, { holder }] = [lock, tenancy];
+    const holderTerm = holderTermOf(stored.state);
+    if (holderTerm === null) return;
+    const [{ namespace }, { holder }] = [lock, holderTerm];
     for (const name of guessPodNames(holder)) {
       const object = await readPodByName(client, { namespace, name }, signal).catch((error: unknown) => {
         this.#enqueue(lock, true);
@@ -179,7 +179,7 @@ export class HolderPodResolver extends Loop {
       });
       const report = podProcessesOf(object, false);
       if (report === null) continue;
-      const [match, pod] = [matchPodToHolder(report, tenancy), { namespace, name, uid: report.uid }];
+      const [match, pod] = [matchPodToHolder(report, holderTerm), { namespace, name, uid: report.uid }];
       if (match === 'yes') memories.found(lock, stored, pod);
       if (match === 'not yet') this.#dormant.add(describeLock(lock));
       if (this.#knownOf(lock, holder) === null)

@@ -169,7 +169,7 @@ export class SharedFactsSyncer {
   publish(lock: LockRef, all: SharedLockFacts): void {
     const { facts, dropped } = storableFacts(all);
     this.#drop('size', dropped);
-    if (facts.asserted.length === 0 && facts.deleted === null) return;
+    if (facts.holderPodFacts.length === 0 && facts.deleted === null) return;
     if (this.#isStopped) this.#drop('stopped', 1);
     else if (this.#enqueue({ lock, facts, since: this.#options.clock.monotonicMs() })) {
       this.#metrics.published.inc();

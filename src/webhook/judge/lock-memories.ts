@@ -121,7 +121,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   /** The stored lock if it is held and no replica knows which pod wrote its holder; otherwise null. */
   withUnknownAuthor(lock: LockRef): ObservedStoredLock | null {
     const { stored, known } = this.memoryOf(lock);
-    return stored?.holder != null && holderPodsOf(stored, known.asserted).length === 0 ? stored : null;
+    return stored?.holder != null && holderPodsOf(stored, known.holderPodFacts).length === 0 ? stored : null;
   }
 
   /** Records a pod that was found from the holder's identity, unless the holder changed or its pod became known meanwhile. */

@@ -119,7 +119,7 @@ export abstract class LockTable<Notes> {
   /** The pod that was seen to take the lock, or was found from its identity. Null if the lock is free or the pod unknown. */
   holderPod(lock: LockRef): PodRef | null {
     const { stored, known } = this.memoryOf(lock);
-    return stored === null ? null : holderPodOf(stored, known.asserted);
+    return stored === null ? null : holderPodOf(stored, known.holderPodFacts);
   }
 
   factsFor(write: LockWrite, at: MonotonicMs): DecisionFacts {

@@ -10,7 +10,7 @@ import { ownNamespace } from './requests.ts';
 export function untilShared(client: KubeClient, lock: LockRef): Promise<void> {
   const scope = { client, clock: systemClock(), namespace: lock.namespace, ownNamespace };
   return vi.waitFor(
-    async () => expect((await fetchLock(scope, lock)).memory.known.asserted).not.toEqual([]),
+    async () => expect((await fetchLock(scope, lock)).memory.known.holderPodFacts).not.toEqual([]),
     {
       timeout: 60_000,
       interval: 20,

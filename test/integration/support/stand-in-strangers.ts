@@ -69,8 +69,8 @@ const podOn = (name: string, node = ''): Requester => ({ ...pod(name), pod: { na
 function webhookRejects(write: LockWrite, holderPodName?: string): boolean {
   const holderPod =
     holderPodName === undefined ? null : { namespace: 'team', name: holderPodName, uid: holderPodName };
-  const bindings = holderPod === null ? {} : ({ holderPod, holderProcess: 'running' } as const);
-  return judge(write, facts({ serverNow: at(Date.now()), bindings })).outcome === 'Deny';
+  const holderPods = holderPod === null ? {} : ({ holderPod, holderProcess: 'running' } as const);
+  return judge(write, facts({ serverNow: at(Date.now()), holderPods })).outcome === 'Deny';
 }
 
 interface Cluster {

@@ -115,9 +115,9 @@ export function comparedWithWebhook(namespace: () => Namespace, ignored: string)
     const before = readLease(await namespace().get('leases', ignored + name));
     const after = readLease(await write(ignored + name));
     const observation = observedFor(Date.now() - (createdAt.get(ignored + name) ?? 0));
-    const bindings = { holderPod, holderProcess: 'running' } as const;
+    const holderPods = { holderPod, holderProcess: 'running' } as const;
     expect(
-      judge(update(before, after), facts({ serverNow: at(Date.now()), observation, bindings })).outcome,
+      judge(update(before, after), facts({ serverNow: at(Date.now()), observation, holderPods })).outcome,
     ).toBe('Deny');
   });
 

@@ -35,8 +35,8 @@ function edit(next: RecordOptions, before = election(), manager = 'kubectl-patch
   return { ...update(before, stored(record(next), t0 + 1_000, manager, before), user()), manager };
 }
 
-function decided(write: LockWrite, bindings = running, settings: Partial<Settings> = {}) {
-  return decide(write, facts({ observation: observedFor(1_000), bindings }), {
+function decided(write: LockWrite, holderPods = running, settings: Partial<Settings> = {}) {
+  return decide(write, facts({ observation: observedFor(1_000), holderPods }), {
     ...builtInDefaults,
     ...settings,
   });

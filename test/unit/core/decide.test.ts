@@ -113,8 +113,8 @@ describe('the expiry in a decision', () => {
 });
 
 describe('the question whether the holder’s process still runs', () => {
-  const bound = (ageMs: number, bindings: Partial<DecisionFacts['bindings']> = {}) =>
-    facts({ observation: observedFor(ageMs), bindings: { holderPod, ...bindings } });
+  const bound = (ageMs: number, holderPods: Partial<DecisionFacts['holderPods']> = {}) =>
+    facts({ observation: observedFor(ageMs), holderPods: { holderPod, ...holderPods } });
   const live = bound(2000);
   const expired = bound(15_000);
   const superseded = { requesterSuperseded: true };
@@ -156,7 +156,7 @@ describe('the question whether the holder’s process still runs', () => {
   it('includes the holder, and no times if the lock has no stamp to check them by', () =>
     expect(decide(releasedBy(), live, builtInDefaults).question).toEqual({
       pod: holderPod,
-      tenancy: { holder: 'a', acquiredAt: null, renewedAt: null, aheadMs: 0, isAppointed: false },
+      holderTerm: { holder: 'a', acquiredAt: null, renewedAt: null, aheadMs: 0, isAppointed: false },
       version: untracked.version,
     }));
 

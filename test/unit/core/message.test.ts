@@ -120,7 +120,7 @@ describe('the message of a violation', () => {
     const freed = stored(record({ holder: null }), t0 + 1000, 'jane', heldByA);
     const known = facts({
       observation: observedFor(1000),
-      bindings: { holderPod, holderProcess: 'running' },
+      holderPods: { holderPod, holderProcess: 'running' },
     });
     expect(messageOf(update(heldByA, freed, user()), known)).toContain(`; to free it by hand: ${command}; [`);
     expect(messageOf(update(heldByA, freed), known)).not.toContain(command);
@@ -135,7 +135,7 @@ describe('the message of a violation', () => {
   it('tells whoever replaces a live lock by an empty manifest to apply it, however long the names are', () => {
     const known = facts({
       observation: observedFor(1000),
-      bindings: { holderPod, holderProcess: 'running' },
+      holderPods: { holderPod, holderProcess: 'running' },
     });
     const replacedBy = (reading: LockState['reading']) =>
       messageOf(
@@ -157,7 +157,7 @@ describe('the message of a violation', () => {
   ])('points %s, which empties a first holder’s lock, to %s', (manager, advice) => {
     const known = facts({
       observation: observedFor(1000),
-      bindings: { holderPod, holderProcess: 'running' },
+      holderPods: { holderPod, holderProcess: 'running' },
     });
     const emptied = stored({ ...emptyLockRecord, transitions: 0 }, t0 + 1000, manager, heldByA);
     expect(messageOf({ ...update(heldByA, emptied, user()), manager }, known)).toContain(advice);
@@ -204,7 +204,10 @@ describe.each([
 ])('a rejection of lease/%s/%s, held by the pod %s', (namespace, name, podName) => {
   const holder = `${podName}_0d9a1c1e-7f5a-4a51-9d0e-2f3a4b5c6d7e`;
   const held = stored(record({ holder, durationS: 137 }), t0, 'a');
-  const known = facts({ observation: observedFor(1000), bindings: { holderPod, holderProcess: 'running' } });
+  const known = facts({
+    observation: observedFor(1000),
+    holderPods: { holderPod, holderProcess: 'running' },
+  });
   const named = (write: LockWrite) => ({ ...write, lock: { ...lock, namespace, name } });
   const nameEnd = podName.slice(-5);
 

@@ -173,7 +173,7 @@ const anyFacts: fc.Arbitrary<DecisionFacts> = fc.record({
       holderPod: podRef,
     }),
   ),
-  bindings: fc.record({
+  holderPods: fc.record({
     holderPod: podRef,
     takenBy: podRef,
     holderProcess: fc.constantFrom('running', 'outlived', 'ended', 'abandoned', 'unknown', 'unasked'),
@@ -205,7 +205,7 @@ describe('for any input', () => {
         anyFacts,
         fc.constantFrom('running', 'ended', 'abandoned', 'unknown'),
         (write, known, holderProcess) => {
-          const answered = { ...known, bindings: { ...known.bindings, holderProcess } } as DecisionFacts;
+          const answered = { ...known, holderPods: { ...known.holderPods, holderProcess } } as DecisionFacts;
           expect(decide(write, answered, builtInDefaults).question).toBeNull();
         },
       ),

@@ -14,7 +14,7 @@ afterEach(() => server.close());
 
 const about = (uid = 'uid-1', name = 'a', namespace = 'ns'): ProcessLookup => ({
   pod: { namespace, name, uid },
-  tenancy: { holder: 'a', acquiredAt: null, renewedAt: null },
+  holderTerm: { holder: 'a', acquiredAt: null, renewedAt: null },
   version: 42,
 });
 const running = { running: { startedAt: '2026-01-01T00:00:00Z' } };
@@ -38,8 +38,8 @@ describe('the process that holds a lock', () => {
   });
 
   test('runs if the next pod of its StatefulSet has renewed under the same name', async () => {
-    const tenancy = { holder: 'a', acquiredAt: 0, renewedAt: Date.parse('2026-01-01T00:00:05Z') };
-    const soon = new HolderProcessChecker(server.client, longDeadlineMs).lookUp({ ...about(), tenancy });
+    const holderTerm = { holder: 'a', acquiredAt: 0, renewedAt: Date.parse('2026-01-01T00:00:05Z') };
+    const soon = new HolderProcessChecker(server.client, longDeadlineMs).lookUp({ ...about(), holderTerm });
     const metadata = { name: 'a', uid: 'uid-2', creationTimestamp: '2026-01-01T00:00:00Z' };
     (await server.next()).reply(200, { ...pod('uid-2'), metadata });
     expect(await soon).toBe('running');
@@ -70,7 +70,7 @@ describe('the process that holds a lock', () => {
   });
 
   test.for([
-    ['is outlived if it stored the UID of a resource', { mayBeCarriedOn: true }, 'outlived'],
+    ['is outlived if it stored the UID of a resource', { anyPodMayRenew: true }, 'outlived'],
     ['is unknown otherwise', {}, 'unknown'],
   ] as const)('of a pod that was gone before the last renewal %s', async ([, more, state]) => {
     const deadline = Promise.withResolvers<undefined>();

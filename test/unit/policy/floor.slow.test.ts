@@ -65,7 +65,7 @@ function caseOf(changes: Partial<Write>) {
     serverNow: at(t0 + ageMs),
     // At half seconds only the stamps are known, which can leave the expiry in doubt.
     ...(isNew ? { tombstone: { ...tombstone, observation } } : ageMs % 1_000 !== 500 && { observation }),
-    bindings: { holderPod, holderProcess: isDead ? 'ended' : 'running' },
+    holderPods: { holderPod, holderProcess: isDead ? 'ended' : 'running' },
   });
   if (operation === 'delete') return [remove(heldByA, requester), known] as const;
   return [isNew ? create(after, requester) : update(heldByA, after, requester), known] as const;

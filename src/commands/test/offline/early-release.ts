@@ -1,7 +1,7 @@
 /** Computes, for offline policy tests, when and with which patch lockwarden would release a crashed leader's lock early. */
 import type { PodRef } from '../../../core/facts.ts';
 import type { LockKind, LockState } from '../../../core/lock.ts';
-import { proveProcessEnded, tenancyOf, type PodProcessStatus } from '../../../core/holder/process.ts';
+import { proveProcessEnded, holderTermOf, type PodProcessStatus } from '../../../core/holder/process.ts';
 import { lockRecordOf } from '../../../core/time/stamps.ts';
 import { noHolderEvidence, planRelease } from '../../../features/failover/plan.ts';
 import { leaseReleasePatch } from '../../../features/failover/release.ts';
@@ -31,18 +31,18 @@ const kubeletMs = 1_000;
 /** Null if lockwarden would let the lease expire instead. Assumes that the kubelet restarts the container. */
 export function earlyReleaseAfterCrash(state: LockState, crash: Crash): ScheduledEarlyRelease | null {
   const { kind, pod, deadHolder, rhythm, nowMs, clockMs } = crash;
-  const tenancy = tenancyOf(state);
+  const holderTerm = holderTermOf(state);
   if (
     kind !== 'Lease' ||
     !deadHolder.action.startsWith('Release') ||
-    tenancy === null ||
+    holderTerm === null ||
     state.version === null
   )
     return null;
   const report = podStatusAfterCrash(pod, deadHolder.container ?? 'main', nowMs + clockMs);
-  if (proveProcessEnded(report, tenancy).proof === null) return null;
+  if (proveProcessEnded(report, holderTerm).proof === null) return null;
   const leaseMs = lockRecordOf(state)?.leaseDurationMs ?? 0;
-  const situation = { ...noHolderEvidence, report, deadHolder, pod, tenancy, leaseMs, rhythm };
+  const situation = { ...noHolderEvidence, report, deadHolder, pod, holderTerm, leaseMs, rhythm };
   for (let atMs = nowMs + kubeletMs; ;) {
     const step = planRelease(situation, atMs);
     if (step.kind === 'expired') return null;

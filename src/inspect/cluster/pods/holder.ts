@@ -4,7 +4,7 @@ import type { PodRef } from '../../../core/facts.ts';
 import { isIdentityOfOnePod } from '../../../core/holder/identity.ts';
 import type { LockMemory } from '../../../core/memory/lock-memory.ts';
 import type { LockRef, LockState } from '../../../core/lock.ts';
-import { tenancyOf } from '../../../core/holder/process.ts';
+import { holderTermOf } from '../../../core/holder/process.ts';
 import { holderPodOf } from '../../../core/memory/stored.ts';
 import type { Interval } from '../../../core/time/time.ts';
 import { isSystemLease } from '../../../features/diagnosis/elections.ts';
@@ -37,17 +37,17 @@ export function currentHolderOf(
   now: Interval | null,
 ): HolderPodClues | null {
   const { stored, known } = memory;
-  const tenancy = stored && tenancyOf(stored.state);
-  if (stored === null || tenancy === null) return null;
+  const holderTerm = stored && holderTermOf(stored.state);
+  if (stored === null || holderTerm === null) return null;
   const { state } = stored;
-  const pod = holderPodOf(stored, known.asserted);
+  const pod = holderPodOf(stored, known.holderPodFacts);
   return {
     lock,
-    identity: tenancy.holder,
+    identity: holderTerm.holder,
     managers: managersOf(memory),
-    heldMs: tenancy.renewedAt,
+    heldMs: holderTerm.renewedAt,
     isLive: expiryOf(state, null, now, 0).verdict !== 'expired',
-    judged: pod && { pod, state, isWrittenSince: known.asserted.at(-1)?.version !== state.version },
+    judged: pod && { pod, state, isWrittenSince: known.holderPodFacts.at(-1)?.version !== state.version },
   };
 }
 
@@ -71,7 +71,8 @@ export function holderAtTime(
   // An identity that names a node may have been another pod's earlier, so the present holder's pod counts only since it acquired the lock.
   const isSamePod =
     judged !== null &&
-    (isIdentityOfOnePod(identity, judged.pod) || heldMs >= (tenancyOf(judged.state)?.acquiredAt ?? Infinity));
+    (isIdentityOfOnePod(identity, judged.pod) ||
+      heldMs >= (holderTermOf(judged.state)?.acquiredAt ?? Infinity));
   return { ...present, heldMs, judged: isSamePod ? judged : null };
 }
 

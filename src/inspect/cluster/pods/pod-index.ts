@@ -6,7 +6,7 @@ import { isIdentityOfOnePod } from '../../../core/holder/identity.ts';
 import type { LockState } from '../../../core/lock.ts';
 import { testNamespacePrefix } from '../../../policy/test-namespaces.ts';
 import { containsNodeName, containsPodName, workloadOf } from '../../../core/holder/pod-names.ts';
-import { mayBeSharedIdentity, survivesPodRecreation, tenancyOf } from '../../../core/holder/process.ts';
+import { mayBeSharedIdentity, survivesPodRecreation, holderTermOf } from '../../../core/holder/process.ts';
 import { stampResolutionMs } from '../../../core/time/time.ts';
 import { isSystemLease } from '../../../features/diagnosis/elections.ts';
 import { addOnNamespace } from '../../../policy/add-ons.ts';
@@ -117,14 +117,14 @@ export class PodIndex {
    */
   byToken(pod: PodRef, lock: LockState, isWrittenSince: boolean): HolderPod {
     const { namespace, name, uid } = pod;
-    const tenancy = tenancyOf(lock);
-    const isByName = tenancy !== null && survivesPodRecreation(tenancy.holder, name);
+    const holderTerm = holderTermOf(lock);
+    const isByName = holderTerm !== null && survivesPodRecreation(holderTerm.holder, name);
     const runs = this.#named(name).some(
       (each) => each.uid === uid || (isByName && each.namespace === namespace && each.name === name),
     );
     const isKnown =
       this.#isListed(namespace) &&
-      (runs || !isWrittenSince || tenancy === null || !mayBeSharedIdentity(pod, tenancy));
+      (runs || !isWrittenSince || holderTerm === null || !mayBeSharedIdentity(pod, holderTerm));
     return { namespace, name, told: 'judged', state: isKnown ? (runs ? 'runs' : 'gone') : 'unknown' };
   }
 

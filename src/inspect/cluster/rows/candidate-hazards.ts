@@ -93,7 +93,7 @@ export function knownTerms(history: LockHistory, loader: LockLoader): readonly L
       { lock: describeLock(lock), holder, pod, process: pod, atMs, isElection: false, isLogged: false },
     ];
   };
-  const shared = memory.known.asserted
+  const shared = memory.known.holderPodFacts
     .filter(({ uid }) => uid === last?.state.uid)
     .flatMap(({ holder, pod, acquireTime }) => termOf(holder, pod, Date.parse(acquireTime ?? '')));
   const { holder = null, acquireTime = null } = lastHeld?.record ?? {};
@@ -169,7 +169,7 @@ class CandidateReader {
             { ...vacancy, holder: name, holdsOtherLock: led.length > 0 },
             this.#loader.now().min,
           );
-    const isSeen = history.memory.known.asserted.some(({ pod }) => pod?.namespace === namespace);
+    const isSeen = history.memory.known.holderPodFacts.some(({ pod }) => pod?.namespace === namespace);
     if (isSeen || namespace === history.lock.namespace) return hazards;
     // Different teams give their pods the same names.
     const guess = `if the holder is in ${namespace}, which is a guess from names`;

@@ -81,47 +81,56 @@ const holders: Partial<Record<Case['requester'], string>> = {
   appointed: `a_${uuid}`,
 };
 
-function requesterOf(c: Case): { requester: Requester; bindings: Partial<DecisionFacts['bindings']> } {
+function requesterOf(c: Case): { requester: Requester; holderPods: Partial<DecisionFacts['holderPods']> } {
   const holderPod = { namespace: 'team', name: 'a', uid: 'a' };
   switch (c.requester) {
     case 'own':
-      return { requester: pod('a'), bindings: { holderPod } };
+      return { requester: pod('a'), holderPods: { holderPod } };
     case 'otherIdentity':
       return {
         requester: pod('z'),
-        bindings: { holderPod, holderProcess: 'unknown', requesterAsserted: 'somebody else' },
+        holderPods: { holderPod, holderProcess: 'unknown', requesterAsserted: 'somebody else' },
       };
     case 'boundPodRuns':
-      return { requester: pod('z'), bindings: { holderPod, holderProcess: 'running' } };
+      return { requester: pod('z'), holderPods: { holderPod, holderProcess: 'running' } };
     case 'boundPodDeleted':
-      return { requester: pod('z'), bindings: { holderPod, holderProcess: 'abandoned' } };
+      return { requester: pod('z'), holderPods: { holderPod, holderProcess: 'abandoned' } };
     case 'boundPodGone':
-      return { requester: pod('z'), bindings: { holderPod, holderProcess: 'ended' } };
+      return { requester: pod('z'), holderPods: { holderPod, holderProcess: 'ended' } };
     case 'boundPodUnknown':
-      return { requester: pod('z'), bindings: { holderPod, holderProcess: 'unknown' } };
+      return { requester: pod('z'), holderPods: { holderPod, holderProcess: 'unknown' } };
     case 'boundPodOutlived':
     case 'resourceOutlived':
-      return { requester: pod('z'), bindings: { holderPod, takenBy: holderPod, holderProcess: 'outlived' } };
+      return {
+        requester: pod('z'),
+        holderPods: { holderPod, takenBy: holderPod, holderProcess: 'outlived' },
+      };
     case 'keeper':
-      return { requester: pod('z'), bindings: { holderPod: podZ, takenBy: podZ, holderProcess: 'running' } };
+      return {
+        requester: pod('z'),
+        holderPods: { holderPod: podZ, takenBy: podZ, holderProcess: 'running' },
+      };
     case 'renewer':
       return {
         requester: pod('z'),
-        bindings: { holderPod: podZ, takenBy: { ...podZ, name: 'y', uid: 'y' } },
+        holderPods: { holderPod: podZ, takenBy: { ...podZ, name: 'y', uid: 'y' } },
       };
     case 'appointed':
-      return { requester: pod('a'), bindings: { holderPod: podZ, takenBy: podZ, holderProcess: 'running' } };
+      return {
+        requester: pod('a'),
+        holderPods: { holderPod: podZ, takenBy: podZ, holderProcess: 'running' },
+      };
     case 'longhorn':
-      return { requester: user('system:serviceaccount:team:longhorn-service-account'), bindings: {} };
+      return { requester: user('system:serviceaccount:team:longhorn-service-account'), holderPods: {} };
     case 'formerNode':
       return {
         requester: { ...pod('y'), pod: { name: 'y', uid: 'y', node: 'node-1' } },
-        bindings: { holderPod: podZ, holderProcess: 'running', requesterAsserted: 'node-1' },
+        holderPods: { holderPod: podZ, holderProcess: 'running', requesterAsserted: 'node-1' },
       };
     case 'noBinding':
-      return { requester: user(), bindings: {} };
+      return { requester: user(), holderPods: {} };
     case 'apiServer':
-      return { requester: user('system:apiserver'), bindings: {} };
+      return { requester: user('system:apiserver'), holderPods: {} };
   }
 }
 
@@ -131,10 +140,10 @@ function inputOf(c: Case): { write: LockWrite; known: DecisionFacts } {
   const newlyRenewedAt = renewedAt - behindMs[c.clock];
   const carried = carry(c.after, c.sameHolder ? holder : 'b', c.renewed ? newlyRenewedAt : recordedAt);
   const after = carried === null ? null : stampsAfter(c, { ...carried, uid: before?.uid ?? '' }, before);
-  const { requester, bindings } = requesterOf(c);
+  const { requester, holderPods } = requesterOf(c);
   const deletedState = stored(record({ holder }), t0, null);
   const known = facts({
-    bindings,
+    holderPods,
     observation: observed(c.age, before),
     tombstone:
       c.tombstone === 'none'
@@ -143,7 +152,7 @@ function inputOf(c: Case): { write: LockWrite; known: DecisionFacts } {
             state: deletedState,
             observation: observed(c.age, deletedState),
             attribution: c.tombstone === 'byOther' ? 'other' : 'unknown',
-            holderPod: bindings.holderPod ?? null,
+            holderPod: holderPods.holderPod ?? null,
           },
   });
   return { write: { operation: c.operation, lock, before, after, requester, dryRun: false }, known };

@@ -6,21 +6,24 @@ import { relationToHolder, type HolderRelation } from '../../../../src/core/hold
 import type { Requester } from '../../../../src/core/lock.ts';
 import { heldByA, holderPod, pod, remove, user } from '../../../support/locks.ts';
 
-const relationOf = (holder: string | null, requester: Requester, bindings: KnownHolderPods): HolderRelation =>
-  relationToHolder(holder, remove(heldByA, requester), bindings).relation;
+const relationOf = (
+  holder: string | null,
+  requester: Requester,
+  holderPods: KnownHolderPods,
+): HolderRelation => relationToHolder(holder, remove(heldByA, requester), holderPods).relation;
 
 /** Bindings in which `holderPod` is bound to the holder. */
 const boundWhile = (
   holderProcess: KnownHolderPods['holderProcess'],
   requesterAsserted: string | null = null,
 ): KnownHolderPods => ({
-  ...emptyDecisionFacts.bindings,
+  ...emptyDecisionFacts.holderPods,
   holderPod,
   holderProcess,
   requesterAsserted,
 });
 const asserted = (requesterAsserted: string): KnownHolderPods => ({
-  ...emptyDecisionFacts.bindings,
+  ...emptyDecisionFacts.holderPods,
   requesterAsserted,
 });
 
@@ -52,10 +55,12 @@ describe('a requester and the holder `a`', () => {
     ['another pod, if the holder’s process has ended', pod('b'), boundWhile('ended'), 'unknown'],
     ['another pod, if the lookup was not answered', pod('b'), boundWhile('unknown'), 'unknown'],
     ['a pod that used the holder’s identity', pod('b'), asserted('a'), 'unknown'],
-    ['a pod of which nothing is known', pod('b'), emptyDecisionFacts.bindings, 'unknown'],
+    ['a pod of which nothing is known', pod('b'), emptyDecisionFacts.holderPods, 'unknown'],
     // Assertions belong to pods, so they do not apply to a token without a pod.
     ['a person of whom nothing is known', user(), asserted('b'), 'unknown'],
-  ])('%s', (_, requester, bindings, relation) => expect(relationOf('a', requester, bindings)).toBe(relation));
+  ])('%s', (_, requester, holderPods, relation) =>
+    expect(relationOf('a', requester, holderPods)).toBe(relation),
+  );
 
   it('the relation is unknown if there is no holder', () =>
     expect(relationOf(null, pod('a'), boundWhile('running', 'a'))).toBe('unknown'));

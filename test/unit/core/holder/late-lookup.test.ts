@@ -25,7 +25,7 @@ const changed = (options: RecordOptions, requester = pod('b')) =>
   update(untracked, stored(record(options), t0, null), requester);
 const release = changed({ holder: null });
 const known = (holderProcess: KnownHolderPods['holderProcess'], ageMs = 2000) =>
-  facts({ observation: observedFor(ageMs), bindings: { holderPod, holderProcess } });
+  facts({ observation: observedFor(ageMs), holderPods: { holderPod, holderProcess } });
 
 describe('a write that passes because the lookup has no result', () => {
   it.each([
@@ -67,7 +67,10 @@ it.each([
 ] as const)(
   'a recreation, with the deleter %s and the holder’s process %s: %s',
   (attribution, holderProcess, enforcement) => {
-    const given = facts({ tombstone: { ...tombstone, attribution, holderPod }, bindings: { holderProcess } });
+    const given = facts({
+      tombstone: { ...tombstone, attribution, holderPod },
+      holderPods: { holderProcess },
+    });
     const write = create(stored(record({ holder: 'b' }), t0 + 3000));
     expect(decide(write, given, builtInDefaults)).toMatchObject({
       violations: [{ clause: 'C3', enforcement }],

@@ -4,7 +4,7 @@ import {
   isHolderPod,
   proveProcessEnded,
   holderProcessStateOf,
-  tenancyOf,
+  holderTermOf,
   type ContainerRunStatus,
   type PodProcessStatus,
 } from '../../../../src/core/holder/process.ts';
@@ -13,8 +13,8 @@ import { record, stored, t0 } from '../../../support/locks.ts';
 const uid = 'aaaaaaaa-0000-4000-8000-000000000001';
 const ownUuid = 'bbbbbbbb-0000-4000-8000-000000000002';
 /** Acquired at 10 s and renewed at 29 s, with an identity that the process generated. */
-const tenancy = { holder: `op-0_${ownUuid}`, acquiredAt: 10_000, renewedAt: 29_000 };
-const byPodName = { ...tenancy, holder: 'op-0' };
+const holderTerm = { holder: `op-0_${ownUuid}`, acquiredAt: 10_000, renewedAt: 29_000 };
+const byPodName = { ...holderTerm, holder: 'op-0' };
 
 const running = (since: number, endedAt: number | null = null, name = 'main'): ContainerRunStatus => ({
   name,
@@ -52,18 +52,18 @@ const last = { isLast: true };
 
 describe('the end of a process is proven', () =>
   it.each([
-    ['a crashed container waits', pod([crashed(30_000)]), tenancy, 'ContainerEnded'],
-    ['a crashed container runs again', pod([running(31_000, 30_000)]), tenancy, 'ContainerEnded'],
+    ['a crashed container waits', pod([crashed(30_000)]), holderTerm, 'ContainerEnded'],
+    ['a crashed container runs again', pod([running(31_000, 30_000)]), holderTerm, 'ContainerEnded'],
     [
       'the end was reported within the second before',
       pod([crashed(30_000)], { reportedAt: 29_000 }),
-      tenancy,
+      holderTerm,
       'ContainerEnded',
     ],
     [
       'the clocks of the node and of the holder are ahead alike',
       pod([crashed(30_000)], { reportedAt: 20_000 }),
-      { ...tenancy, aheadMs: 9_000 },
+      { ...holderTerm, aheadMs: 9_000 },
       'ContainerEnded',
     ],
     ['a pod terminates gracefully', pod([ended(42_000)], last), byPodName, 'PodEnded'],
@@ -76,20 +76,20 @@ describe('the end of a process is proven', () =>
     [
       'the container that elects has crashed, another runs',
       pod([crashed(30_000), running(0, null, 'proxy')]),
-      { ...tenancy, container: 'main' },
+      { ...holderTerm, container: 'main' },
       'ContainerEnded',
     ],
     [
       'the identity is only a UUID',
       pod([crashed(30_000)]),
-      { ...tenancy, holder: ownUuid },
+      { ...holderTerm, holder: ownUuid },
       'ContainerEnded',
     ],
-    ['the identity is the pod’s uid', pod([ended(30_000)], last), { ...tenancy, holder: uid }, 'PodEnded'],
+    ['the identity is the pod’s uid', pod([ended(30_000)], last), { ...holderTerm, holder: uid }, 'PodEnded'],
     [
       'the identity has the host name of the pod’s node',
       pod([crashed(30_000)], { hostNames: null }),
-      { ...tenancy, holder: `ip-10-0-0-1_${ownUuid}` },
+      { ...holderTerm, holder: `ip-10-0-0-1_${ownUuid}` },
       'ContainerEnded',
     ],
     [
@@ -111,8 +111,8 @@ describe('the end of a process is proven', () =>
 
 describe('the end of a process is not proven', () => {
   it.each([
-    ['it runs', pod([running(0)]), tenancy, 'container main has not ended'],
-    ['it waits for a node', pod([], { isScheduled: false }), tenancy, 'the pod tells of no container'],
+    ['it runs', pod([running(0)]), holderTerm, 'container main has not ended'],
+    ['it waits for a node', pod([], { isScheduled: false }), holderTerm, 'the pod tells of no container'],
     [
       'the next run of the container has the same identity',
       pod([running(31_000, 30_000)]),
@@ -122,39 +122,44 @@ describe('the end of a process is not proven', () => {
     [
       'the identity is made of a UUID that the pod keeps',
       pod([running(31_000, 30_000)], { uuids: [uid, ownUuid] }),
-      tenancy,
+      holderTerm,
       'a container may come back under the same identity',
     ],
     [
       'the lock was taken after the restart',
       pod([running(9_000, 8_000)]),
-      { ...tenancy, renewedAt: null },
+      { ...holderTerm, renewedAt: null },
       'container main may have taken the lock after it was started again',
     ],
     [
       'the lock was renewed after the end',
       pod([running(9_000, 8_000)]),
-      tenancy,
+      holderTerm,
       'the lock was renewed after a container had ended',
     ],
     [
       'a run that was started before the last renewal has not updated the acquire time',
       pod([running(29_000, 28_000)]),
-      tenancy,
+      holderTerm,
       'a container that runs may have renewed the lock',
     ],
     [
       'an earlier run ended while the clock of the node was ahead',
       pod([running(91_000, 90_000)], { reportedAt: 6_000 }),
-      tenancy,
+      holderTerm,
       'the clock of its node was set back after a container had ended',
     ],
-    ['it is being deleted and still runs', pod([running(0)], last), tenancy, 'container main has not ended'],
-    ['the container has no status', pod([noStatus], last), tenancy, 'container main has not ended'],
+    [
+      'it is being deleted and still runs',
+      pod([running(0)], last),
+      holderTerm,
+      'container main has not ended',
+    ],
+    ['the container has no status', pod([noStatus], last), holderTerm, 'container main has not ended'],
     [
       'only another container has crashed',
       pod([running(0), crashed(30_000), ended(30_000, 'proxy')]),
-      tenancy,
+      holderTerm,
       'container main has not ended',
     ],
     [
@@ -170,7 +175,7 @@ describe('the end of a process is not proven', () => {
 
   it.each([
     ['a terminated pod', pod([ended(42_000)], last), byPodName],
-    ['a crashed container', pod([running(43_000, 42_000)]), tenancy],
+    ['a crashed container', pod([running(43_000, 42_000)]), holderTerm],
   ])('when the identity of %s is still in use', (_, report, known) => {
     const renewed = { ...known, renewedAt: 44_000 };
     expect(proveProcessEnded(report, renewed)).toEqual({
@@ -188,19 +193,19 @@ describe('the end of a process is not proven', () => {
     ['a process that another program renews for', { holder: ownUuid, isAppointed: true }, {}],
   ])('when a pod has ended that took the lock for %s', (_, known, more) => {
     const report = pod([ended(30_000)], { ...last, ...more });
-    expect(proveProcessEnded(report, { ...tenancy, ...known }).proof).toBeNull();
-    expect(holderProcessStateOf(report, { ...tenancy, ...known })).toBe('unknown');
+    expect(proveProcessEnded(report, { ...holderTerm, ...known }).proof).toBeNull();
+    expect(holderProcessStateOf(report, { ...holderTerm, ...known })).toBe('unknown');
   });
 
   it('when the pod was force-deleted while it was running', () => {
     const report = pod([running(0)], { ...last, isDeleted: true });
-    expect(holderProcessStateOf(report, tenancy)).toBe('abandoned');
+    expect(holderProcessStateOf(report, holderTerm)).toBe('abandoned');
   });
 
-  it('when there is no pod report', () => expect(holderProcessStateOf(null, tenancy)).toBe('unknown'));
+  it('when there is no pod report', () => expect(holderProcessStateOf(null, holderTerm)).toBe('unknown'));
 });
 
-describe('the times of a tenancy', () => {
+describe('the times of a holder’s term', () => {
   const hourMs = 3_600_000;
   const writtenWith = (offsetMs: number) =>
     record({ acquired: t0 - 60_000 + offsetMs, renewed: t0 + offsetMs });
@@ -210,7 +215,7 @@ describe('the times of a tenancy', () => {
     ['are moved forward if the holder writes local time west of UTC', -5 * hourMs, t0, 0],
     ['are never moved back, because the node’s clock may be ahead too', hourMs, t0 + hourMs, hourMs],
   ])('%s', (_, offsetMs, renewedAt, aheadMs) =>
-    expect(tenancyOf(stored(writtenWith(offsetMs), t0 + 500))).toEqual({
+    expect(holderTermOf(stored(writtenWith(offsetMs), t0 + 500))).toEqual({
       holder: 'a',
       acquiredAt: renewedAt - 60_000,
       renewedAt,
@@ -220,7 +225,7 @@ describe('the times of a tenancy', () => {
   );
 
   it('are unknown without a stamp', () =>
-    expect(tenancyOf(stored(writtenWith(0), t0, null))).toMatchObject({
+    expect(holderTermOf(stored(writtenWith(0), t0, null))).toMatchObject({
       acquiredAt: null,
       renewedAt: null,
     }));
@@ -228,7 +233,7 @@ describe('the times of a tenancy', () => {
   it('take the renewal from the stamp if they have no zone, so the next pod of a StatefulSet is recognised', () => {
     const local = { raw: '2026-01-01 00:01:40.907000', at: null };
     const written = { ...writtenWith(0), holder: 'op-0', acquireTime: local, renewTime: local };
-    const found = tenancyOf(stored(written, t0))!;
+    const found = holderTermOf(stored(written, t0))!;
     expect(found).toMatchObject({ acquiredAt: null, renewedAt: t0 });
     const isHolderIfCreated = (createdAt: number): boolean =>
       isHolderPod(pod([running(createdAt)], { createdAt }), { name: 'op-0', uid: 'its-predecessor' }, found);
@@ -237,6 +242,6 @@ describe('the times of a tenancy', () => {
 
   it('come from an appointed holder if another field manager renews', () => {
     const appointed = stored(writtenWith(0), t0, 'picker');
-    expect(tenancyOf(stored(writtenWith(2_000), t0 + 2_000, 'op', appointed))?.isAppointed).toBe(true);
+    expect(holderTermOf(stored(writtenWith(2_000), t0 + 2_000, 'op', appointed))?.isAppointed).toBe(true);
   });
 });

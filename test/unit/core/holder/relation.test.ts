@@ -54,8 +54,8 @@ function writeOf({
 }
 
 function relationIn(given: Case, write = writeOf(given)) {
-  const { bindings } = facts({ bindings: given.known ?? {} });
-  return relationToHolder(given.held?.holder ?? identity, write, bindings);
+  const { holderPods } = facts({ holderPods: given.known ?? {} });
+  return relationToHolder(given.held?.holder ?? identity, write, holderPods);
 }
 
 describe('a running election', () => {
@@ -132,7 +132,7 @@ describe.each([t0 - 3_600_000, t0 + 1_000])(
 
 describe('the rejection says what was wrong, and what ends the wait', () => {
   it.each<Case>([{}, { change: shorter }, onNode, { known: found }])('of a release: %j', (given) => {
-    const known = facts({ serverNow: at(t0 + 1_000), bindings: given.known ?? {} });
+    const known = facts({ serverNow: at(t0 + 1_000), holderPods: given.known ?? {} });
     for (const name of ['election', 'a-long-name-of-an-election.operators.example.com']) {
       const write = writeOf(given);
       const { outcome, violations } = decide(

@@ -54,7 +54,7 @@ function admittedDeletion(attribution: Attribution): Step {
 }
 function sharedDeletion(attribution: Attribution, state = gone): Step {
   const deleted = deletionFactOf(state, attribution, holderPod, at(t0));
-  return (memory) => afterFacts(memory, { asserted: [], deleted }, now);
+  return (memory) => afterFacts(memory, { holderPodFacts: [], deleted }, now);
 }
 function sharedAuthor(state: LockState, by: PodRef): Step {
   const { uid, version } = state;
@@ -65,7 +65,7 @@ function sharedAuthor(state: LockState, by: PodRef): Step {
     pod: by,
     ...termMarksOf(lockRecordOf(state)),
   };
-  return (memory) => afterFacts(memory, { asserted: [fact], deleted: null }, now);
+  return (memory) => afterFacts(memory, { holderPodFacts: [fact], deleted: null }, now);
 }
 
 const after = (steps: readonly Step[]) => steps.reduce((memory, step) => step(memory), emptyLockMemory);
@@ -144,7 +144,7 @@ describe('a deletion that another replica reports', () => {
   it('lets the earlier identity of a requester count only if the holder’s pod is known', () => {
     const steps = [sharedAuthor(version(5, { holder: 'b' }), otherPod), watched(held), disappeared];
     const identityAfter = (...more: Step[]) =>
-      factsAfter([...steps, ...more], recreation).bindings.requesterAsserted;
+      factsAfter([...steps, ...more], recreation).holderPods.requesterAsserted;
     expect(identityAfter()).toBeNull();
     expect(identityAfter(theft)).toBe('b');
     expect(identityAfter(sharedAuthor(held, holderPod))).toBe('b');
@@ -208,7 +208,7 @@ describe('the holder’s pod', () => {
       null,
     ],
   ])('%s', (_, steps, before, expected) =>
-    expect(factsAfter([...acquired, ...steps], update(before, gone, pod('c'))).bindings.holderPod).toEqual(
+    expect(factsAfter([...acquired, ...steps], update(before, gone, pod('c'))).holderPods.holderPod).toEqual(
       expected,
     ),
   );

@@ -23,7 +23,7 @@ const ms = monotonicMs;
 const renewedByA = stored(record({ holder: 'a', renewed: t0 + 2000, acquired: t0 }), t0 + 2000, 'a', heldByA);
 const heldByB = stored(record({ holder: 'b', renewed: t0 + 20_000 }), t0 + 20_000, 'b', heldByA);
 
-const asserted = (state: LockState, podUid: string | null = null): WriteEffect => {
+const holderPodFacts = (state: LockState, podUid: string | null = null): WriteEffect => {
   if (state.reading.kind !== 'record' || state.reading.record.holder === null)
     throw new Error('nothing asserted');
   const { holder, renewTime } = state.reading.record;
@@ -48,7 +48,7 @@ function afterWrite(
   storedAt = admittedAt + 1,
 ): LockMemory {
   return afterStored(
-    afterAdmission(memory, asserted(state, podUid), ms(admittedAt)),
+    afterAdmission(memory, holderPodFacts(state, podUid), ms(admittedAt)),
     state,
     ms(storedAt),
     true,
@@ -57,7 +57,7 @@ function afterWrite(
 
 describe('a lock that was never seen', () => {
   it('has an empty memory', () => {
-    const nothing = { asserted: [], deleted: null };
+    const nothing = { holderPodFacts: [], deleted: null };
     expect(emptyLockMemory).toEqual({
       stored: null,
       tombstone: null,
@@ -115,7 +115,7 @@ describe('the observed age of a lease', () => {
   });
 
   it('an admitted write that appears as an old object was stored after its admission', () => {
-    const memory = afterAdmission(emptyLockMemory, asserted(heldByA), ms(100));
+    const memory = afterAdmission(emptyLockMemory, holderPodFacts(heldByA), ms(100));
     expect(known(memory, takeover(heldByA), 1100).observation).toEqual({
       ageMs: { min: 0, max: 1000 },
       stampedAt: null,
@@ -123,8 +123,8 @@ describe('the observed age of a lease', () => {
   });
 
   it('the first attempt of a retried write counts', () => {
-    let memory = afterAdmission(emptyLockMemory, asserted(heldByA), ms(100));
-    memory = afterAdmission(memory, asserted(heldByA), ms(500));
+    let memory = afterAdmission(emptyLockMemory, holderPodFacts(heldByA), ms(100));
+    memory = afterAdmission(memory, holderPodFacts(heldByA), ms(500));
     expect(known(memory, takeover(heldByA), 1100).observation?.ageMs).toEqual({ min: 0, max: 1000 });
   });
 
@@ -155,7 +155,7 @@ describe('the observed age of a lease', () => {
       max: Infinity,
     });
     expect(known(memory, takeover(heldByA), 1100, 100).observation?.ageMs).toEqual({ min: 970, max: 1000 });
-    const pending = afterAdmission(emptyLockMemory, asserted(heldByA), ms(100));
+    const pending = afterAdmission(emptyLockMemory, holderPodFacts(heldByA), ms(100));
     expect(known(pending, takeover(heldByA), 1100, 500).observation?.ageMs.max).toBe(Infinity);
   });
 
@@ -191,43 +191,43 @@ describe('the observed age of a lease', () => {
   it('keeps no more than eight pending writes', () => {
     let memory = emptyLockMemory;
     for (let i = 0; i < 20; i++)
-      memory = afterAdmission(memory, asserted(stored(record({ renewed: t0 + i }), t0)), ms(i));
+      memory = afterAdmission(memory, holderPodFacts(stored(record({ renewed: t0 + i }), t0)), ms(i));
     expect(memory.admitted).toHaveLength(8);
     expect(memory.admitted[0]?.at).toBe(12);
   });
 });
 
-describe('bindings between holders and pods', () => {
+describe('the pods of holders', () => {
   const boundToA = afterWrite(emptyLockMemory, heldByA, 'a', 0);
 
   it('a stored write binds its holder to its pod', () => {
-    expect(known(boundToA, takeover(heldByA), 10).bindings).toMatchObject({
+    expect(known(boundToA, takeover(heldByA), 10).holderPods).toMatchObject({
       holderPod,
       requesterAsserted: null,
     });
-    expect(known(boundToA, update(heldByA, heldByB, pod('a')), 10).bindings.requesterAsserted).toBe('a');
+    expect(known(boundToA, update(heldByA, heldByB, pod('a')), 10).holderPods.requesterAsserted).toBe('a');
   });
 
   it('a pending write binds as soon as it appears as an old object', () => {
-    const memory = afterAdmission(emptyLockMemory, asserted(heldByA, 'a'), ms(0));
-    expect(known(memory, takeover(heldByA), 10).bindings.holderPod).toEqual(holderPod);
+    const memory = afterAdmission(emptyLockMemory, holderPodFacts(heldByA, 'a'), ms(0));
+    expect(known(memory, takeover(heldByA), 10).holderPods.holderPod).toEqual(holderPod);
   });
 
   it('a pair that is stored already is not attributed again', () => {
-    const memory = afterAdmission(boundToA, asserted(heldByA, 'stranger'), ms(500));
-    expect(known(memory, takeover(heldByA), 1000).bindings.holderPod).toEqual(holderPod);
+    const memory = afterAdmission(boundToA, holderPodFacts(heldByA, 'stranger'), ms(500));
+    expect(known(memory, takeover(heldByA), 1000).holderPods.holderPod).toEqual(holderPod);
   });
 
   it('a renewal that bypassed the webhook keeps the binding', () => {
     const memory = afterStored(boundToA, renewedByA, ms(2000), true);
-    expect(known(memory, takeover(renewedByA), 3000).bindings.holderPod).toEqual(holderPod);
+    expect(known(memory, takeover(renewedByA), 3000).holderPods.holderPod).toEqual(holderPod);
   });
 
   it('a new pod under the same identity supersedes the old', () => {
     const memory = afterWrite(boundToA, renewedByA, 'a2', 2000);
-    const facts = known(memory, update(renewedByA, heldByB, pod('a')), 3000).bindings;
+    const facts = known(memory, update(renewedByA, heldByB, pod('a')), 3000).holderPods;
     expect(facts).toMatchObject({ holderPod: { uid: 'a2' }, requesterSuperseded: true });
-    expect(known(memory, update(renewedByA, heldByB, pod('a2')), 3000).bindings.requesterSuperseded).toBe(
+    expect(known(memory, update(renewedByA, heldByB, pod('a2')), 3000).holderPods.requesterSuperseded).toBe(
       false,
     );
   });
@@ -239,7 +239,7 @@ describe('bindings between holders and pods', () => {
       return afterWrite(memory, next, uid, (i + 1) * 2000);
     }, from);
   const isSuperseded = (memory: LockMemory, uid: string, holder = 'a'): boolean =>
-    known(memory, update(stored(record({ holder }), t0), heldByB, pod(uid)), 100_000).bindings
+    known(memory, update(stored(record({ holder }), t0), heldByB, pod(uid)), 100_000).holderPods
       .requesterSuperseded;
 
   it('a pod that renews repeatedly does not supersede itself', () =>
@@ -248,7 +248,7 @@ describe('bindings between holders and pods', () => {
   it('the first pod that is seen supersedes nobody', () => {
     const listed = afterStored(emptyLockMemory, heldByA, ms(0), false);
     const memory = renewedBy('a', ['a2'], listed);
-    expect(known(memory, takeover(heldByA), 3000).bindings.holderPod).toMatchObject({ uid: 'a2' });
+    expect(known(memory, takeover(heldByA), 3000).holderPods.holderPod).toMatchObject({ uid: 'a2' });
     expect(isSuperseded(memory, 'a')).toBe(false);
   });
 
@@ -267,8 +267,10 @@ describe('bindings between holders and pods', () => {
   it('a pod is superseded under one identity only, that of the stored holder', () => {
     const memory = renewedBy('a', ['a2']);
     expect(isSuperseded(memory, 'a', 'b')).toBe(false);
-    expect(known(memory, update(heldByB, heldByA, pod('a')), 100_000).bindings.holderPod).toBeNull();
-    expect(known(memory, update(heldByB, heldByA, user()), 100_000).bindings.requesterSuperseded).toBe(false);
+    expect(known(memory, update(heldByB, heldByA, pod('a')), 100_000).holderPods.holderPod).toBeNull();
+    expect(known(memory, update(heldByB, heldByA, user()), 100_000).holderPods.requesterSuperseded).toBe(
+      false,
+    );
   });
 
   it('a change of holder, seen or not, forgets who was superseded', () => {
@@ -286,21 +288,21 @@ describe('bindings between holders and pods', () => {
     const uids = Array.from({ length: 20 }, (_, i) => `p${i}`);
     const memory = renewedBy('a', uids);
     const remembered = uids.filter(
-      (uid) => known(memory, update(heldByA, heldByB, pod(uid)), 0).bindings.requesterAsserted === 'a',
+      (uid) => known(memory, update(heldByA, heldByB, pod(uid)), 0).holderPods.requesterAsserted === 'a',
     );
     expect(remembered).toEqual(uids.slice(4));
   });
 
-  it('bindings are unknown after a change of holder that this replica did not check', () => {
+  it('the holder’s pods are unknown after a change of holder that this replica did not check', () => {
     const memory = afterStored(boundToA, heldByB, ms(20_000), true);
-    const facts = known(memory, update(heldByB, heldByA, pod('a')), 21_000).bindings;
+    const facts = known(memory, update(heldByB, heldByA, pod('a')), 21_000).holderPods;
     expect(facts).toMatchObject({ holderPod: null, requesterAsserted: null, requesterSuperseded: false });
   });
 
   it('a pod’s earlier assertion counts once the author of the current holder is known', () => {
     for (const author of ['b', null]) {
       const memory = afterWrite(boundToA, heldByB, author, 5);
-      const facts = known(memory, update(heldByB, heldByA, pod('a')), 10).bindings;
+      const facts = known(memory, update(heldByB, heldByA, pod('a')), 10).holderPods;
       expect(facts).toMatchObject({
         holderPod: author === null ? null : { uid: 'b' },
         requesterAsserted: 'a',
@@ -311,17 +313,17 @@ describe('bindings between holders and pods', () => {
   it('only a pod’s last assertion counts', () => {
     let memory = afterWrite(boundToA, heldByB, 'a', 5);
     memory = afterWrite(memory, heldByA, null, 6);
-    expect(known(memory, update(heldByA, heldByB, pod('a')), 10).bindings.requesterAsserted).toBe('b');
+    expect(known(memory, update(heldByA, heldByB, pod('a')), 10).holderPods.requesterAsserted).toBe('b');
   });
 
   it('a lost write asserts nothing', () => {
     const memory = afterStored(
-      afterAdmission(emptyLockMemory, asserted(heldByB, 'b'), ms(0)),
+      afterAdmission(emptyLockMemory, holderPodFacts(heldByB, 'b'), ms(0)),
       heldByA,
       ms(1),
       true,
     );
-    expect(known(memory, update(heldByA, heldByB, pod('b')), 10).bindings.requesterAsserted).toBeNull();
+    expect(known(memory, update(heldByA, heldByB, pod('b')), 10).holderPods.requesterAsserted).toBeNull();
   });
 
   it('renew times are remembered for each identity', () => {

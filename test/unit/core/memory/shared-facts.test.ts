@@ -58,8 +58,8 @@ const deletion: fc.Arbitrary<LockDeletionFact> = fc
   })
   .map((each) => ({ ...deleted('other'), ...each, uid: `uid-${each.version}` }));
 const oneFact: fc.Arbitrary<SharedLockFacts> = fc.oneof(
-  assertion.map((each) => ({ asserted: [each], deleted: null })),
-  deletion.map((each) => ({ asserted: [], deleted: each })),
+  assertion.map((each) => ({ holderPodFacts: [each], deleted: null })),
+  deletion.map((each) => ({ holderPodFacts: [], deleted: each })),
 );
 const someFacts = fc
   .array(oneFact, { maxLength: 30 })
@@ -80,21 +80,21 @@ describe('facts of one lock', () => {
 
   it('are limited to the most recent assertions', () => {
     const many = {
-      asserted: Array.from({ length: 20 }, (_, i) => assertionOf(i + 1, 'a', `p${i}`)),
+      holderPodFacts: Array.from({ length: 20 }, (_, i) => assertionOf(i + 1, 'a', `p${i}`)),
       deleted: null,
     };
-    expect(mergeSharedFacts(noSharedLockFacts, many).asserted.map(({ version }) => version)).toEqual(
+    expect(mergeSharedFacts(noSharedLockFacts, many).holderPodFacts.map(({ version }) => version)).toEqual(
       Array.from({ length: 16 }, (_, i) => i + 5),
     );
-    expect(mergeSharedFacts(noSharedLockFacts, many, 2).asserted.map(({ version }) => version)).toEqual([
-      19, 20,
-    ]);
+    expect(mergeSharedFacts(noSharedLockFacts, many, 2).holderPodFacts.map(({ version }) => version)).toEqual(
+      [19, 20],
+    );
     const full = mergeSharedFacts(noSharedLockFacts, many);
-    expect(mergeSharedFacts(full, { asserted: [assertionOf(1, 'b', 'z')], deleted: null })).toBe(full);
+    expect(mergeSharedFacts(full, { holderPodFacts: [assertionOf(1, 'b', 'z')], deleted: null })).toBe(full);
   });
 
   it('keep the later of two deletions, and the less suspicious of two attempts', () => {
-    const at = (each: LockDeletionFact): SharedLockFacts => ({ asserted: [], deleted: each });
+    const at = (each: LockDeletionFact): SharedLockFacts => ({ holderPodFacts: [], deleted: each });
     const later = deleted('other', { version: 9, uid: 'uid-2' });
     expect(mergeSharedFacts(at(deleted('holder')), at(later)).deleted).toBe(later);
     expect(mergeSharedFacts(at(later), at(deleted('holder'))).deleted).toBe(later);
@@ -119,15 +119,15 @@ describe('facts of one lock', () => {
   });
 
   it('give a pod’s last assertion', () => {
-    const asserted = [
+    const holderPodFacts = [
       assertionOf(1, 'a', 'p'),
       assertionOf(2, 'b', 'q'),
       assertionOf(3, 'c', 'p'),
       assertionOf(4, 'd', null),
     ];
-    expect(lastIdentityOfPod(asserted, 'p')).toBe('c');
-    expect(lastIdentityOfPod(asserted, 'z')).toBeNull();
-    expect(lastIdentityOfPod(asserted, null)).toBeNull();
+    expect(lastIdentityOfPod(holderPodFacts, 'p')).toBe('c');
+    expect(lastIdentityOfPod(holderPodFacts, 'z')).toBeNull();
+    expect(lastIdentityOfPod(holderPodFacts, null)).toBeNull();
   });
 });
 
@@ -206,8 +206,8 @@ describe('the assertions of a term', () => {
       {},
       [],
     ],
-  ])('%s', (_, asserted, more, versions) =>
-    expect(podFactsOfTerm(asserted, span(more)).map(({ version }) => version)).toEqual(versions),
+  ])('%s', (_, holderPodFacts, more, versions) =>
+    expect(podFactsOfTerm(holderPodFacts, span(more)).map(({ version }) => version)).toEqual(versions),
   );
 });
 

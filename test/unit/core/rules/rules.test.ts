@@ -42,12 +42,12 @@ const taken = (options: RecordOptions = {}, before = heldByA, manager: string | 
 
 const live = facts({ observation: observedFor(3000) });
 const expired = facts({ observation: observedFor(15_000), serverNow: at(t0 + 15_000) });
-const liveWith = (bindings: Partial<DecisionFacts['bindings']>) =>
-  facts({ ...live, bindings: { holderPod, ...bindings } });
+const liveWith = (holderPods: Partial<DecisionFacts['holderPods']>) =>
+  facts({ ...live, holderPods: { holderPod, ...holderPods } });
 const withTombstone = (
   known: Partial<LeaseTombstone> = {},
-  bindings: Partial<DecisionFacts['bindings']> = {},
-) => facts({ tombstone: { ...tombstone, ...known }, bindings });
+  holderPods: Partial<DecisionFacts['holderPods']> = {},
+) => facts({ tombstone: { ...tombstone, ...known }, holderPods });
 const created = (holder: string) => create(stored(record({ holder, renewed: t0 + 3000 }), t0 + 3000, 'b'));
 const strictDeletion: Settings = { ...builtInDefaults, deletion: 'Deny' };
 

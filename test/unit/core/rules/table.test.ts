@@ -72,11 +72,11 @@ const writes: readonly LockWrite[] = [
   remove(heldByA),
 ];
 
-const bindings = { holderPod, holderProcess: 'running' } as const;
-const live = facts({ observation: observedFor(3_000), serverNow: at(now), bindings });
+const holderPods = { holderPod, holderProcess: 'running' } as const;
+const live = facts({ observation: observedFor(3_000), serverNow: at(now), holderPods });
 const situations: readonly DecisionFacts[] = [
   live,
-  { ...live, bindings: { ...live.bindings, requesterAsserted: 'b' } },
+  { ...live, holderPods: { ...live.holderPods, requesterAsserted: 'b' } },
   { ...live, tombstone: { ...tombstone, state: stored(record({ holder: 'former' }), t0) } },
   { ...live, namesakes: [{ kind: 'ConfigMap', state: heldByA, observation: observedFor(3_000) }] },
   facts({ observation: observedFor(15_000), serverNow: at(t0 + 15_000) }),

@@ -99,7 +99,7 @@ describe('C3: a deleted live lock is not taken by another before its lease has e
     const known = facts({ tombstone: { ...tombstoneAged(3000), holderPod } });
     expect(judge(create(after), known)).toMatchObject({ question: { pod: holderPod }, violations: [] });
     const knowing = (holderProcess: 'ended' | 'running' | 'unknown') =>
-      reasonsOf(judge(create(after), { ...known, bindings: { ...known.bindings, holderProcess } }));
+      reasonsOf(judge(create(after), { ...known, holderPods: { ...known.holderPods, holderProcess } }));
     expect(knowing('ended')).toEqual([]);
     expect(knowing('running')).toEqual(['C3 PrematureRecreation Deny']);
     expect(knowing('unknown')).toEqual(['C3 PrematureRecreation Deny']);
@@ -133,7 +133,7 @@ describe('C3: re-creation with the identity of the former holder', () => {
   const runs = { holderProcess: 'running' } as const;
 
   it('C3: rejected while the pod that held it runs', () => {
-    const known = facts({ tombstone: { ...tombstoneAged(3000), holderPod }, bindings: runs });
+    const known = facts({ tombstone: { ...tombstoneAged(3000), holderPod }, holderPods: runs });
     expect(reasonsOf(judge(create(after), known))).toEqual(['C3 PrematureRecreation Deny']);
     expect(judge(create(after, pod('a')), known).violations).toEqual([]);
   });
@@ -142,7 +142,7 @@ describe('C3: re-creation with the identity of the former holder', () => {
     for (const attribution of ['other', 'unknown'] as const) {
       const known = facts({
         tombstone: { ...tombstoneAged(3000, attribution), holderPod },
-        bindings: { holderProcess: 'unknown', requesterAsserted: 'b' },
+        holderPods: { holderProcess: 'unknown', requesterAsserted: 'b' },
       });
       expect(reasonsOf(judge(create(after), known))).toEqual(['C3 PrematureRecreation Deny']);
     }
@@ -151,7 +151,7 @@ describe('C3: re-creation with the identity of the former holder', () => {
   it('C3: allowed in doubt, without a warning: nobody else takes it', () => {
     const observation = { ageMs: { min: 0, max: 20_000 }, stampedAt: null };
     const tombstone: LeaseTombstone = { state: untracked, observation, attribution: 'other', holderPod };
-    expect(judge(create(after), facts({ tombstone, bindings: runs }))).toMatchObject({
+    expect(judge(create(after), facts({ tombstone, holderPods: runs }))).toMatchObject({
       expiry: { verdict: 'doubt' },
       violations: [],
     });
@@ -161,7 +161,7 @@ describe('C3: re-creation with the identity of the former holder', () => {
 describe('C5: a deleted live lock is put back as it was', () => {
   const known = facts({
     tombstone: { ...tombstoneAged(3000), holderPod },
-    bindings: { holderProcess: 'running' },
+    holderPods: { holderProcess: 'running' },
   });
   const copy = (change: RecordOptions = {}, manager: string | null = 'kubectl') =>
     stored(record({ holder: 'a', ...change }), t0 + 3000, manager);

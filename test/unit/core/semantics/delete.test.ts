@@ -18,7 +18,7 @@ import {
 } from '../../../support/locks.ts';
 
 const live = observedFor(2000);
-const bindings = { holderPod };
+const holderPods = { holderPod };
 
 describe('D1: a lock without a live lease may be deleted', () => {
   it('D1: a lock that nobody holds leaves no trace', () => {
@@ -43,7 +43,7 @@ describe('D2: cleanup by the control plane', () => {
 
   describe.each(collectors)('%s', (username) => {
     const collected = (known: Partial<KnownHolderPods>) =>
-      judge(remove(heldByA, user(username)), facts({ observation: live, bindings: known }));
+      judge(remove(heldByA, user(username)), facts({ observation: live, holderPods: known }));
 
     it.each([
       ['running', 'other'],
@@ -71,7 +71,7 @@ describe('D2: cleanup by the control plane', () => {
 
   for (const username of others) {
     it(`D2: ${username} deletes a live lock, and no tombstone stays`, () => {
-      const decision = judge(remove(heldByA, user(username)), facts({ observation: live, bindings }));
+      const decision = judge(remove(heldByA, user(username)), facts({ observation: live, holderPods }));
       expect(decision.effect).toMatchObject({ kind: 'ended', attribution: 'system' });
       expect(decision).toMatchObject({ outcome: 'Allow', violations: [], question: null });
     });
@@ -93,13 +93,13 @@ describe('D2: cleanup by the control plane', () => {
       note: '',
     };
     const outcomeFor = (username: string) =>
-      decide(remove(heldByA, user(username)), facts({ observation: live, bindings }), strictest).outcome;
+      decide(remove(heldByA, user(username)), facts({ observation: live, holderPods }), strictest).outcome;
     expect(system.map(outcomeFor)).toEqual(system.map(() => 'Allow'));
     expect(outcomeFor('jane')).toBe('Deny');
   });
 
   it('D2: the holder’s pod is not looked up if the result does not matter', () => {
-    const known = facts({ observation: live, bindings });
+    const known = facts({ observation: live, holderPods });
     expect(judge(remove(heldByA, pod('b')), known).question).not.toBeNull();
     expect(judge(remove({ ...heldByA, terminating: true }, pod('b')), known).question).toBeNull();
     expect(judge({ ...remove(heldByA, pod('b')), dryRun: true }, known).question).toBeNull();
@@ -113,7 +113,7 @@ describe('D2: cleanup by the control plane', () => {
 
 describe('D3: the holder deletes its own lock', () =>
   it('D3: that is how medik8s releases', () => {
-    const decision = judge(remove(heldByA, pod('a')), facts({ observation: live, bindings }));
+    const decision = judge(remove(heldByA, pod('a')), facts({ observation: live, holderPods }));
     expect(decision).toMatchObject({ outcome: 'Allow', violations: [], question: null });
     expect(decision.effect).toEqual({
       kind: 'ended',
@@ -124,7 +124,7 @@ describe('D3: the holder deletes its own lock', () =>
 
 describe('D4: another deletes a live lock', () => {
   it('D4: allowed and recorded; the name is protected by a tombstone', () => {
-    const known = facts({ observation: live, bindings: { ...bindings, holderProcess: 'running' } });
+    const known = facts({ observation: live, holderPods: { ...holderPods, holderProcess: 'running' } });
     const decision = judge(remove(heldByA), known);
     expect(decision.outcome).toBe('Allow');
     expect(decision.violations).toMatchObject([
@@ -138,16 +138,18 @@ describe('D4: another deletes a live lock', () => {
   });
 
   it('D4: asks whether the holder’s pod still runs, when in doubt too', () => {
-    expect(judge(remove(heldByA), facts({ observation: live, bindings })).question?.pod).toEqual(
-      bindings.holderPod,
+    expect(judge(remove(heldByA), facts({ observation: live, holderPods })).question?.pod).toEqual(
+      holderPods.holderPod,
     );
-    const doubt = facts({ observation: { ageMs: { min: 0, max: 20_000 }, stampedAt: null }, bindings });
-    expect(judge(remove(heldByA), doubt).question?.pod).toEqual(bindings.holderPod);
-    expect(judge(remove(heldByA), facts({ observation: observedFor(16_000), bindings })).question).toBeNull();
+    const doubt = facts({ observation: { ageMs: { min: 0, max: 20_000 }, stampedAt: null }, holderPods });
+    expect(judge(remove(heldByA), doubt).question?.pod).toEqual(holderPods.holderPod);
+    expect(
+      judge(remove(heldByA), facts({ observation: observedFor(16_000), holderPods })).question,
+    ).toBeNull();
   });
 
   it('D4: housekeeping when the holder’s process has ended; unknown when nothing is known', () => {
-    const gone = facts({ observation: live, bindings: { ...bindings, holderProcess: 'ended' } });
+    const gone = facts({ observation: live, holderPods: { ...holderPods, holderProcess: 'ended' } });
     expect(judge(remove(heldByA), gone).effect).toMatchObject({ attribution: 'system' });
     expect(judge(remove(heldByA, user()), facts({ observation: live })).effect).toMatchObject({
       attribution: 'unknown',
@@ -159,13 +161,13 @@ describe('D4: another deletes a live lock', () => {
     const decision = decide(remove(heldByA), facts({ observation: live }), strict);
     expect(decision.outcome).toBe('Deny');
     expect(decision.effect).toBeNull();
-    expect(decide(remove(heldByA, pod('a')), facts({ observation: live, bindings }), strict).outcome).toBe(
+    expect(decide(remove(heldByA, pod('a')), facts({ observation: live, holderPods }), strict).outcome).toBe(
       'Allow',
     );
   });
 
   it('D4: a dry run leaves no trace', () => {
     const write = { ...remove(heldByA, pod('a')), dryRun: true };
-    expect(judge(write, facts({ observation: live, bindings })).effect).toBeNull();
+    expect(judge(write, facts({ observation: live, holderPods })).effect).toBeNull();
   });
 });

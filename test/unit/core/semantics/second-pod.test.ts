@@ -43,7 +43,7 @@ class Lock {
   }
 
   get assertions(): number {
-    return this.#memory.own.asserted.length;
+    return this.#memory.own.holderPodFacts.length;
   }
 
   /** `found` is the result of the lookup, if the decision asks for one. */
@@ -58,8 +58,9 @@ class Lock {
     const write = update(this.#state, after, by);
     const facts = recallFacts(this.#memory, write, monotonicMs(ms), at(t0 + ms), null);
     const asked = decide(write, facts, this.#settings);
-    const bindings = { ...facts.bindings, holderProcess: 'running', ...found } as const;
-    const decision = asked.question === null ? asked : decide(write, { ...facts, bindings }, this.#settings);
+    const holderPods = { ...facts.holderPods, holderProcess: 'running', ...found } as const;
+    const decision =
+      asked.question === null ? asked : decide(write, { ...facts, holderPods }, this.#settings);
     if (decision.outcome === 'Allow') {
       [this.#state, this.#fields] = [after, fields];
       this.#store(decision, ms);
@@ -188,8 +189,8 @@ describe('P5', () => {
     const write = update(before, stored(renewed, t0, null, before), second);
     const facts = recallFacts(emptyLockMemory, write, monotonicMs(0), at(t0), null);
     const holderPod = { namespace: 'team', name: 'first', uid: 'first' };
-    const bindings = { ...facts.bindings, holderPod, holderProcess: 'running' } as const;
-    const decision = decide(write, { ...facts, bindings }, onePod);
+    const holderPods = { ...facts.holderPods, holderPod, holderProcess: 'running' } as const;
+    const decision = decide(write, { ...facts, holderPods }, onePod);
     expect(reasonsOf(decision)).toEqual(unconfirmed);
     expect(decision.effect).toMatchObject({ pod: null });
   });
@@ -210,6 +211,6 @@ describe('P5', () => {
       hostNames: null,
     };
     const { question } = new Lock().write(second, 1_000, {}, { holderProcess: 'unasked' });
-    expect(question && holderProcessStateOf(report, question.tenancy)).toBe(state);
+    expect(question && holderProcessStateOf(report, question.holderTerm)).toBe(state);
   });
 });

@@ -64,30 +64,30 @@ describe('U18: the stamps of a live lock stay as the API server wrote them', () 
         ),
       );
     const unnoticed = { serverNow: at(t0 + 1000) };
-    const bindings = { holderPod, holderProcess: 'running' } as const;
+    const holderPods = { holderPod, holderProcess: 'running' } as const;
 
     it.each([{ holder: null }, { durationS: 1 }, { durationS: 16 }])(
       'U18: the holder may write %j before a replica has noticed that, whether its pod is known or not',
       (change) => {
-        expect(judgeBy(pod('a'), change, { ...unnoticed, bindings })).toEqual([]);
+        expect(judgeBy(pod('a'), change, { ...unnoticed, holderPods })).toEqual([]);
         expect(judgeBy(user(), change, unnoticed)).toEqual([]);
       },
     );
 
     it('U18: the holder’s pod may set a label', () =>
-      expect(judgeBy(pod('a'), {}, { ...unnoticed, bindings })).toEqual([]));
+      expect(judgeBy(pod('a'), {}, { ...unnoticed, holderPods })).toEqual([]));
 
     it('U18: another pod may set a label once that is a time of an API server', () => {
       const spread = { min: t0 - 20_000, max: t0 + 1000, isSpread: true } as const;
-      expect(judgeBy(pod('b'), {}, { serverNow: spread, bindings })).toEqual([]);
-      expect(judgeBy(pod('b'), {}, { serverNow: at(t0 - 20_000), bindings })).toEqual([]);
-      expect(judgeBy(pod('b'), {}, { ...unnoticed, bindings })).toEqual(['U18 EvidenceTampered Deny']);
+      expect(judgeBy(pod('b'), {}, { serverNow: spread, holderPods })).toEqual([]);
+      expect(judgeBy(pod('b'), {}, { serverNow: at(t0 - 20_000), holderPods })).toEqual([]);
+      expect(judgeBy(pod('b'), {}, { ...unnoticed, holderPods })).toEqual(['U18 EvidenceTampered Deny']);
     });
 
     it('U18: another pod cannot hide an older stamp behind a new acquire time', () =>
-      expect(judgeBy(pod('b'), { acquired: t0 + 1000 }, { ...unnoticed, bindings: { holderPod } })).toContain(
-        'U18 EvidenceTampered Deny',
-      ));
+      expect(
+        judgeBy(pod('b'), { acquired: t0 + 1000 }, { ...unnoticed, holderPods: { holderPod } }),
+      ).toContain('U18 EvidenceTampered Deny'));
   });
 
   it('U18: renaming the entry that owns the renew time is rejected', () =>
@@ -252,24 +252,24 @@ describe('U18 and U19: a backup tool creates an object and then restores its man
   );
 
   it('U18: allowed for a live lease only to the pod that created it', () => {
-    const known = facts({ ...justStored, bindings: byTheRestorer });
+    const known = facts({ ...justStored, holderPods: byTheRestorer });
     expect(restore(recent, pod('velero'), known)).toEqual([]);
     expect(restore(recent, pod('b'), known)).toContain('U18 Deny');
     expect(restore(recent, user(), facts(justStored))).toContain('U18 Deny');
   });
 
   it('U18: rejected for another pod if the new lock only looks old because its holder’s clock is behind', () => {
-    const bindings = { holderPod };
-    expect(restore(old, pod('b'), facts({ ...justStored, bindings }))).toContain('U18 Deny');
+    const holderPods = { holderPod };
+    expect(restore(old, pod('b'), facts({ ...justStored, holderPods }))).toContain('U18 Deny');
   });
 
   it('U18: rejected for everybody once the lock was renewed', () => {
     const renewed = withEntries(old, [entry('a', t0 + 2000, { renewTime: true, holder: true })]);
-    for (const [by, bindings] of [
+    for (const [by, holderPods] of [
       [user(), {}],
       [pod('velero'), byTheRestorer],
     ] as const)
-      expect(restore(renewed, by, facts({ ...justStored, bindings }))).toContain('U18 Deny');
+      expect(restore(renewed, by, facts({ ...justStored, holderPods }))).toContain('U18 Deny');
   });
 
   it('U18: rejected if the entries are not older than the lock, or remove the stamp', () => {

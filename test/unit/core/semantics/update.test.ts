@@ -117,7 +117,7 @@ describe('U4: the holder renews', () => {
   it('U4: from a new pod under the same identity, without a question', () => {
     const known = facts({
       observation: observedFor(2000),
-      bindings: { holderPod: { namespace: 'team', name: 'a', uid: 'old' } },
+      holderPods: { holderPod: { namespace: 'team', name: 'a', uid: 'old' } },
     });
     const after = then(heldByA, 2000, { holder: 'a', transitions: 0, acquired: t0 }, 'a');
     expect(judge(update(heldByA, after, pod('a', 'new')), known)).toMatchObject({
@@ -141,11 +141,11 @@ describe('U4: the holder renews', () => {
 
 describe('U5 and U6: the lease is cut short while its holder stays', () => {
   const shortened = then(heldByA, 2000, { holder: 'a', durationS: 1 }, 'a');
-  const bindings = { holderPod };
+  const holderPods = { holderPod };
   const observation = observedFor(2000);
 
   it('U5: by the holder’s own pod: that is how fabric8 leaves', () => {
-    const decision = judge(update(heldByA, shortened, pod('a')), facts({ observation, bindings }));
+    const decision = judge(update(heldByA, shortened, pod('a')), facts({ observation, holderPods }));
     expect(decision).toMatchObject({
       outcome: 'Allow',
       transition: 'shorten',
@@ -158,19 +158,19 @@ describe('U5 and U6: the lease is cut short while its holder stays', () => {
     expect(judge(update(heldByA, shortened, user()), facts({ observation })).violations).toEqual([]));
 
   it('U6: asks whether the holder’s pod still runs when another pod does it', () =>
-    expect(judge(update(heldByA, shortened), facts({ observation, bindings })).question?.pod).toEqual(
-      bindings.holderPod,
+    expect(judge(update(heldByA, shortened), facts({ observation, holderPods })).question?.pod).toEqual(
+      holderPods.holderPod,
     ));
 
   it('U6: rejected if the holder’s pod still runs', () => {
-    const known = facts({ observation, bindings: { ...bindings, holderProcess: 'running' } });
+    const known = facts({ observation, holderPods: { ...holderPods, holderProcess: 'running' } });
     expect(reasonsOf(judge(update(heldByA, shortened), known))).toEqual(['U6 ForeignRelease Deny']);
   });
 
   it('U6: allowed when the lease had expired', () => {
     const known = facts({
       observation: observedFor(15_000),
-      bindings: { ...bindings, holderProcess: 'running' },
+      holderPods: { ...holderPods, holderProcess: 'running' },
     });
     expect(judge(update(heldByA, shortened), known).violations).toEqual([]);
   });
@@ -190,7 +190,7 @@ describe('U7: timing is not stripped from a live lock', () => {
 
     it(`U7: ${what} removed by the holder’s own pod is allowed`, () => {
       const after = stored(record({ holder: 'a', ...options }), t0 + 1000, 'a', heldByA);
-      const known = facts({ observation: observedFor(1000), bindings: { holderPod } });
+      const known = facts({ observation: observedFor(1000), holderPods: { holderPod } });
       expect(reasonsOf(judge(update(heldByA, after, pod('a')), known))).toEqual([]);
       expect(judge(update(heldByA, after, pod('b')), known).outcome).toBe('Deny');
     });
@@ -217,27 +217,27 @@ describe('U8: a promise is not renewed by somebody else', () => {
   it('U8: a pod that used another identity is rejected', () => {
     const decision = judge(
       update(heldByA, renewed),
-      facts({ observation, bindings: { holderPod, holderProcess: 'running', requesterAsserted: 'b' } }),
+      facts({ observation, holderPods: { holderPod, holderProcess: 'running', requesterAsserted: 'b' } }),
     );
     expect(reasonsOf(decision)).toEqual(['U8 ForeignRenewal Deny']);
   });
 
   it('U8: a superseded pod is rejected while its successor with the same name runs', () => {
-    const bindings = {
+    const holderPods = {
       holderPod: { namespace: 'team', name: 'a', uid: 'next' },
       requesterSuperseded: true,
     } as const;
     const write = update(heldByA, renewed, pod('a', 'leftover'));
-    expect(judge(write, facts({ observation, bindings })).question?.pod).toEqual(bindings.holderPod);
-    const asked = facts({ observation, bindings: { ...bindings, holderProcess: 'running' } });
+    expect(judge(write, facts({ observation, holderPods })).question?.pod).toEqual(holderPods.holderPod);
+    const asked = facts({ observation, holderPods: { ...holderPods, holderProcess: 'running' } });
     expect(reasonsOf(judge(write, asked))).toEqual(['U8 DuplicateIdentity Deny']);
-    const answered = facts({ observation, bindings: { ...bindings, holderProcess: 'ended' } });
+    const answered = facts({ observation, holderPods: { ...holderPods, holderProcess: 'ended' } });
     expect(judge(write, answered).violations).toEqual([]);
   });
 
   it('U8: two pods that share an identity that names neither only cause a warning', () => {
-    const bindings = { holderPod: { namespace: 'team', name: 'x-1', uid: '1' }, requesterSuperseded: true };
-    const decision = judge(update(heldByA, renewed, pod('x-0', '0')), facts({ observation, bindings }));
+    const holderPods = { holderPod: { namespace: 'team', name: 'x-1', uid: '1' }, requesterSuperseded: true };
+    const decision = judge(update(heldByA, renewed, pod('x-0', '0')), facts({ observation, holderPods }));
     expect(decision.question).toBeNull();
     expect(reasonsOf(decision)).toEqual(['U8 DuplicateIdentity Warn']);
   });
@@ -249,11 +249,11 @@ describe('U8: a promise is not renewed by somebody else', () => {
       { holder: 'a', acquired: t0, transitions: 0, durationS: 9000 },
       'b',
     );
-    const bindings = { holderPod };
-    expect(judge(update(heldByA, lengthened), facts({ observation, bindings })).question?.pod).toEqual(
-      bindings.holderPod,
+    const holderPods = { holderPod };
+    expect(judge(update(heldByA, lengthened), facts({ observation, holderPods })).question?.pod).toEqual(
+      holderPods.holderPod,
     );
-    const asked = facts({ observation, bindings: { ...bindings, holderProcess: 'running' } });
+    const asked = facts({ observation, holderPods: { ...holderPods, holderProcess: 'running' } });
     expect(reasonsOf(judge(update(heldByA, lengthened), asked))).toEqual(['U8 ForeignRenewal Deny']);
   });
 });
@@ -263,30 +263,30 @@ describe('U8: renewals that are not provably foreign', () => {
 
   it('U8: anybody may renew an expired lease', () => {
     const late = then(untracked, 15_000, { holder: 'a', acquired: t0, transitions: 0 });
-    for (const bindings of [
+    for (const holderPods of [
       { requesterAsserted: 'b' },
       { holderPod, holderProcess: 'running', requesterSuperseded: true },
     ] as const) {
-      const known = facts({ observation: observedFor(15_000), bindings });
+      const known = facts({ observation: observedFor(15_000), holderPods });
       expect(judge(update(untracked, late), known)).toMatchObject({ transition: 'renew', violations: [] });
     }
   });
 
   it('U8: a pod that used the holder’s identity may renew', () => {
-    const bindings = { holderPod, holderProcess: 'ended', requesterAsserted: 'a' } as const;
-    const known = facts({ observation: observedFor(2000), bindings });
+    const holderPods = { holderPod, holderProcess: 'ended', requesterAsserted: 'a' } as const;
+    const known = facts({ observation: observedFor(2000), holderPods });
     expect(judge(update(heldByA, renewed), known).violations).toEqual([]);
   });
 
   it('U8: another pod may renew if it does not lengthen the lease', () => {
-    const bindings = { holderPod, holderProcess: 'running' } as const;
-    const known = facts({ observation: observedFor(2000), bindings });
+    const holderPods = { holderPod, holderProcess: 'running' } as const;
+    const known = facts({ observation: observedFor(2000), holderPods });
     expect(judge(update(heldByA, renewed), known).violations).toEqual([]);
   });
 
   it('U8: another pod may lengthen the lease once the holder’s pod is gone', () => {
-    const bindings = { holderPod, holderProcess: 'ended' } as const;
-    const known = facts({ observation: observedFor(2000), bindings });
+    const holderPods = { holderPod, holderProcess: 'ended' } as const;
+    const known = facts({ observation: observedFor(2000), holderPods });
     const lengthened = then(heldByA, 2000, {
       holder: 'a',
       renewed: t0,
@@ -295,21 +295,21 @@ describe('U8: renewals that are not provably foreign', () => {
       durationS: 60,
     });
     expect(judge(update(heldByA, lengthened), known).violations).toEqual([]);
-    const runs = { ...known, bindings: { ...known.bindings, holderProcess: 'running' } } as const;
+    const runs = { ...known, holderPods: { ...known.holderPods, holderProcess: 'running' } } as const;
     expect(reasonsOf(judge(update(heldByA, lengthened), runs))).toEqual(['U8 ForeignRenewal Deny']);
   });
 });
 
 describe('U9 to U11: release', () => {
   const released = then(heldByA, 2000, { holder: null, durationS: 1, transitions: 0 }, 'a');
-  const bindings = { holderPod };
+  const holderPods = { holderPod };
   const liveWhile = (holderProcess: KnownHolderPods['holderProcess']) =>
-    facts({ observation: observedFor(2000), bindings: { holderPod, holderProcess } });
+    facts({ observation: observedFor(2000), holderPods: { holderPod, holderProcess } });
 
   it('U9: an expired lease is released by anybody', () => {
     const known = facts({
       observation: observedFor(15_000),
-      bindings: { ...bindings, holderProcess: 'running' },
+      holderPods: { ...holderPods, holderProcess: 'running' },
     });
     expect(judge(update(heldByA, released), known)).toMatchObject({
       outcome: 'Allow',
@@ -328,7 +328,7 @@ describe('U9 to U11: release', () => {
       const after = stored(record({ holder: null, ...options }), t0 + 2000, 'a', heldByA);
       const decision = judge(
         update(heldByA, after, pod('a')),
-        facts({ observation: observedFor(2000), bindings }),
+        facts({ observation: observedFor(2000), holderPods }),
       );
       expect(decision).toMatchObject({
         outcome: 'Allow',
@@ -347,20 +347,20 @@ describe('U9 to U11: release', () => {
   it('U11: a pod that used another identity is rejected: the stale release of client-go 0.34', () => {
     const known = facts({
       observation: observedFor(2000),
-      bindings: { ...bindings, requesterAsserted: 'b', holderProcess: 'unknown' },
+      holderPods: { ...holderPods, requesterAsserted: 'b', holderProcess: 'unknown' },
     });
     expect(reasonsOf(judge(update(heldByA, released), known))).toEqual(['U11 ForeignRelease Deny']);
   });
 
   it('U11: allowed when the holder is no pod but a component, a node or a job', () => {
     const shared = {
-      ...bindings,
-      holderPod: { ...bindings.holderPod, name: 'operator-0' },
+      ...holderPods,
+      holderPod: { ...holderPods.holderPod, name: 'operator-0' },
       requesterAsserted: 'b',
     };
     const decision = judge(
       update(heldByA, stored(record({ holder: null }), t0 + 2000, 'b', heldByA)),
-      facts({ observation: observedFor(2000), bindings: shared }),
+      facts({ observation: observedFor(2000), holderPods: shared }),
     );
     expect(decision).toMatchObject({ outcome: 'Allow', violations: [], question: null });
   });
@@ -386,7 +386,7 @@ describe('U9 to U11: release', () => {
 
   it('U11: a release by an exempt user causes a warning', () => {
     const exempt = { ...builtInDefaults, exempt: { usernames: ['jane'], groups: [] } };
-    const known = facts({ observation: observedFor(2000), bindings });
+    const known = facts({ observation: observedFor(2000), holderPods });
     const byJane = decide(update(heldByA, released, user('jane')), known, exempt);
     expect(reasonsOf(byJane)).toEqual(['U11 ForeignRelease Warn']);
     expect(byJane.question).toBeNull();

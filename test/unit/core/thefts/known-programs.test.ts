@@ -21,7 +21,7 @@ function isRejected(
   const settings = builtInSettings(write.lock, 'lockwarden-system');
   const holderPod =
     first === undefined ? null : { namespace: 'team', name: first.pod.name, uid: first.pod.uid };
-  const known = facts({ observation: observedFor(2000), bindings: { holderPod } });
+  const known = facts({ observation: observedFor(2000), holderPods: { holderPod } });
   return settings !== null && decide(write, known, settings).outcome === 'Deny';
 }
 

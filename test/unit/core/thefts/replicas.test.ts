@@ -247,7 +247,7 @@ describe('well-behaved clients', () => {
     expect((await world.at('C').write(thief, { holder: 'b' })).violations).toEqual([]);
   });
 
-  it('a change of holder that no replica checked invalidates the bindings on all replicas', async () => {
+  it('a change of holder that no replica checked invalidates the holder’s pods on all replicas', async () => {
     world.advance(15_000);
     world.writeUnjudged('b', { holder: 'b', transitions: 1 });
     world.advance(15_000);

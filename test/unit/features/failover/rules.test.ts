@@ -191,8 +191,8 @@ describe('a declaration of death', () => {
   const taken = { acquiredAt: 10_000, renewedAt: 29_000 };
   const unique = { holder: `op-0_${uuid}`, ...taken };
   const byName = { holder: 'op-0', ...taken };
-  const later = (tenancy: typeof unique, podUid: string | null, version = 8): LaterWrite => ({
-    tenancy: { ...tenancy, acquiredAt: 40_000, renewedAt: 40_000 },
+  const later = (holderTerm: typeof unique, podUid: string | null, version = 8): LaterWrite => ({
+    holderTerm: { ...holderTerm, acquiredAt: 40_000, renewedAt: 40_000 },
     podUid,
     version,
   });
@@ -205,15 +205,15 @@ describe('a declaration of death', () => {
       'the next pod goes on with a lock that was only recorded, which looks like a renewal by the one before',
       byName,
       ended,
-      { tenancy: { ...byName, renewedAt: 40_000 }, podUid: 'uid-1', version: 8 },
+      { holderTerm: { ...byName, renewedAt: 40_000 }, podUid: 'uid-1', version: 8 },
       false,
     ],
     [
-      'the next pod goes on with a clock that is behind, which moves the acquire time of its tenancy',
+      'the next pod goes on with a clock that is behind, which moves the acquire time of its holderTerm',
       byName,
       ended,
       {
-        tenancy: { ...byName, acquiredAt: 12_300, renewedAt: 40_000 },
+        holderTerm: { ...byName, acquiredAt: 12_300, renewedAt: 40_000 },
         behindMs: 2_300,
         podUid: 'uid-1',
         version: 8,
@@ -226,24 +226,24 @@ describe('a declaration of death', () => {
       'a renewal from before the end is shown late',
       unique,
       report,
-      { tenancy: { ...unique, renewedAt: 30_500 }, podUid: 'uid-1', version: 8 },
+      { holderTerm: { ...unique, renewedAt: 30_500 }, podUid: 'uid-1', version: 8 },
       false,
     ],
     [
       'a renewal from before the report is shown late, and the clock of the node is behind',
       unique,
       { ...report, reportedAt: 33_000 },
-      { tenancy: { ...unique, renewedAt: 33_000 }, podUid: 'uid-1', version: 8 },
+      { holderTerm: { ...unique, renewedAt: 33_000 }, podUid: 'uid-1', version: 8 },
       false,
     ],
     [
       'the holder renews after the report',
       unique,
       { ...report, reportedAt: 33_000 },
-      { tenancy: { ...unique, renewedAt: 34_000 }, podUid: 'uid-1', version: 8 },
+      { holderTerm: { ...unique, renewedAt: 34_000 }, podUid: 'uid-1', version: 8 },
       true,
     ],
-  ])('when %s', (_, tenancy, proof, write, isWrong) =>
-    expect(wasWronglyDeclaredDead({ tenancy, version: 7, report: proof }, write)).toBe(isWrong),
+  ])('when %s', (_, holderTerm, proof, write, isWrong) =>
+    expect(wasWronglyDeclaredDead({ holderTerm, version: 7, report: proof }, write)).toBe(isWrong),
   );
 });

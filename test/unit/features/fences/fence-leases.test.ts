@@ -90,7 +90,7 @@ it.each<[string, boolean, JsonObject, PodRef | null | undefined, string?]>([
   podSpec = spec;
   renew('operator', appointer);
   const assertion = { uid: 'operator', version: 5, holder: pod.name, acquireTime: null, transitions: null };
-  const asserted = author === undefined ? [] : [{ ...assertion, pod: author }];
-  memories.addSharedFacts(lockOf('operator'), { asserted, deleted: null }, monotonicMs(0));
+  const holderPodFacts = author === undefined ? [] : [{ ...assertion, pod: author }];
+  memories.addSharedFacts(lockOf('operator'), { holderPodFacts, deleted: null }, monotonicMs(0));
   expect((await facts()).holder).toMatchObject({ lacksPodToken });
 });

@@ -320,8 +320,10 @@ describe('a theft now', () => {
     const [installation, target, settings] = argumentsOf({
       record: { holder: null, leaseDurationMs: 1_000 },
     });
-    const asserted = [{ uid: 'u', version: 3, holder, pod: itsPod, acquireTime: null, transitions: null }];
-    const memory = { ...target.memory, known: { asserted, deleted: null } };
+    const holderPodFacts = [
+      { uid: 'u', version: 3, holder, pod: itsPod, acquireTime: null, transitions: null },
+    ];
+    const memory = { ...target.memory, known: { holderPodFacts, deleted: null } };
     expect(protectionOf(installation, { ...target, memory }, settings).state).toBe(state);
   });
 

@@ -38,7 +38,10 @@ function reporterAfter(...allowed: readonly LockState[]) {
     logger,
     metrics: createMetrics(clock, { processMetrics: false }),
   });
-  const known = facts({ observation: observedFor(1_000), bindings: { holderPod, holderProcess: 'running' } });
+  const known = facts({
+    observation: observedFor(1_000),
+    holderPods: { holderPod, holderProcess: 'running' },
+  });
   for (const write of allowed.map((after) => update(first, after)))
     reporter.decided(write, decide(write, known, suspendedSettings(builtInDefaults)), 'uid');
   nowMs += 60_000;

@@ -93,8 +93,8 @@ interface Hiding {
 
 const pod = { namespace: 'team', name: 'orders-7d4b9c6f5d-x2b4k', uid: 'uid-pod' };
 const holder = `${pod.name}_0d9a1c1e-7f5a-4a51-9d0e-2f3a4b5c6d7e`;
-const asserted = [{ uid: 'uid-orders', version: 1, acquireTime: null, transitions: null, holder, pod }];
-const facts = { asserted, deleted: null };
+const holderPodFacts = [{ uid: 'uid-orders', version: 1, acquireTime: null, transitions: null, holder, pod }];
+const facts = { holderPodFacts, deleted: null };
 const start = monotonicMs(0);
 
 function locksOf(cluster: Cluster, hasFacts: boolean): LockHistoryStore {

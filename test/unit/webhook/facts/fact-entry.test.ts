@@ -49,7 +49,7 @@ describe('a line', () => {
     ['suspected', 'unknown'],
   ] as const)('stores `%s` as `%s`, which older releases can read and revoke', (attribution, word) => {
     const factsOf = (by: LockDeletionFact['attribution']) => ({
-      asserted: [],
+      holderPodFacts: [],
       deleted: deleted({ attribution: by }),
     });
     const line = encodeFactLine(lock, factsOf(attribution))!;
@@ -60,7 +60,7 @@ describe('a line', () => {
 
   it('has a compact, stable format', () => {
     const facts = {
-      asserted: [assertionOf(), assertionOf({ version: 8, pod: { ...pod, namespace: 'x' } })],
+      holderPodFacts: [assertionOf(), assertionOf({ version: 8, pod: { ...pod, namespace: 'x' } })],
       deleted: null,
     };
     expect(encodeFactLine(lock, facts)).toBe(
@@ -70,7 +70,7 @@ describe('a line', () => {
   });
 
   it('has versions of 19 digits as text, in a layout that older replicas leave alone', () => {
-    const facts = { asserted: [], deleted: deleted({ version: long + 1n }) };
+    const facts = { holderPodFacts: [], deleted: deleted({ version: long + 1n }) };
     const line = encodeFactLine(lock, facts) ?? '';
     expect(line).toContain(' [2,[],["1760000000000000001",');
     expect(parseFactLine(line)).toEqual({ lock, facts });
@@ -96,10 +96,10 @@ describe('a line', () => {
         fc.option(
           fc.constantFrom(deleted(), deleted({ holderPod: null, stampedAt: null, attribution: 'holder' })),
         ),
-        (ref, asserted, deletion) => {
+        (ref, holderPodFacts, deletion) => {
           const facts = mergeSharedFacts(
             noSharedLockFacts,
-            { asserted, deleted: deletion },
+            { holderPodFacts, deleted: deletion },
             storedHolderPodsMax,
           );
           const line = encodeFactLine(ref, facts);
@@ -112,7 +112,7 @@ describe('a line', () => {
 
   it('keeps the text of a time without an offset', () => {
     const facts: SharedLockFacts = {
-      asserted: [],
+      holderPodFacts: [],
       deleted: deleted({ renewTime: { raw: '2026-03-01 12:00:00', at: null } }),
     };
     expect(parseFactLine(encodeFactLine(lock, facts)!)).toEqual({ lock, facts });
@@ -162,38 +162,38 @@ describe('a line', () => {
 describe('the size limits', () => {
   it('drop and count facts with long values', () => {
     const long = 'x'.repeat(257);
-    const asserted = [
+    const holderPodFacts = [
       assertionOf(),
       assertionOf({ version: 6, holder: long }),
       assertionOf({ version: 7, acquireTime: 'x'.repeat(65) }),
       assertionOf({ version: 8, uid: 'x'.repeat(65) }),
       assertionOf({ version: 9, pod: { ...pod, name: 'x'.repeat(254) } }),
     ];
-    expect(storableFacts({ asserted, deleted: deleted({ holder: long }) })).toEqual({
-      facts: { asserted: [asserted[0]], deleted: null },
+    expect(storableFacts({ holderPodFacts, deleted: deleted({ holder: long }) })).toEqual({
+      facts: { holderPodFacts: [holderPodFacts[0]], deleted: null },
       dropped: 5,
     });
     const renewTime = { raw: 'x'.repeat(65), at: null };
-    expect(storableFacts({ asserted: [], deleted: deleted({ renewTime }) }).dropped).toBe(1);
-    expect(storableFacts({ asserted: [], deleted: deleted() })).toEqual({
-      facts: { asserted: [], deleted: deleted() },
+    expect(storableFacts({ holderPodFacts: [], deleted: deleted({ renewTime }) }).dropped).toBe(1);
+    expect(storableFacts({ holderPodFacts: [], deleted: deleted() })).toEqual({
+      facts: { holderPodFacts: [], deleted: deleted() },
       dropped: 0,
     });
   });
 
   it('keep the latest four assertions', () => {
-    const asserted = [1, 2, 3, 4, 5].map((version) => assertionOf({ version }));
-    expect(storableFacts({ asserted, deleted: null })).toEqual({
-      facts: { asserted: asserted.slice(1), deleted: null },
+    const holderPodFacts = [1, 2, 3, 4, 5].map((version) => assertionOf({ version }));
+    expect(storableFacts({ holderPodFacts, deleted: null })).toEqual({
+      facts: { holderPodFacts: holderPodFacts.slice(1), deleted: null },
       dropped: 0,
     });
   });
 
   it('reject a line that is too long to be read', () => {
     const wide = { namespace: 'x'.repeat(253), name: 'x'.repeat(253), uid: 'x'.repeat(64) };
-    const asserted = [1, 2, 3, 4].map((version) =>
+    const holderPodFacts = [1, 2, 3, 4].map((version) =>
       assertionOf({ version, holder: '"'.repeat(256), pod: wide, uid: String(version).repeat(64) }),
     );
-    expect(encodeFactLine(lock, { asserted, deleted: null })).toBeNull();
+    expect(encodeFactLine(lock, { holderPodFacts, deleted: null })).toBeNull();
   });
 });

@@ -29,7 +29,7 @@ const [one, two, three] = locks as [LockRef, LockRef, LockRef];
 const unmarked = { uid: 'u', acquireTime: null, transitions: null, pod: null };
 const assertionOf = (version: number, holder = 'h'): HolderPodFact => ({ ...unmarked, version, holder });
 const facts = (version: number, holder?: string): SharedLockFacts => ({
-  asserted: [assertionOf(version, holder)],
+  holderPodFacts: [assertionOf(version, holder)],
   deleted: null,
 });
 const gone = (spentBy: number): LockDeletionFact => ({
@@ -87,7 +87,7 @@ describe('the lines of a ConfigMap', () => {
 
   it('merge new facts with those of other replicas', () => {
     const { lines } = read(`${encodeFactLine(one, facts(5, 'x'))!}\n${encodeFactLine(two, facts(6))!}\n`);
-    const both = { asserted: [assertionOf(5, 'x'), assertionOf(8, 'y')], deleted: null };
+    const both = { holderPodFacts: [assertionOf(5, 'x'), assertionOf(8, 'y')], deleted: null };
     const next = mergeFactsIntoLines(lines, [{ lock: one, facts: facts(8, 'y') }], ms(0));
     expect(textOf(next.lines)).toEqual([encodeFactLine(two, facts(6)), encodeFactLine(one, both)]);
   });
@@ -114,7 +114,7 @@ describe('the lines of a ConfigMap', () => {
   });
 
   it('are removed a minute after their lock is gone, if its lease has expired', () => {
-    const deleted = { asserted: [assertionOf(5)], deleted: gone(t0 + 10_000) };
+    const deleted = { holderPodFacts: [assertionOf(5)], deleted: gone(t0 + 10_000) };
     const text = [
       encodeFactLine(one, facts(5)),
       encodeFactLine(two, deleted),
@@ -133,7 +133,7 @@ describe('the lines of a ConfigMap', () => {
       .filter((lock) => shardNameOf(lock) === shard || lock.kind === 'Endpoints')
       .map((lock) => ({
         lock,
-        facts: { asserted: [1, 2, 3, 4].map((n) => assertionOf(n, long)), deleted: null },
+        facts: { holderPodFacts: [1, 2, 3, 4].map((n) => assertionOf(n, long)), deleted: null },
       }));
     const { lines, dropped } = mergeFactsIntoLines(none, many, ms(0));
     const bytes = textOf(lines).reduce((sum, line) => sum + line.length + 1, 0);

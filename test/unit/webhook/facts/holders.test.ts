@@ -80,7 +80,7 @@ it('asks for nothing if another replica tells who took the lock', async () => {
   show('db-0');
   await pass(500);
   const seen = { uid: 'uid-1', version, holder: 'db-0', pod: null, acquireTime: null, transitions: null };
-  context.memories.addSharedFacts(lock, { asserted: [seen], deleted: null }, monotonicMs(0));
+  context.memories.addSharedFacts(lock, { holderPodFacts: [seen], deleted: null }, monotonicMs(0));
   await pass(2_000);
   expect(request).not.toHaveBeenCalled();
 });

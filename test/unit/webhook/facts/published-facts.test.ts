@@ -10,7 +10,7 @@ import { context, renewFixture, server, time } from '../fixture.ts';
 beforeEach(renewFixture);
 
 const seen = { uid: 'uid-1', version: 7, holder: 'a', pod: holderPod, acquireTime: null, transitions: null };
-const facts = { asserted: [seen], deleted: null };
+const facts = { holderPodFacts: [seen], deleted: null };
 const shard = { metadata: { name: shardNameOf(lock) }, data: { facts: encodeFactLine(lock, facts) } };
 
 test('concurrent reads share one request, and the replica learns what it returns', async () => {

@@ -16,7 +16,7 @@ beforeEach(renewFixture);
 const path = '/api/v1/namespaces/own/configmaps';
 const named = (name: string): LockRef => ({ kind: 'Lease', namespace: 'team', name });
 const facts = (version: number, holder = 'h'): SharedLockFacts => ({
-  asserted: [{ uid: 'u', version, holder, acquireTime: null, transitions: null, pod: null }],
+  holderPodFacts: [{ uid: 'u', version, holder, acquireTime: null, transitions: null, pod: null }],
   deleted: null,
 });
 const cannotWrite =
@@ -38,8 +38,8 @@ let shared: SharedFactsSyncer;
 beforeEach(() => {
   received = new Recorded();
   context.memories.listed('Lease');
-  context.memories.addSharedFacts = (ref, { asserted }) =>
-    received.add(`${ref.name} ${asserted.map(({ version }) => version).join(' ')}`);
+  context.memories.addSharedFacts = (ref, { holderPodFacts }) =>
+    received.add(`${ref.name} ${holderPodFacts.map(({ version }) => version).join(' ')}`);
   shared = new SharedFactsSyncer(context);
   void untilListed(context, 'SharedFacts');
 });

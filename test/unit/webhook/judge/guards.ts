@@ -37,5 +37,5 @@ export function memoryOf(given: LockState, pod: PodRef | null): LockMemory {
     pod,
     ...termMarksOf(record),
   };
-  return afterFacts(memory, { asserted: [assertion], deleted: null }, monotonicMs(0));
+  return afterFacts(memory, { holderPodFacts: [assertion], deleted: null }, monotonicMs(0));
 }

@@ -153,28 +153,28 @@ describe('the memories of all locks', () => {
     memories.admitted(lock, { kind: 'asserted', ...anyBasis, holder: 'b', renewTime, pod: null }, ms(0));
     memories.sweep(ms(59_999));
     memories.stored(lock, { ...taken, version: 6 }, ms(59_999), true);
-    expect(shared).toMatchObject([{ asserted: [{ holder: 'b', version: 6 }] }]);
+    expect(shared).toMatchObject([{ holderPodFacts: [{ holder: 'b', version: 6 }] }]);
   });
 
   it('share only writes that were checked here and then stored', () => {
     const reported: unknown[] = [];
     const memories = new LockMemories();
     memories.onFacts((ref, facts) => void reported.push([ref, facts]));
-    const asserted = {
+    const holderPodFacts = {
       kind: 'asserted',
       ...anyBasis,
       holder: 'a',
       renewTime: new Date(t0).toISOString(),
       pod: null,
     } as const;
-    memories.admitted(lock, asserted, ms(0));
+    memories.admitted(lock, holderPodFacts, ms(0));
     expect(reported).toEqual([]);
     memories.stored(lock, { ...heldByA, version: 5 }, ms(1), true);
     expect(reported).toMatchObject([
-      [lock, { asserted: [{ version: 5, holder: 'a', pod: null }], deleted: null }],
+      [lock, { holderPodFacts: [{ version: 5, holder: 'a', pod: null }], deleted: null }],
     ]);
     memories.stored(lock, { ...taken, version: 6 }, ms(2), true);
-    memories.addSharedFacts(lock, { asserted: [], deleted: null }, ms(3));
+    memories.addSharedFacts(lock, { holderPodFacts: [], deleted: null }, ms(3));
     expect(reported).toHaveLength(1);
     memories.addClockSample({ sentAt: ms(3), receivedAt: ms(3), dateMs: t0 });
     memories.admitted(lock, { kind: 'ended', state: { ...taken, version: 6 }, attribution: 'other' }, ms(4));
@@ -185,7 +185,7 @@ describe('the memories of all locks', () => {
   it('keep shared facts about an unknown lock until it is listed and a minute has passed', () => {
     const memories = new LockMemories();
     const says = { uid: 'uid-1', version: 5, holder: 'a', acquireTime: null, transitions: null, pod: null };
-    memories.addSharedFacts(lock, { asserted: [says], deleted: null }, ms(0));
+    memories.addSharedFacts(lock, { holderPodFacts: [says], deleted: null }, ms(0));
     memories.sweep(ms(120_000));
     expect(memories.size).toBe(1);
     expect(memories.isGone(lock)).toBe(false);

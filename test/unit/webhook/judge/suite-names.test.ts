@@ -26,7 +26,7 @@ it('remembers and looks up the pods of the test, and not their namesakes in prod
   expect(effect).toMatchObject({ pod: { namespace, name: 'a' } });
   const known = facts({
     observation: observedFor(2000),
-    bindings: { holderPod: { ...holderPod, namespace } },
+    holderPods: { holderPod: { ...holderPod, namespace } },
   });
   const { question } = decide(staged(remove(untracked)), known, builtInDefaults);
   expect(question).toMatchObject({ pod: { namespace, name: 'a' } });

@@ -97,7 +97,7 @@ export class Story {
     const facts = locks.facts({
       serverNow: locks.at(t0),
       ...(isDeleted ? { tombstone: { ...locks.tombstone, state: before, holderPod } } : { observation }),
-      bindings: { holderPod, holderProcess: holderPod === null ? 'unasked' : 'running' },
+      holderPods: { holderPod, holderProcess: holderPod === null ? 'unasked' : 'running' },
     });
     const decision = decide(write, facts, this.#settings);
     return { write, decision, record: log.buildRejectionRecord(write, decision, requestOf(act)) };

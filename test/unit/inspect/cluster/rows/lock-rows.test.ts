@@ -192,9 +192,11 @@ describe('the holder’s pod', () => {
   function takenBy(holder: string, uid: string, index = pods(['jobs/p'])): LockRow {
     const locks = lockStore();
     const pod = { namespace: 'jobs', name: 'p', uid };
-    const asserted = [{ uid: 'uid-orders', version: 1, acquireTime: null, transitions: null, holder, pod }];
+    const holderPodFacts = [
+      { uid: 'uid-orders', version: 1, acquireTime: null, transitions: null, holder, pod },
+    ];
     locks.found(orders, lease(orders), start);
-    locks.applyFacts(orders, { asserted, deleted: null }, start);
+    locks.applyFacts(orders, { holderPodFacts, deleted: null }, start);
     return rowsOf(locks, { pods: index })[0]!;
   }
 
