@@ -45,7 +45,9 @@ export async function removeStandIn(
 ): Promise<void> {
   await keeper.remove(hurry).catch((error: unknown) => {
     const kinds = 'validatingadmissionpolicybindings,validatingadmissionpolicies';
-    const remedy = addressAdvice(`kubectl delete ${kinds} -l app.kubernetes.io/component=switch`);
+    const remedy = addressAdvice(
+      `kubectl delete ${kinds} -l app.kubernetes.io/name=lockwarden,app.kubernetes.io/component=switch`,
+    );
     logger.error({ reason: messageOf(error), remedy }, 'switch not removed');
   });
 }
