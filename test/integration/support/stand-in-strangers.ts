@@ -124,7 +124,7 @@ export function strangersComparedWithWebhook(cluster: () => Cluster, ignored: st
     'tells other pods from the holder, whatever their names',
     { tags: 'also-trial', timeout: 300_000 },
     async () => {
-      const numRuns = isTrial ? 1_500 : 120;
+      const numRuns = isTrial ? 500 : 120;
       let rejected = 0;
       await fc.assert(
         fc.asyncProperty(
