@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
 import { runPreflightCommand, type PreflightOptions } from '../../src/commands/preflight/preflight.ts';
+import { Applier } from './support/manifests.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import type { PreflightLock } from '../../src/commands/preflight/lock-report.ts';
@@ -202,6 +203,23 @@ describe('a rogue that takes a lock', () => {
     expect(recorded.offences).toContainEqual(expect.objectContaining({ ...denied, by }));
     expect(recorded.agents.join()).toMatch(/kubernetes\//);
     expect(recorded).toMatchObject({ denied: 1, unseen: 0, unjudged: 0 });
+  });
+
+  test('would be denied in an audit-only cluster too', async () => {
+    const metadata = { name: 'audit-only', labels: { 'lockwarden.dev/enforcement': 'Audit' } };
+    await new Applier(admin).apply({ apiVersion: 'v1', kind: 'Namespace', metadata });
+    const spec = { holderIdentity: 'a', leaseDurationSeconds: 600, renewTime: microTime() };
+    await rogue.locks.post('leases', 'audited', { spec });
+    const running = startPreflight({
+      kubeconfig: controlPlane.kubeconfig,
+      lockwardenNamespace: metadata.name,
+    });
+    await running.untilWatching();
+    await running.untilCaughtUp('leases');
+    await rogue.locks.patch('leases', 'audited', 'merge', { spec: { holderIdentity: 'b' } }, 'kubectl-patch');
+    await running.untilCaughtUp('leases');
+    const { exitCode, report } = await running.end();
+    expect([exitCode, lockOf(report, 'audited').denied]).toEqual([3, 1]);
   });
 
   test('is also detected in a ConfigMap, of which only the metadata is read', async () => {

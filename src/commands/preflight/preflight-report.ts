@@ -108,7 +108,7 @@ function conclusionOf(locks: readonly PreflightLock[], source: PreflightDataSour
   const changes = countWithNoun(holderChanges, 'change of holder', 'changes of holder');
   const caution = guarded.length === 0 ? nothingJudged(locks.length, source) : whyAuditOnly(guarded, source);
   const { verdict, advice } = caution ?? {
-    verdict: `lockwarden would deny nothing that was seen, ${changes} among it.`,
+    verdict: `lockwarden would deny nothing that was seen, ${changes} included.`,
     advice: 'Install it with the defaults (docs/install.md).',
   };
   return {

@@ -3,6 +3,7 @@ import { describeLock } from '../../core/lock.ts';
 import { monotonicMs } from '../../core/time/time.ts';
 import { mayBeElectionLock } from '../../features/diagnosis/elections.ts';
 import { gapsPerAnalysis } from '../../features/diagnosis/renewal-series.ts';
+import { enforcementLabel } from '../../policy/built-in.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import { checkerCaveats } from '../../inspect/past-writes/caveats.ts';
 import { PastWriteChecker } from '../../inspect/past-writes/past-write-checker.ts';
@@ -39,7 +40,10 @@ export async function preflightFromWatch(
   const startMs = clock.monotonicMs();
   const before = await ClusterReader.begin(scope);
   const policies = requirePolicies(await loadPolicies(before));
-  const history = new PastWriteChecker({ namespace, ownNamespace, store: policies.store });
+  const { store } = policies;
+  // Check as if the cluster enforced, or an audit-only installation would hide every theft.
+  store.putNamespace(ownNamespace, { ...store.labelsOf(ownNamespace), [enforcementLabel]: 'Deny' });
+  const history = new PastWriteChecker({ namespace, ownNamespace, store });
   const loader = new LockLoader(before, history.locks);
   const watches = new LockStoreWatches(scope, history);
   try {
