@@ -1,5 +1,6 @@
 /** Describes a lock's holder, and decides whether the lock may be freed without --force. Pure. */
 import type { PodRef } from '../../core/facts.ts';
+import { formOf } from '../../core/lock.ts';
 import { expiryOf } from '../../core/time/expiry.ts';
 import { quoteUntrustedText, formatSeconds } from '../../core/message.ts';
 import { deletePodCommandLine } from '../../core/advice.ts';
@@ -23,6 +24,8 @@ export interface HolderStatus extends Pick<LockDisplayState, 'lease' | 'renewedA
   readonly advice: string;
   /** It has just followed another holder, so the user may have a new leader already. */
   readonly isNew: boolean;
+  /** Candidates may fail to parse the record, and then waiting does not help. */
+  readonly isMalformed?: true;
   /** Why the pod is not known, if the user may not read the shared facts. */
   readonly caveat: string | null;
   /** Unparsed, for detecting a renewal between two reads. */
@@ -45,6 +48,7 @@ export function holderStatusOf(found: FetchedLock): HolderStatus | null {
       found.object !== null &&
       record.transitions !== 0 &&
       Math.abs(now.min - (record.acquireTime?.at ?? 0)) < newForMs,
+    ...(formOf(state) === 'unknown' && { isMalformed: true }),
     advice: printable(howToStop(found)),
     caveat,
     ...leaseDisplayOf(expiryOf(state, null, now, 0)),
@@ -116,7 +120,7 @@ export function describeHolderStatus(holding: HolderStatus): string {
 }
 
 function describeAge(age: HolderStatus['renewedAgoMs']): string {
-  if (age === null) return 'never, according to the lock';
+  if (age === null) return 'at an unknown time';
   return age.max === null
     ? `at least ${formatTimeSpan(age.min)} ago`
     : `${formatTimeSpan((age.min + age.max) / 2)} ago`;

@@ -76,9 +76,12 @@ function nextStep(result: ReleaseOutcome, { lock, force, dryRun }: ReleaseReques
   const caution = was?.isNew
     ? 'This holder is new. If it has replaced the one that you meant, even under the same name, you are done.\n'
     : '';
+  const then = was?.isMalformed
+    ? 'Candidates may be unable to read its record, which --force repairs.'
+    : 'A candidate then takes over when the lease expires.';
   const step = isTask
     ? `Next: it may be the mutex of a running task, so ${stop}.\n`
-    : `${caution}Next: for a new leader, ${stop}.\nA candidate then takes over when the lease expires. `;
+    : `${caution}Next: for a new leader, ${stop}.\n${then} `;
   if (outcome === 'Held')
     return force || result.isRetaken
       ? `Next: \`lockwarden explain ${describeLock(lock)}\` shows its holder and its rules.`

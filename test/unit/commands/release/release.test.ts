@@ -115,6 +115,16 @@ describe('lockwarden release', () => {
     expect((await run()).text).toContain('Next: `lockwarden explain');
   });
 
+  it('does not promise a takeover if candidates cannot read the record', async () => {
+    const record = JSON.stringify({ holderIdentity: 'a-0', leaseDurationSeconds: 2, renewTime: 'now' });
+    const annotations = { 'control-plane.alpha.kubernetes.io/leader': record };
+    const metadata = { name: 'orders', namespace: 'team', annotations };
+    cluster.objects.set('/api/v1/namespaces/team/configmaps/orders', { metadata });
+    const { text } = await run({ lock: 'configmap/orders' });
+    expect(text).toContain('unable to read its record, which --force repairs');
+    expect(text).not.toContain('takes over');
+  });
+
   it('advises waiting for a task that has taken a mutex', async () => {
     store({ durationS: 600, transitions: null, acquiredAgoMs: 3_000 });
     const { text } = await run();
