@@ -106,7 +106,10 @@ function remedyFor(
     };
   if (role === 'outsider') {
     const who = isServiceAccount(user) ? 'Every pod of an exempt ServiceAccount' : 'An exempt user';
-    return { user, comment: `${who} can take, empty or delete the live lock. Others are still rejected.` };
+    return {
+      user,
+      comment: `${who} can take the live lock. If it empties or deletes the lock, a standby may lead beside the holder.`,
+    };
   }
   if (isEarlyByDesign && grave.includes('PrematureTakeover'))
     return user === '' ? auditTakeovers : { user, comment: priceOfExemption };
