@@ -19,7 +19,7 @@ export async function requireNoDemo(
   if (config.getCurrentCluster()?.name !== sandboxClusterName) return;
   if ((await nullOnKubeError(get(client, { ...nodes, name: demoNodeName }))) === null) return;
   throw usageError(
-    `no pods can run on the demo's API server, so nothing was changed; use another cluster, or to change the demo, ${stepInDemo(request)}`,
+    `no pods can run on the demo's API server, so nothing was changed. Install into another cluster. To change the demo instead, ${stepInDemo(request)}`,
   );
 }
 

@@ -10,7 +10,7 @@ import {
 import type { LintRemark } from './finding.ts';
 
 export function* lintSelectorLabels({ spec }: Policy): Generator<LintRemark> {
-  for (const { key, values = [] } of selectorAsRequirements(spec.match?.namespaceSelector ?? {})) {
+  for (const { key, operator, values = [] } of selectorAsRequirements(spec.match?.namespaceSelector ?? {})) {
     const impossible = isLabelKey(key)
       ? values.filter((value) => !isValueOf(key, value)).map((value) => `${key}=${value}`)
       : [key];
@@ -19,7 +19,7 @@ export function* lintSelectorLabels({ spec }: Policy): Generator<LintRemark> {
         rule: 'ImpossibleLabel',
         path: ['spec', 'match', 'namespaceSelector'],
         message: `no namespace can have the label \`${label}\``,
-        suggestion: 'give the exact label; patterns work only in `namespaces` and `excludeNamespaces`',
+        suggestion: `it ${operator.includes('Not') ? 'excludes' : 'selects'} nothing, so give the exact label; patterns work only in \`namespaces\` and \`excludeNamespaces\``,
       };
   }
 }
