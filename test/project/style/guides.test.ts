@@ -53,7 +53,12 @@ describe('policies.md', () => {
       metadata: { name: string };
       spec: LockPolicySpec;
     };
-    const situation = { lock, state: heldFor(15), protection: { state: 'Enforcing', gaps: [] } } as const;
+    const situation = {
+      lock,
+      checksReleases: true,
+      state: heldFor(15),
+      protection: { state: 'Enforcing', gaps: [] },
+    } as const;
     const text = renderExplanation(explained([team(spec, metadata.name)], situation), 'table');
     expect(explanation?.trimEnd()).toBe(text.trimEnd());
   });
