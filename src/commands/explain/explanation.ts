@@ -6,7 +6,7 @@ import { leaderAnnotation } from '../../core/locks/annotation.ts';
 import { deadHolderReportsOf, type DurationlessLock } from '../../core/locks/durationless-holders.ts';
 import { releaseCommandLine } from '../../core/advice.ts';
 import { isHeldOnPurpose, holderTermOf, type HolderProcessState } from '../../core/holder/process.ts';
-import { compatibleProfile, type Enforcement, type ViolationReason } from '../../core/reasons.ts';
+import type { Enforcement, ViolationReason } from '../../core/reasons.ts';
 import { ruleContextOf } from '../../core/rules/context.ts';
 import { celWriteOf } from '../../core/rules/view.ts';
 import { overrideSettings, type Settings } from '../../core/settings.ts';
@@ -279,18 +279,14 @@ function rulesOf(effective: EffectivePolicy, { kind }: LockRef): readonly Explai
   });
 }
 
-/** The settings that have little or no effect, such as a rule that needs another setting. */
+/** The rules that a policy names, but that have little or no effect without another setting. */
 function idleValuesOf(effective: EffectivePolicy, { kind }: LockRef): readonly string[] {
   const { settings, sources, overruled = [] } = effective;
   return (Object.keys(settings.enforcement) as ViolationReason[]).flatMap((reason) => {
     // A floor only keeps a rule as it was, so nobody has asked for more.
     if (overruled.some(({ field }) => field === `rules[${reason}]`)) return [];
     const { need } = actualEnforcementOf(reason, effective, kind);
-    const isByProfile =
-      need?.isMinor !== true &&
-      settings.enforcement[reason] === 'Deny' &&
-      compatibleProfile[reason] !== 'Deny';
-    const source = sources.get(`rules[${reason}]`) ?? (isByProfile ? sources.get('profile') : undefined);
+    const source = sources.get(`rules[${reason}]`);
     return source === undefined || need === null ? [] : `${source}: ${describeRequiredSetting(reason, need)}`;
   });
 }

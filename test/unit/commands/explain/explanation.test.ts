@@ -62,6 +62,17 @@ describe('explain', () => {
     });
   });
 
+  it('asks for `inspectRenewals` if a policy names a rule about renewals, but not for the profile Strict', () => {
+    const named = local('team', 'p', { rules: [{ reason: 'AcquireTimeChanged', enforcement: 'Deny' }] });
+    expect(explained([named]).faults).toEqual([expect.stringContaining('without `inspectRenewals: true`')]);
+
+    const { faults, rules } = explained([local('team', 'p', { profile: 'Strict' })]);
+    expect(faults).toEqual([]);
+    expect(rules).toContainEqual(
+      expect.objectContaining({ reason: 'AcquireTimeChanged', needs: '`inspectRenewals: true`' }),
+    );
+  });
+
   it('does not warn of the idle rules that a floor keeps', () => {
     const policies = [
       cluster('wide', { floor: { enforcement: 'Deny' } }),
