@@ -122,7 +122,7 @@ export function renderLockListPage(content: UiPageContent, params: URLSearchPara
 <h1>${title}</h1>
 ${problemLinks(searched, query)}
 ${notes(content)}
-<div class="scale">${renderTimelineLegend(['held', 'free', 'unknown', 'Deny', 'Warn'])}<p><span>${formatTimeSpan(period.toMs - period.fromMs)} ago</span><span>now</span></p></div>
+<div class="scale">${renderTimelineLegend(['held', 'free', 'unknown', 'Deny', 'Warn', 'Audit'])}<p><span>${formatTimeSpan(period.toMs - period.fromMs)} ago</span><span>now</span></p></div>
 <div class="columns"><span>Lock</span><span>Holder</span><span>Protection</span><span>Problems</span><span>Notes</span><span>Timeline</span></div>
 <ol class="locks">
 ${rows}

@@ -175,6 +175,11 @@ describe('lockwarden ui', () => {
     expect(await bodyOf('lease/team/orders')).toContain('stolen</i> by &lt;eve&gt; at ');
   });
 
+  it('explains the mark of each outcome in its legend', async () => {
+    const [legend] = /<p class="key">.*?<\/p>/.exec((await get('/')).body) ?? [];
+    expect(legend).toMatch(/rejected.*warned.*recorded/);
+  });
+
   it('has as many rows behind each count as it says', async () => {
     const links = [...(await get('/')).body.matchAll(/href="([^"]+)"[^>]*>([\w -]+) <b>(\d+)</g)];
     const names = ['overview', 'any problem', 'rejected', 'recorded', 'expired', 'excluded', 'deleted'];
