@@ -77,9 +77,10 @@ function howToStop({ object, state, holderPod, holderProcess, holderReport }: Fe
   return `see that its process ends on the node ${node}. Its pod is ${already} already, so if that node is unreachable, turn it off`;
 }
 
-export function whyForceIsNeeded({ lease, process }: HolderStatus): string | null {
+export function whyForceIsNeeded({ lease, process, advice }: HolderStatus): string | null {
   if (process === 'ended' || lease === 'expired') return null;
-  if (lease === 'live') return 'its holder has renewed it within its lease, and may still be running';
+  const written = advice === waitForTask ? 'taken' : 'renewed';
+  if (lease === 'live') return `its holder has ${written} it within its lease, and may still be running`;
   return 'nothing proves that its holder is dead';
 }
 

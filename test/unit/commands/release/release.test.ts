@@ -129,7 +129,7 @@ describe('lockwarden release', () => {
     store({ durationS: 600, transitions: null, acquiredAgoMs: 3_000 });
     const { text } = await run();
     expect(text).toContain('wait until its holder has finished');
-    expect(text).not.toMatch(/new leader|stop its|delete/);
+    expect(text).not.toMatch(/new leader|stop its|delete|has renewed/);
   });
 
   it.each([
