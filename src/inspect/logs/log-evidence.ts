@@ -14,7 +14,7 @@ import {
 import { LockoutLogReader } from '../../features/diagnosis/logs/lockout-log.ts';
 import type { TimePeriod } from '../../features/summary/coverage.ts';
 import { splitLog } from '../../text/input/log-pieces.ts';
-import { LogPeriods } from './coverage.ts';
+import { LogPeriods } from './periods.ts';
 import { parseLogLine, type LockLogEntry, type LoggedHolderChange, type ParsedLogRecord } from './entry.ts';
 import { outcomesOf } from './outcomes.ts';
 

@@ -8,7 +8,7 @@ import { inputFileName, streamLogAsUtf8 } from '../../text/input/files.ts';
 import { emptyInputMessage } from '../../text/input/looks-like.ts';
 import { countWithNoun } from '../../text/print/words.ts';
 import type { LogCollector } from './collector.ts';
-import { LogPeriods } from './coverage.ts';
+import { LogPeriods } from './periods.ts';
 import { podLogSource } from './pod-logs.ts';
 import { readApiSource } from './read-api.ts';
 import {
@@ -90,7 +90,7 @@ async function readFiles(session: LogSession, collector: LogCollector, signal: A
     const why = await collector.addLog(streamLogAsUtf8(file, chunks), false, periods);
     if (mergePeriods(periods.runs).length > 1)
       io.onCaveat(
-        `${name} has gaps between runs of lockwarden. If it mixes pods, export one file for each pod, oldest line first`,
+        `${name} has gaps between runs of lockwarden. If it mixes pods or is not sorted, export one file for each pod, oldest line first`,
       );
     if (why === null) hasLog = true;
     // Empty input is no error: a quiet day, a `grep` without a match and a replay without violations all produce it.

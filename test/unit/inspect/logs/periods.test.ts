@@ -1,18 +1,19 @@
 import { describe, expect, it } from 'vitest';
-import { LogPeriods } from '../../../../src/inspect/logs/coverage.ts';
+import { LogPeriods } from '../../../../src/inspect/logs/periods.ts';
 
-/** Each word is the time of a line. `[` marks a start, and `]` a stop. */
+/** Each word is the time of a line in seconds. `[` marks a start, `]` a stop, and a letter names the replica. */
 function runsOf(log: string): string {
   const periods = new LogPeriods();
   for (const word of log.split(' '))
     periods.addLine({
-      atMs: Number(word.replace(/\D/, '')),
+      atMs: 1_000 * Number(word.replace(/[^\d.]/, '')),
+      replica: /[a-z]/.exec(word)?.[0] ?? '',
       isStart: word.includes('['),
       isStop: word.includes(']'),
       level: 'info',
     });
   return periods.runs
-    .flatMap(({ fromMs, toMs }) => (toMs > fromMs ? `${fromMs}-${toMs}` : []))
+    .flatMap(({ fromMs, toMs }) => (toMs > fromMs ? `${fromMs / 1_000}-${toMs / 1_000}` : []))
     .sort()
     .join(' ');
 }
@@ -41,4 +42,19 @@ describe('the runs in a log', () => {
     ['short runs, newest line first', '2 [1 8 [7', ''],
     ['merged pods, whose lines may be from either', '[1 2 [7 8 9]', '1-2 7-9'],
   ])('have only proven time for %s', (_, log, runs) => expect(runsOf(log)).toBe(runs));
+
+  it.each([
+    ['a line of the same millisecond before a start', '[1 3 7 [7 8 9'],
+    ['a line of the same second before a start', '[1 3 7.5 [7 8 9'],
+    ['a later line before a start', '[1 2a 3 8 [7 8.5a 9a'],
+    ['shards that are each sorted', '[1 3] 8a 2a [7 1.5a 9a'],
+    ['shuffled lines', '[7 [1 7.5 2a 9a 3a 8a'],
+  ])('leave out the time from 3 to 7 with %s', (_, log) => {
+    for (const each of [log, reversed(log)]) expect(runsOf(each), each).not.toMatch(/(^| )[1-3][.\d]*-[7-9]/);
+  });
+
+  it('include a pod that ran while another one restarted', () => {
+    const log = '[2 2.5a 3 [7 7.5a 8 [1 4b 9b';
+    for (const each of [log, reversed(log)]) expect(runsOf(each), each).toBe('1-9 2-3 7-8');
+  });
 });

@@ -1,0 +1,122 @@
+/** Finds the runs of lockwarden in one log, which may mix pods and have its lines in any order. Pure. */
+import type { CoverageGap as Gap, TimePeriod } from '../../features/summary/coverage.ts';
+import { setInLruMap } from '../../runtime/lru.ts';
+import type { LogLevel } from '../../webhook/log/log-level.ts';
+import { replayReplicaName } from '../past-writes/past-records.ts';
+import type { SignOfLife } from './entry.ts';
+
+/** LIMIT: enough for a restart every five minutes for a month. Later runs count as not covered. */
+const runsMax = 10_000;
+/** LIMIT: more gaps in one log would tell nothing new, so the last one grows to include the rest. */
+const gapsMax = 1_000;
+/** LIMIT: some log stores sort by whole seconds. */
+const sortedWithinMs = 1_000;
+
+export interface LoggedRun {
+  fromMs: number;
+  toMs: number;
+  /** Those of its lines. */
+  readonly levels: Set<LogLevel>;
+}
+
+/** The times that one log covers, going by its lines. */
+export class LogPeriods {
+  readonly #runs: LoggedRun[] = [];
+  readonly #starts: number[] = [];
+  /** The last line of each replica, and the order in which its lines have come. */
+  readonly #replicas = new Map<string, { atMs: number; order: number; run: TimePeriod }>();
+  #isUnsorted = false;
+  #run: LoggedRun | null = null;
+  /** 1 if the run's lines come oldest first, -1 if newest first, and 0 while that is not known. */
+  #order = 0;
+  /** Whether the line that ends the run in that order has been read. */
+  #isRunComplete = false;
+  #lastMs = NaN;
+  readonly #gaps: Gap[] = [];
+  /** The known times around the damaged lines at the log's present end, and whether the last of them has a timestamp. */
+  #damage: { readonly times: readonly number[]; readonly isDated: boolean } | null = null;
+
+  /** The run of the last line. It grows with further lines. */
+  get run(): TimePeriod | null {
+    return this.#run;
+  }
+
+  /**
+   * From the first to the last line of each run. A log proves nothing about the time between two runs. A run that reaches past a start is
+   * usually another pod's. But if lines may be out of order, it may join two runs, so only its ends count.
+   */
+  get runs(): readonly Readonly<LoggedRun>[] {
+    const doubtMs = this.#isUnsorted ? Infinity : sortedWithinMs;
+    return this.#runs.flatMap((run) =>
+      this.#starts.some((ms) => run.fromMs < ms && ms <= run.toMs && run.toMs < ms + doubtMs)
+        ? [run.fromMs, run.toMs].map((ms) => ({ ...run, fromMs: ms, toMs: ms }))
+        : run,
+    );
+  }
+
+  addLine(sign: SignOfLife): void {
+    const { atMs, level, isStart, replica } = sign;
+    const run = this.#runOf(sign);
+    run.fromMs = Math.min(run.fromMs, atMs);
+    run.toMs = Math.max(run.toMs, atMs);
+    run.levels.add(level);
+    this.#lastMs = atMs;
+    if (isStart && this.#starts.length < runsMax) this.#starts.push(atMs);
+    if (replica) this.#checkOrder(replica, atMs, run);
+
+    if (this.#damage === null) return;
+    const overflow = this.#gaps.splice(gapsMax - 1).flatMap((gap) => [gap.fromMs, gap.toMs]);
+    this.#gaps.push(gapAround([...this.#damage.times, atMs, ...overflow]));
+    this.#damage = null;
+  }
+
+  /** In a sorted log, a replica's lines never change direction, and its runs do not overlap. */
+  #checkOrder(replica: string, atMs: number, run: TimePeriod): void {
+    const last = this.#replicas.get(replica) ?? { atMs, order: 0, run };
+    const order = Math.sign(atMs - last.atMs) || last.order;
+    const overlaps = last.run !== run && last.run.fromMs < run.toMs && run.fromMs < last.run.toMs;
+    this.#isUnsorted ||= overlaps || order * last.order < 0;
+    setInLruMap(this.#replicas, replica, { atMs, order, run }, runsMax);
+  }
+
+  /** Continues the current run, or begins another. A run grows in only one direction, and never past a start or a stop. */
+  #runOf({ atMs, isStart, isStop, replica }: SignOfLife): LoggedRun {
+    const run = this.#run;
+    // The lines of a replay, and those of the same millisecond, may come in any order.
+    if (run && (replica === replayReplicaName || atMs === this.#lastMs) && !isStart && !isStop) return run;
+    const isOpen = run !== null && !this.#isRunComplete;
+    const step = isOpen ? Number(atMs > run.toMs) - Number(atMs < run.fromMs) : 0;
+    const order = isOpen ? this.#order || step : 0;
+    // An earlier start after a single line may be that of another pod.
+    const fits = isStart ? this.#order < 0 : !isStop || order > 0;
+    this.#isRunComplete = (isStart && order < 0) || (isStop && order > 0);
+    if (isOpen && fits && step * order >= 0) {
+      this.#order = order;
+      return run;
+    }
+    this.#order = Number(isStart) - Number(isStop);
+    this.#run = { fromMs: atMs, toMs: atMs, levels: new Set() };
+    if (this.#runs.length < runsMax) this.#runs.push(this.#run);
+    return this.#run;
+  }
+
+  addDamagedLine(line: string): void {
+    const ownMs = Date.parse(/\d{4}-\d\d-\d\dT[\d:.]{8,18}Z/.exec(line)?.[0] ?? '');
+    const known = [...(this.#damage?.times ?? []), this.#lastMs, ownMs].filter(Number.isFinite);
+    const times = known.length === 0 ? [] : [Math.min(...known), Math.max(...known)];
+    this.#damage = { times, isDated: Number.isFinite(ownMs) };
+  }
+
+  /** From the last readable line before damaged ones to the first readable line after them. */
+  get gaps(): readonly Gap[] {
+    if (this.#damage === null) return this.#gaps;
+    const { times, isDated } = this.#damage;
+    // A damaged last line without a timestamp may be from any later time.
+    return [...this.#gaps, gapAround(isDated ? times : [times[0] ?? -Infinity, Infinity])];
+  }
+}
+
+/** The extra millisecond at each end keeps the gap from being empty, even at the start or end of a log. */
+export function gapAround(times: readonly number[], cause: Gap['cause'] = 'Unreadable'): Gap {
+  return { fromMs: Math.min(...times) - 1, toMs: Math.max(...times) + 1, cause };
+}
