@@ -21,6 +21,8 @@ export interface LoggedRun {
 
 /** The times that one log covers, going by its lines. */
 export class LogPeriods {
+  /** Whether all lines are about locks. Starts and stops may then have been left out. */
+  mayBeFiltered = true;
   readonly #runs: LoggedRun[] = [];
   readonly #starts: number[] = [];
   /** The last line of each replica, and the order in which its lines have come. */
@@ -63,6 +65,7 @@ export class LogPeriods {
     this.#lastMs = atMs;
     if (isStart && this.#starts.length < runsMax) this.#starts.push(atMs);
     if (replica) this.#checkOrder(replica, atMs, run);
+    if (!replica || replica === replayReplicaName) this.mayBeFiltered = false;
 
     if (this.#damage === null) return;
     const overflow = this.#gaps.splice(gapsMax - 1).flatMap((gap) => [gap.fromMs, gap.toMs]);

@@ -23,6 +23,8 @@ import {
 const tailEveryMs = 250;
 /** LIMIT: a new replica gets no requests until it is ready, which takes about this long. */
 const findEveryMs = 5_000;
+/** LIMIT: an excerpt of this length, as from `kubectl logs --since=1h`, usually has only lines about locks. */
+const excerptMs = 3_600_000;
 
 export class NoReplicasError extends LockwardenError {
   constructor(source: ReplicaSource) {
@@ -88,10 +90,7 @@ async function readFiles(session: LogSession, collector: LogCollector, signal: A
     const chunks = file === '-' ? io.stdin(signal) : createReadStream(file);
     const periods = new LogPeriods();
     const why = await collector.addLog(streamLogAsUtf8(file, chunks), false, periods);
-    if (mergePeriods(periods.runs).length > 1)
-      io.onCaveat(
-        `${name} has gaps between runs of lockwarden. If it mixes pods or is not sorted, export one file for each pod, oldest line first`,
-      );
+    warnOfExport(name, periods, io);
     if (why === null) hasLog = true;
     // Empty input is no error: a quiet day, a `grep` without a match and a replay without violations all produce it.
     else if (why === emptyInputMessage) io.onCaveat(`${name} is empty`);
@@ -100,6 +99,18 @@ async function readFiles(session: LogSession, collector: LogCollector, signal: A
   collector.addUnexplainedThefts();
   if (skipped.length > 0 && !hasLog) throw new LockwardenError('StorageFailed', skipped.join('; '));
   for (const message of skipped) io.onCaveat(`left out: ${message}`);
+}
+
+function warnOfExport(name: string, { runs, mayBeFiltered }: LogPeriods, io: LogReaderIo): void {
+  if (mergePeriods(runs).length > 1)
+    io.onCaveat(
+      `${name} has gaps between runs of lockwarden. If it mixes pods or is not sorted, export one file for each pod, oldest line first`,
+    );
+  // Without the level `info`, the report has a gap already.
+  if (mayBeFiltered && runs.some((run) => run.levels.has('info') && run.toMs - run.fromMs > excerptMs))
+    io.onCaveat(
+      `${name} has only lines about locks. If it is filtered, it hides when lockwarden was down, so export all lines`,
+    );
 }
 
 /** Follows a file like `tail -F`: starts again if it is replaced or truncated. */

@@ -142,6 +142,14 @@ describe('the export of a log store', () => {
     expect(err).not.toMatch(/incomplete|overwritten/);
   });
 
+  it('gets advice if a filter may have left out starts and stops', async () => {
+    const audited = (clock: string) => rejectionLine(clock, { msg: 'lock write audited' });
+    const filtered = ['03:00:00', '05:00:00'].map(audited);
+    expect((await list({}, filtered)).err).toContain('export all lines');
+    expect((await list({}, [other('02:00:00'), ...filtered])).err).toBe('');
+    expect((await list({}, ['03:00:00', '03:30:00'].map(audited))).err).toBe('');
+  });
+
   it('gets advice only if mixed pods may hide time', async () => {
     const newPod = [other('03:59:00', 'info', 'health port listening'), other('05:00:00')];
     expect((await list({}, [...quiet, ...newPod].sort())).err).toContain('one file for each pod');
