@@ -99,7 +99,7 @@ namespace or lock that is in no record and that the cluster shows not to exist.
 
 Exit codes:
   0  the logs were read; with --may-enforce, the answer is yes
-  1  they could not be read; --fail-on has not seen the whole period; --may-enforce does not know
+  1  they could not be read; --fail-on has seen nothing, or not all of --since; --may-enforce does not know
   2  wrong usage
   3  --fail-on found a violation that was no dry run; with --may-enforce, the answer is no`;
 

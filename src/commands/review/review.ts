@@ -166,13 +166,15 @@ function theftsFirst(all: readonly LoggedViolation[], limit: number): readonly L
 }
 
 /** Null if enough was seen for `--fail-on` to pass. */
-function whyUnseen(coverage: TimeCoverage, { since }: ListOptions): string | null {
+function whyUnseen(coverage: TimeCoverage, { since, cluster, live }: ListOptions): string | null {
   if (hasGap(coverage, 'Unreadable'))
     return 'a line that may be a rejection cannot be read; save the log again, or give a --since that begins after the gap';
   if (hasGap(coverage, 'LogLevel'))
     return 'a log has no line of the level of these violations; run lockwarden with --log-level info, and keep all its lines';
   const isSeen = since === undefined ? coverage.seen.length > 0 : isFullyCovered(coverage);
-  return isSeen ? null : 'ask again later, or give a shorter --since';
+  if (isSeen) return null;
+  if (cluster || live === true) return 'ask again later, or give a shorter --since';
+  return 'a file covers no time before its first line or after its last; use --cluster';
 }
 
 function namesHolder(record: LoggedViolation['record'], holder: string | null): boolean {

@@ -150,6 +150,9 @@ describe('the export of a log store', () => {
     expect((await list({}, ['03:00:00', '03:30:00'].map(audited))).err).toBe('');
   });
 
+  it('does not pass --fail-on --since, and waiting is not advised', () =>
+    expect(gate('Deny', quiet, { since: '7d' })).rejects.toThrow(/after its last; use --cluster$/));
+
   it('gets advice only if mixed pods may hide time', async () => {
     const newPod = [other('03:59:00', 'info', 'health port listening'), other('05:00:00')];
     expect((await list({}, [...quiet, ...newPod].sort())).err).toContain('one file for each pod');
