@@ -1,5 +1,5 @@
 /** Finds the runs of lockwarden in one log, which may mix pods and have its lines in any order. Pure. */
-import type { CoverageGap as Gap, TimePeriod } from '../../features/summary/coverage.ts';
+import { mergePeriods, type CoverageGap as Gap, type TimePeriod } from '../../features/summary/coverage.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import type { LogLevel } from '../../webhook/log/log-level.ts';
 import { replayReplicaName } from '../past-writes/past-records.ts';
@@ -19,16 +19,21 @@ export interface LoggedRun {
   readonly levels: Set<LogLevel>;
 }
 
+interface GrowingRun extends LoggedRun {
+  /** From the first to the last line that names each replica. */
+  readonly byReplica: Map<string, TimePeriod>;
+}
+
 /** The times that one log covers, going by its lines. */
 export class LogPeriods {
   /** Whether all lines are about locks. Starts and stops may then have been left out. */
   mayBeFiltered = true;
-  readonly #runs: LoggedRun[] = [];
+  readonly #runs: GrowingRun[] = [];
   readonly #starts: number[] = [];
   /** The last line of each replica, and the order in which its lines have come. */
   readonly #replicas = new Map<string, { atMs: number; order: number; run: TimePeriod }>();
   #isUnsorted = false;
-  #run: LoggedRun | null = null;
+  #run: GrowingRun | null = null;
   /** 1 if the run's lines come oldest first, -1 if newest first, and 0 while that is not known. */
   #order = 0;
   /** Whether the line that ends the run in that order has been read. */
@@ -52,7 +57,7 @@ export class LogPeriods {
     return this.#runs.flatMap((run) =>
       this.#starts.some((ms) => run.fromMs < ms && ms <= run.toMs && run.toMs < ms + doubtMs)
         ? [run.fromMs, run.toMs].map((ms) => ({ ...run, fromMs: ms, toMs: ms }))
-        : run,
+        : splitBetweenReplicas(run),
     );
   }
 
@@ -64,7 +69,11 @@ export class LogPeriods {
     run.levels.add(level);
     this.#lastMs = atMs;
     if (isStart && this.#starts.length < runsMax) this.#starts.push(atMs);
-    if (replica) this.#checkOrder(replica, atMs, run);
+    if (replica) {
+      this.#checkOrder(replica, atMs, run);
+      const { fromMs = atMs, toMs = atMs } = run.byReplica.get(replica) ?? {};
+      run.byReplica.set(replica, { fromMs: Math.min(fromMs, atMs), toMs: Math.max(toMs, atMs) });
+    }
     if (!replica || replica === replayReplicaName) this.mayBeFiltered = false;
 
     if (this.#damage === null) return;
@@ -83,7 +92,7 @@ export class LogPeriods {
   }
 
   /** Continues the current run, or begins another. A run grows in only one direction, and never past a start or a stop. */
-  #runOf({ atMs, isStart, isStop, replica }: SignOfLife): LoggedRun {
+  #runOf({ atMs, isStart, isStop, replica }: SignOfLife): GrowingRun {
     const run = this.#run;
     // The lines of a replay, and those of the same millisecond, may come in any order.
     if (run && (replica === replayReplicaName || atMs === this.#lastMs) && !isStart && !isStop) return run;
@@ -98,7 +107,7 @@ export class LogPeriods {
       return run;
     }
     this.#order = Number(isStart) - Number(isStop);
-    this.#run = { fromMs: atMs, toMs: atMs, levels: new Set() };
+    this.#run = { fromMs: atMs, toMs: atMs, levels: new Set(), byReplica: new Map() };
     if (this.#runs.length < runsMax) this.#runs.push(this.#run);
     return this.#run;
   }
@@ -117,6 +126,14 @@ export class LogPeriods {
     // A damaged last line without a timestamp may be from any later time.
     return [...this.#gaps, gapAround(isDated ? times : [times[0] ?? -Infinity, Infinity])];
   }
+}
+
+/** Leaves out the time from one replica's last line to another's first, because a filter may have dropped a stop and a start there. */
+function splitBetweenReplicas({ fromMs, toMs, levels, byReplica }: GrowingRun): readonly LoggedRun[] {
+  const parts = mergePeriods([...byReplica.values()]);
+  const starts = [fromMs, ...parts.slice(1).map((part) => part.fromMs)];
+  const ends = parts.slice(0, -1).map((part) => part.toMs);
+  return starts.map((ms, index) => ({ fromMs: ms, toMs: ends[index] ?? toMs, levels }));
 }
 
 /** The extra millisecond at each end keeps the gap from being empty, even at the start or end of a log. */

@@ -150,6 +150,14 @@ describe('the export of a log store', () => {
     expect((await list({}, ['03:00:00', '03:30:00'].map(audited))).err).toBe('');
   });
 
+  it('does not pass --fail-on Deny for the time between the rejections of two pods', () => {
+    const lines = [
+      rejectionLine('03:00:00', { instance: 'old' }),
+      rejectionLine('05:00:00', { instance: 'new' }),
+    ];
+    return expect(gate('Deny', lines, { namespace: 'shop' })).rejects.toThrow('was not seen');
+  });
+
   it('does not pass --fail-on --since, and waiting is not advised', () =>
     expect(gate('Deny', quiet, { since: '7d' })).rejects.toThrow(/after its last; use --cluster$/));
 

@@ -53,6 +53,16 @@ describe('the runs in a log', () => {
     for (const each of [log, reversed(log)]) expect(runsOf(each), each).not.toMatch(/(^| )[1-3][.\d]*-[7-9]/);
   });
 
+  it.each([
+    ['a pod that follows another', '1a 3a 7b 9b', '1-3 7-9'],
+    ['a lost start', '[1 2a 3a 7b 8 9]', '1-3 7-9'],
+    ['one line of each pod', '3a 7b', ''],
+    ['pods that overlap', '1a 3b 7a 9b', '1-9'],
+    ['a third pod that outlives both', '1c 2a 3a 7b 9c', '1-9'],
+  ])('need no start to tell pods apart, with %s', (_, log, runs) => {
+    for (const each of [log, reversed(log)]) expect(runsOf(each), each).toBe(runs);
+  });
+
   it('include a pod that ran while another one restarted', () => {
     const log = '[2 2.5a 3 [7 7.5a 8 [1 4b 9b';
     for (const each of [log, reversed(log)]) expect(runsOf(each), each).toBe('1-9 2-3 7-8');
