@@ -14,8 +14,8 @@ export interface RejectionList {
   /** How many matches are not printed. */
   readonly leftOut: number;
   readonly reading: PeriodReading;
-  /** Null for log files. */
-  readonly source: '--cluster' | '--live' | null;
+  /** The arguments with which another command reads the same logs. */
+  readonly source: string;
   /** The value of `-n`, if no rejection matches and that namespace does not exist. */
   readonly missingNamespace: string | null;
   /** True if no rejection matches, and the cluster may have fences. */
@@ -75,7 +75,7 @@ function nextStep(
   const newest = shown.at(-1)?.record.reviewUid ?? '';
   if (/^[\w-]+$/.test(newest)) {
     const more = width === null ? '' : ' (-o wide has all UIDs)';
-    return `To explain the last one: lockwarden review show ${newest.slice(0, 13)} ${source ?? 'FILE'}${more}`;
+    return `To explain the last one: lockwarden review show ${newest.slice(0, 13)} ${source}${more}`;
   }
   if (shown.length > 0) return 'To explain one: lockwarden review show UID (-o wide has the UIDs)';
   if (source !== '--cluster') return 'To see what the cluster has kept: lockwarden review --cluster';

@@ -17,6 +17,7 @@ import { LogCollector } from '../../inspect/logs/collector.ts';
 import { logPeriodStartMs, type LogSourceOptions } from '../../inspect/logs/source.ts';
 import { followLogs } from '../../inspect/logs/read.ts';
 import { formatData } from '../../text/print/data.ts';
+import { quoteForShell } from '../../text/print/shell.ts';
 import { printable } from '../../text/print/text.ts';
 import { supportsColour, terminalWidthOrInfinity } from '../../text/print/terminal.ts';
 import {
@@ -131,7 +132,7 @@ async function list(options: ListOptions, isMatch: Filter, limit: number, io: Re
   matches.forEach(note);
   const shown = options.limit === undefined ? theftsFirst(matches, limit) : matches.slice(-limit);
   const leftOut = matches.length - shown.length + newest.leftOut;
-  const source = options.cluster ? '--cluster' : options.live === true ? '--live' : null;
+  const source = sourceArguments(options);
   const missingNamespace = matches.length === 0 ? await findMissingNamespace(sources) : null;
   if (failOn.length > 0 && missingNamespace !== null)
     await withKubeClient(kubeconfigOf(sources), (client) => requireNamespace(client, missingNamespace));
@@ -153,6 +154,13 @@ async function list(options: ListOptions, isMatch: Filter, limit: number, io: Re
   const advice = failOn.length === 0 ? null : whyUnseen(ignoringRepeats(reading.coverage), options);
   if (advice === null) return 0;
   throw new LockwardenError('StorageFailed', `--fail-on cannot pass for a time that was not seen: ${advice}`);
+}
+
+/** Standard input cannot be read twice, so the reader must save it in a file. */
+function sourceArguments({ cluster, live, files }: ListOptions): string {
+  if (cluster) return '--cluster';
+  if (live === true) return '--live';
+  return files.length === 0 || files.includes('-') ? 'FILE' : printable(files.map(quoteForShell).join(' '));
 }
 
 /** Keeps the order. Without this, the harmless records of a day's jobs would hide yesterday's theft. */

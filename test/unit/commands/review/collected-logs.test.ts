@@ -158,6 +158,12 @@ describe('the export of a log store', () => {
     return expect(gate('Deny', lines, { namespace: 'shop' })).rejects.toThrow('was not seen');
   });
 
+  it('is named in the next step, unless it was piped in', async () => {
+    const files = [tempFile(line), tempFile(...quiet)];
+    expect((await review({ output: 'table', files })).out).toContain(`review show whole ${files.join(' ')}`);
+    expect((await review({ output: 'table' }, [line])).out).toContain('review show whole FILE');
+  });
+
   it('does not pass --fail-on --since, and waiting is not advised', () =>
     expect(gate('Deny', quiet, { since: '7d' })).rejects.toThrow(/after its last; use --cluster$/));
 
