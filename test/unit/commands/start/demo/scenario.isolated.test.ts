@@ -15,6 +15,10 @@ const ofStandIn = new KubeError(
   'forbidden',
   "ValidatingAdmissionPolicy 'lockwarden-switch' denied request: lockwarden is down; [lockwarden U15 PrematureTakeover, switch]",
 );
+const failedCall = new KubeError(
+  'server-error',
+  'failed calling webhook "not-expired.leases.lockwarden.dev": context deadline exceeded',
+);
 const reviewed = { enforcement: 'Deny', wouldBeHolder: 'rogue', dryRun: false };
 
 /** A cluster in which the holder renews at every read. Tests override its public fields. */
@@ -30,6 +34,8 @@ class Cluster {
   renews = true;
   /** How many thefts the stand-in rejects before it sleeps. */
   awakeFor = 0;
+  /** How many thefts fail because lockwarden answers too late. */
+  lateFor = 0;
   /** What `review` lists each time. The last list stays. */
   reviews = [[reviewed]];
   /** The error that candidate `b` reports. */
@@ -79,6 +85,7 @@ class Cluster {
       throw this.release;
     if (path.includes('lockpolicies')) return { status: { conditions: [{ type: 'Ready' }] } };
     if (JSON.stringify(body).includes('rogue') && this.awakeFor-- > 0) throw ofStandIn;
+    if (JSON.stringify(body).includes('rogue') && this.lateFor-- > 0) throw failedCall;
     const error = method === 'PATCH' ? this.theft : this.recreation;
     if (JSON.stringify(body).includes('rogue') && error !== null) throw error;
     return method === 'GET' ? this.#readLease() : {};
@@ -117,11 +124,18 @@ describe('the demo scenario', () => {
     expect(cluster.printed.join('\n')).toMatch(/Rejected:\n +denied the request.*\n.*review` shows it/);
   });
 
+  it('repeats a theft that lockwarden has answered too late', async () => {
+    const cluster = Object.assign(new Cluster(), { lateFor: 3 });
+    await cluster.run();
+    expect(cluster.printed.join('\n')).toMatch(/Rejected:\n +denied the request/);
+  });
+
   it.each<[string, RegExp, Partial<Cluster>]>([
     ['0.', /within 50 s: a candidate is elected/, { renews: false }],
     ['2.', /accepted a write .*PrematureTakeover/, { theft: null }],
     ['2.', /but failed with: by RBAC/, { theft: new KubeError('forbidden', 'by RBAC') }],
     ['2.', /the webhook, and not the stand-in, rejects/, { awakeFor: Infinity }],
+    ['2.', /the webhook, and not the stand-in, rejects/, { lateFor: Infinity }],
     ['3.', /review` shows the rejected theft/, { reviews: [[]] }],
     ['3.', /review` shows the rejected theft/, { reviews: [[{ ...reviewed, dryRun: true }]] }],
     ['3.', /review` shows the rejected theft/, { reviews: [[{ ...reviewed, enforcement: 'Audit' }]] }],
