@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
     pod-security.kubernetes.io/audit: restricted
     pod-security.kubernetes.io/audit-version: latest
     pod-security.kubernetes.io/enforce: restricted
@@ -26,7 +26,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: clusterlockpolicies.lockwarden.dev
 spec:
   group: lockwarden.dev
@@ -658,7 +658,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockpolicies.lockwarden.dev
 spec:
   group: lockwarden.dev
@@ -1129,7 +1129,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden-limits
 spec:
   failurePolicy: Fail
@@ -1238,7 +1238,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden-limits
 spec:
   policyName: lockwarden-limits
@@ -1252,7 +1252,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden
   namespace: lockwarden-system
 ---
@@ -1262,7 +1262,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden
   namespace: lockwarden-system
 rules:
@@ -1347,7 +1347,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden
   namespace: lockwarden-system
 roleRef:
@@ -1365,7 +1365,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden-suspended
   namespace: lockwarden-system
 rules:
@@ -1382,7 +1382,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden
 rules:
 - apiGroups:
@@ -1487,7 +1487,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -1504,7 +1504,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
   name: lockwarden-policies-view
 rules:
@@ -1533,7 +1533,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
   name: lockwarden-policies-admin
 rules:
@@ -1554,7 +1554,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden-critical-pods
   namespace: lockwarden-system
 spec:
@@ -1573,7 +1573,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden
 spec:
   limited:
@@ -1593,7 +1593,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden-leases
 spec:
   matchingPrecedence: 300
@@ -1630,7 +1630,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden-lookups
 spec:
   matchingPrecedence: 300
@@ -1659,7 +1659,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden-facts
 spec:
   matchingPrecedence: 300
@@ -1690,7 +1690,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden
   namespace: lockwarden-system
 spec:
@@ -1710,7 +1710,7 @@ metadata:
     app.kubernetes.io/component: metrics
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden-metrics
   namespace: lockwarden-system
 spec:
@@ -1731,7 +1731,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden
   namespace: lockwarden-system
 spec:
@@ -1791,7 +1791,7 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.namespace
-        image: ghcr.io/lockwarden/lockwarden:0.9.0
+        image: ghcr.io/lockwarden/lockwarden:0.10.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6
@@ -1863,7 +1863,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden
   namespace: lockwarden-system
 spec:
@@ -1880,7 +1880,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden
   namespace: lockwarden-system
 spec:
@@ -1935,7 +1935,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden-heartbeat
 spec:
   matchResources:
@@ -1986,7 +1986,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden-stand-in
 spec:
   matchResources:
@@ -2029,7 +2029,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden-guard
 spec:
   policyName: lockwarden-retired
@@ -2048,7 +2048,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden-switch
 spec:
   policyName: lockwarden-retired
@@ -2067,7 +2067,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden-guard
 spec:
   auditAnnotations:
@@ -2111,7 +2111,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden-switch
 spec:
   auditAnnotations:
@@ -2148,7 +2148,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden-anchor
 spec:
   paramRef:
@@ -2173,7 +2173,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden-anchor
 spec:
   failurePolicy: Ignore
@@ -2206,6 +2206,6 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
     remediation.webhook.shoot.gardener.cloud/exclude: "true"
   name: lockwarden

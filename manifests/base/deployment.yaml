@@ -79,7 +79,7 @@ spec:
               app.kubernetes.io/component: webhook
       containers:
         - name: lockwarden
-          image: ghcr.io/lockwarden/lockwarden:0.9.0
+          image: ghcr.io/lockwarden/lockwarden:0.10.0
           imagePullPolicy: IfNotPresent
           args:
             - serve

@@ -9,7 +9,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden-limits
 spec:
   policyName: lockwarden-limits
@@ -27,7 +27,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden-heartbeat
 spec:
   matchResources:
@@ -80,7 +80,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden-stand-in
 spec:
   matchResources:
@@ -124,7 +124,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden-guard
 spec:
   policyName: {{ if include "lockwarden.writesStandIn" . }}lockwarden-retired{{ else }}lockwarden-guard{{ end }}
@@ -141,7 +141,7 @@ metadata:
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.9.0
+    app.kubernetes.io/version: 0.10.0
   name: lockwarden-switch
 spec:
   policyName: {{ if include "lockwarden.writesStandIn" . }}lockwarden-retired{{ else }}lockwarden-switch{{ end }}
