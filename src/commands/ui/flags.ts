@@ -8,7 +8,7 @@ Examples:
   lockwarden ui -n team --live --service-account reader
                                                      if you may not read lockwarden’s logs
 
-It uses your permissions, installs nothing and writes nothing. Only this machine can open the page.
+It uses your permissions, installs nothing and writes nothing. Only you can open the page: its address contains a secret key.
 
 Exit codes:
   0  you ended it with Ctrl-C

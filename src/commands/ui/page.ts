@@ -66,6 +66,14 @@ function urlOf(path: string, query: Query, more: Readonly<Record<string, string>
   return params === '' ? path : `${path}?${params}`;
 }
 
+/**
+ * The relative link from the page at `path` to the list of locks. All links are relative, because every address begins with the page's key.
+ */
+function rootFrom(path: string): string {
+  const depth = path.split('/').length - 2;
+  return depth > 0 ? '../'.repeat(depth) : './';
+}
+
 function pathOf({ lockKind, namespace, name }: LoggedLockName): string {
   return `/${[lockKind.toLowerCase(), namespace, name].map(encodeURIComponent).join('/')}`;
 }
@@ -117,6 +125,7 @@ export function renderLockListPage(content: UiPageContent, params: URLSearchPara
   return document(
     title,
     content,
+    './',
     `${filters(query)}
 <div id="live">
 <h1>${title}</h1>
@@ -197,7 +206,7 @@ function problemLinks(found: readonly LabelledLock[], query: Query): string {
       const count = found.filter((each) => isListed(each, { ...query, problem })).length;
       const current = problem === query.problem;
       if (count === 0 && !current && problem !== '') return '';
-      const address = urlOf('/', { ...query, problem, page: 1 });
+      const address = urlOf('./', { ...query, problem, page: 1 });
       return `<a class="${problem}" href="${escapeHtml(address)}"${current ? ' aria-current="true"' : ''}>${name} <b>${count}</b></a>`;
     },
   );
@@ -216,7 +225,7 @@ function lockRow({ lock, problems, remarks }: LabelledLock, timeline: LockTimeli
   const holder = now.holder ?? 'nobody';
   const chips = (labels: readonly string[]): string =>
     labels.map((each) => `<i class="${each}">${each}</i>`).join(' ');
-  return `<li><a href="${escapeHtml(urlOf(pathOf(lock), query))}">
+  return `<li><a href="${escapeHtml(urlOf(`.${pathOf(lock)}`, query))}">
 <span class="name"><b>${escapeHtml(name)}</b><small>${escapeHtml(lockKind.toLowerCase())} in ${escapeHtml(namespace)}</small></span>
 <span class="holder${now.holder === null ? ' none' : ''}" title="${escapeHtml(holder)}"><span>${escapeHtml(holder.slice(0, -tailLength))}</span><span>${escapeHtml(holder.slice(-tailLength))}</span></span>
 <span class="protection">${protectionLabel(lock.row)}</span>
@@ -230,7 +239,7 @@ function pager(count: number, page: number, pages: number, query: Query): string
   const link = (to: number, text: string, rel: string): string =>
     to < 1 || to > pages
       ? ''
-      : `<a rel="${rel}" href="${escapeHtml(urlOf('/', { ...query, page: to }))}">${text}</a>`;
+      : `<a rel="${rel}" href="${escapeHtml(urlOf('./', { ...query, page: to }))}">${text}</a>`;
   const first = (page - 1) * pageLength + 1;
   const last = Math.min(count, page * pageLength);
   return `<nav class="pages" aria-label="Pages">${link(page - 1, 'Previous', 'prev')}<span>${first} to ${last} of ${count}</span>${link(page + 1, 'Next', 'next')}</nav>`;
@@ -246,14 +255,16 @@ export function renderLockDetailPage(
   if (lock === undefined) return null;
   const query = parseQuery(params);
   const history = timelineToDraw(lock, periodToDraw([lock], query.window, content), content);
-  const linkTo = (refusal: string): string => `${urlOf(path, query, { refusal })}#story`;
+  const root = rootFrom(path);
+  const linkTo = (refusal: string): string => `${urlOf(root + path.slice(1), query, { refusal })}#story`;
   const newestFirst = history.rejections.toReversed();
   const selected =
     newestFirst.find(({ record }) => record.reviewUid === params.get('refusal')) ?? newestFirst[0];
   return document(
     `${lock.name} in ${lock.namespace}`,
     content,
-    `<p class="back"><a rel="up" href="${escapeHtml(urlOf('/', query))}">All locks</a></p>
+    root,
+    `<p class="back"><a rel="up" href="${escapeHtml(urlOf(root, query))}">All locks</a></p>
 <div id="live">
 <h1>${escapeHtml(lock.name)} <small>${escapeHtml(lock.lockKind.toLowerCase())} in ${escapeHtml(lock.namespace)}</small> <small>· ${protectionLabel(lock.row)}</small></h1>
 <p class="state">${stateOf(lock, content)}</p>
@@ -341,7 +352,12 @@ function rejectionSection(
 const logo =
   '<svg xmlns="http://www.w3.org/2000/svg" class="logo" viewBox="0 0 24 24" aria-hidden="true"><path d="M7 11V8a5 5 0 0 1 10 0v3" fill="none" stroke="#2f7d5b" stroke-width="2.6"/><rect x="4" y="10.5" width="16" height="11" rx="2.5" fill="#2f7d5b"/></svg>';
 
-function document(title: string, { context, protection, isOutdated }: UiPageContent, body: string): string {
+function document(
+  title: string,
+  { context, protection, isOutdated }: UiPageContent,
+  root: string,
+  body: string,
+): string {
   const status = isOutdated === true ? ' class="lost">no connection to the cluster' : '>';
   return `<!doctype html>
 <html lang="en">
@@ -351,11 +367,11 @@ function document(title: string, { context, protection, isOutdated }: UiPageCont
 <meta name="color-scheme" content="light dark">
 <title>${escapeHtml(title)} - lockwarden</title>
 <link rel="icon" href="data:image/svg+xml,${encodeURIComponent(logo)}">
-<link rel="stylesheet" href="/style.css">
-<script src="/live.js" defer></script>
+<link rel="stylesheet" href="${root}style.css">
+<script src="${root}live.js" defer></script>
 </head>
 <body>
-<header><a href="/">${logo}lockwarden</a><span class="context">${escapeHtml(context)}</span><span id="status" role="status"${status}</span></header>
+<header><a href="${root}">${logo}lockwarden</a><span class="context">${escapeHtml(context)}</span><span id="status" role="status"${status}</span></header>
 <main>
 ${renderProtectionBanner(protection)}
 ${body}
@@ -365,7 +381,8 @@ ${body}
 `;
 }
 
-export function notFoundPage(content: UiPageContent): string {
-  const body = '<h1>There is no such lock, or not any more</h1><p><a href="/">All locks</a></p>';
-  return document('Not found', content, body);
+export function notFoundPage(content: UiPageContent, path: string): string {
+  const root = rootFrom(path);
+  const body = `<h1>There is no such lock, or not any more</h1><p><a href="${root}">All locks</a></p>`;
+  return document('Not found', content, root, body);
 }

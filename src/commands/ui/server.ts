@@ -5,6 +5,8 @@ import { messageOf } from '../../runtime/errors.ts';
 import { printable } from '../../text/print/text.ts';
 import { listenOn } from '../../webhook/https/listen.ts';
 import { printingCaveats, locateLogSources, type ReviewIo, type SourceFlags } from '../cli/review-io.ts';
+import { createPageKey, pathBehindKey } from './key.ts';
+import { isFromAnotherUser } from './other-users.ts';
 import { uiPageCss } from './assets.ts';
 import { refreshScript } from './refresh-script.ts';
 import { LiveLocks } from './live-locks.ts';
@@ -15,6 +17,7 @@ export interface UiOptions extends Omit<SourceFlags, 'cluster' | 'previous' | 's
 }
 
 export interface RunningUiServer {
+  /** The page's address. Its path is a secret key, so show it only to the user. */
   readonly url: string;
   /** Stays pending, and rejects when no locks can be watched any more. */
   readonly watching: Promise<unknown>;
@@ -29,10 +32,13 @@ export async function serveUi({ port, ...options }: UiOptions, io: ReviewIo): Pr
     await locateLogSources({ ...options, cluster, previous: false }),
     printingCaveats(io),
   );
+  const key = createPageKey();
   const server = createServer((request, response) => {
-    answer(locks, request).then(
-      ([status, type, body]) =>
-        response.writeHead(status, { ...headers, 'Content-Type': `text/${type}; charset=utf-8` }).end(body),
+    answer(locks, key, request).then(
+      ([status, type, body, more]) =>
+        response
+          .writeHead(status, { ...headers, ...more, 'Content-Type': `text/${type}; charset=utf-8` })
+          .end(body),
       (error: unknown) => {
         io.stderr.write(`lockwarden: ${printable(messageOf(error))}\n`);
         response.writeHead(500, headers).end();
@@ -45,7 +51,7 @@ export async function serveUi({ port, ...options }: UiOptions, io: ReviewIo): Pr
     await locks.stop();
   };
   try {
-    const url = `http://${loopback}:${await listenOn(server, portNumber, loopback, '--port')}/`;
+    const url = `http://${loopback}:${await listenOn(server, portNumber, loopback, '--port')}/${key}/`;
     return { url, watching: locks.watching, stop };
   } catch (error) {
     await stop();
@@ -64,22 +70,36 @@ const headers = {
     "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src data:; form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
   'Cross-Origin-Opener-Policy': 'same-origin',
   'Cross-Origin-Resource-Policy': 'same-origin',
+  // A referrer would contain the key.
   'Referrer-Policy': 'no-referrer',
   'X-Content-Type-Options': 'nosniff',
 };
 
-type Answer = readonly [status: number, type: string, body: string];
+const keyMissing =
+  'This address is incomplete, or from an earlier run. Open the one that `lockwarden ui` or `lockwarden start` has printed.\n';
+const userForeign = 'This page belongs to another user of this machine. Run `lockwarden ui` yourself.\n';
 
-async function answer(locks: LiveLocks, request: IncomingMessage): Promise<Answer> {
+type Answer = readonly [status: number, type: string, body: string, headers?: Record<string, string>];
+
+/** Answers only the user who has started the page, because it shows what that user's login may read. */
+async function answer(locks: LiveLocks, key: string, request: IncomingMessage): Promise<Answer> {
   if (!ownHosts.test(request.headers.host ?? ''))
     return [403, 'plain', 'this page is for the machine that serves it: open it by a loopback address\n'];
+  const [wholePath = '/', query = ''] = (request.url ?? '/').split('?', 2);
+  const path = pathBehindKey(wholePath, key);
+  if (path === null) return [403, 'plain', keyMissing];
+  if (await isFromAnotherUser(request.socket)) return [403, 'plain', userForeign];
   if (request.method !== 'GET' && request.method !== 'HEAD') return [405, 'plain', 'use GET\n'];
-  const [path = '/', query = ''] = (request.url ?? '/').split('?', 2);
+  // Relative links need the slash after the key, which a terminal may leave out of the address.
+  if (path === '') return [302, 'plain', '', { Location: `/${key}/` }];
+  return contentAt(locks, path, new URLSearchParams(query));
+}
+
+async function contentAt(locks: LiveLocks, path: string, params: URLSearchParams): Promise<Answer> {
   if (path === '/style.css') return [200, 'css', uiPageCss];
   if (path === '/live.js') return [200, 'javascript', refreshScript];
-  const params = new URLSearchParams(query);
   const content = await locks.content();
   const page =
     path === '/' ? renderLockListPage(content, params) : renderLockDetailPage(content, path, params);
-  return page === null ? [404, 'html', notFoundPage(content)] : [200, 'html', page];
+  return page === null ? [404, 'html', notFoundPage(content, path)] : [200, 'html', page];
 }

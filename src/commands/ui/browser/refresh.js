@@ -36,6 +36,10 @@ async function refresh() {
   try {
     const url = location.href;
     const response = await fetch(url);
+    if (response.status === 403) {
+      showLost('this page is from an earlier run; open the address that lockwarden has printed');
+      return;
+    }
     if (!response.ok) throw new Error(response.statusText);
     const page = new DOMParser().parseFromString(await response.text(), 'text/html');
     const next = page.querySelector('#live');
@@ -61,10 +65,19 @@ async function refresh() {
     live.querySelectorAll('.rejections ol').forEach((each, index) => each.scrollTo(scrolled[index]));
     if (focused !== null) focusOn(elementAt(focused), true);
   } catch {
-    status.className = 'lost';
-    protection.innerHTML = '<p class="doubtful"><b>Protection is not known</b> this page gets no answer</p>';
-    status.textContent = `no answer since ${answeredAt.toISOString().slice(11, 19)} UTC`;
+    showLost('this page gets no answer');
   }
+}
+
+/**
+ * Marks the page as outdated.
+ * @param {string} reason HTML
+ */
+function showLost(reason) {
+  if (!status || !protection) return;
+  status.className = 'lost';
+  protection.innerHTML = `<p class="doubtful"><b>Protection is not known</b> ${reason}</p>`;
+  status.textContent = `no answer since ${answeredAt.toISOString().slice(11, 19)} UTC`;
 }
 
 async function poll() {

@@ -1,10 +1,13 @@
-/** The live page and the HTML timeline in Chromium: what axe-core finds, and where the focus is. */
+/** The live page and the HTML timeline in Chromium: what axe-core finds, where the focus is, and where links lead. */
+import { once } from 'node:events';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
+import { connect, createServer, type AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { pipeline } from 'node:stream';
 import type { Page } from 'playwright-core';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { processReviewIo } from '../../../../src/commands/cli/review-io.ts';
 import { renderTimelinePage } from '../../../../src/commands/review/drawing/html.ts';
 import { serveUi, type RunningUiServer } from '../../../../src/commands/ui/server.ts';
@@ -46,9 +49,7 @@ describe.skipIf(browser === null)('in Chromium', () => {
     const kubeconfig = join(folder, 'kubeconfig');
     await writeFile(file, `${log.toReversed().join('\n')}\n`);
     await writeFile(kubeconfig, kubeconfigText(cluster.server.url, 'team'));
-    // The missing file gives the page a caveat to show.
-    const options = { kubeconfig, files: [file, `${file}.missing`], port: '0' };
-    served = await serveUi({ ...options, lockwardenNamespace: 'lockwarden-system' }, processReviewIo());
+    served = await serve();
     page = await browser!.newPage({ viewport: desktop, colorScheme: 'light' });
     page.setDefaultTimeout(60_000);
     await page.goto(served.url);
@@ -61,6 +62,13 @@ describe.skipIf(browser === null)('in Chromium', () => {
     await cluster.server.close();
     await rm(folder, { recursive: true });
   });
+
+  function serve(port = '0'): Promise<RunningUiServer> {
+    // The missing file gives the page a caveat to show.
+    const files = [join(folder, 'log'), join(folder, 'missing')];
+    const options = { kubeconfig: join(folder, 'kubeconfig'), files, port };
+    return serveUi({ ...options, lockwardenNamespace: 'lockwarden-system' }, processReviewIo());
+  }
 
   async function seriousFindings(): Promise<readonly unknown[]> {
     // A hidden page is not updated, so no element is replaced while axe-core looks at it.
@@ -133,5 +141,73 @@ describe.skipIf(browser === null)('in Chromium', () => {
     await press('Enter', '.problems .rejected[aria-current]');
     await page.locator('summary').focus();
     await press('Enter', '[open] summary');
+  });
+
+  /** Waits until the page with this heading has refreshed itself, which needs its script and its key. */
+  async function untilLive(heading: string, tab = page): Promise<void> {
+    await tab.locator('h1', { hasText: heading }).waitFor();
+    await tab.locator('#status', { hasText: /^live$/ }).waitFor();
+  }
+
+  /** Forwards another port to the page, as `ssh -L` does. Resolves to the page's address there. */
+  async function forwardPort(): Promise<string> {
+    const { port, pathname } = new URL(served.url);
+    const tunnel = createServer((near) =>
+      pipeline(near, connect(Number(port), '127.0.0.1'), near, () => undefined),
+    );
+    onTestFinished(() => void tunnel.close());
+    await once(tunnel.listen(0, '127.0.0.1'), 'listening');
+    return `http://localhost:${(tunnel.address() as AddressInfo).port}${pathname}`;
+  }
+
+  it.each([
+    ['the printed address', () => served.url],
+    ['the address without its last slash', () => served.url.slice(0, -1)],
+    ['a forwarded port', forwardPort],
+  ])('links, reloading, Back and the search work from %s', async (_, address) => {
+    await page.goto(await address());
+    await untilLive('2 locks');
+    await page.locator('.locks a[href*=orders]').click();
+    await untilLive('orders');
+    await page.locator('.rejections a[href*=Warn]').click();
+    await page.locator('.rejections a[href*=Warn][aria-current]').waitFor();
+    await page.reload();
+    await untilLive('orders');
+    await page.goBack();
+    await page.goBack();
+    await untilLive('2 locks');
+    await page.goForward();
+    await page.locator('header a').click();
+    await untilLive('2 locks');
+    await page.locator('[name=lock]').fill('payments');
+    await untilLive('1 lock');
+    await page.reload();
+    await untilLive('1 lock');
+    expect(await page.context().cookies()).toEqual([]);
+  });
+
+  it('a tab of an earlier run says so, while the pages of two other runs work', async () => {
+    const context = await browser!.newContext();
+    onTestFinished(() => context.close());
+    context.setDefaultTimeout(60_000);
+    const open = async ({ url }: RunningUiServer): Promise<Page> => {
+      const tab = await context.newPage();
+      await tab.goto(url);
+      await untilLive('2 locks', tab);
+      return tab;
+    };
+    const earlier = await serve();
+    const oldTab = await open(earlier).finally(() => earlier.stop());
+    const later = await serve(new URL(earlier.url).port);
+    onTestFinished(() => later.stop());
+    const tabs = [await open(later), await open(served)];
+
+    await oldTab.locator('#protection', { hasText: 'from an earlier run; open the address' }).waitFor();
+    await oldTab.reload();
+    expect(await oldTab.locator('body').textContent()).toContain('from an earlier run. Open the one');
+    for (const tab of tabs) {
+      await tab.reload();
+      await untilLive('2 locks', tab);
+    }
   });
 });

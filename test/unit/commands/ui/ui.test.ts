@@ -59,7 +59,8 @@ beforeAll(async () => {
   await writeFile(join(folder, 'log'), `${log.join('\n')}\n`);
   await writeFile(join(folder, 'kubeconfig'), kubeconfigText(cluster.server.url, 'team'));
   served = await serve();
-  while (!(await get('/?problem=rejected')).body.includes('href="/lease/team/deleted')) await setTimeout(100);
+  while (!(await get('/?problem=rejected')).body.includes('href="./lease/team/deleted'))
+    await setTimeout(100);
 });
 
 afterAll(async () => {
@@ -73,14 +74,16 @@ function serve(files = [join(folder, 'log')], io = processReviewIo()): Promise<R
   return serveUi({ ...options, files, port: '0' }, io);
 }
 
+/** Requests a path below the page's key, or a whole address. */
 async function get(path: string, { method = 'GET', host = 'localhost' } = {}) {
-  const sent = request(new URL(path, served.url), { method, headers: { host } }).end();
+  const url = new URL(path.replace(/^\//, './'), served.url);
+  const sent = request(url, { method, headers: { host } }).end();
   const [response] = (await once(sent, 'response')) as [IncomingMessage];
   return { status: response.statusCode, headers: response.headers, body: await text(response) };
 }
 
 const rows = (body: string): readonly string[] =>
-  [...body.matchAll(/<li><a href="([^"]+)">/g)].map(([, href = '']) => href);
+  [...body.matchAll(/<li><a href="\.([^"]+)">/g)].map(([, href = '']) => href);
 
 describe('lockwarden ui', () => {
   it('shows many locks by pages, those with problems first', async () => {
@@ -237,7 +240,7 @@ describe('lockwarden ui', () => {
     expect(body).toContain('Held by <b>c-0</b>');
     expect(body).toContain('<h2>PrematureTakeover <small>rejected, ');
     expect(body).toContain('The write came from the pod <code>b-0</code>');
-    expect(body).toContain('<a href="/lease/team/orders?refusal=review-1#story"><g>');
+    expect(body).toContain('<a href="../../lease/team/orders?refusal=review-1#story"><g>');
     expect(body).toMatch(/a-0<\/text>|a-0<title>/);
   });
 
@@ -321,6 +324,51 @@ describe('lockwarden ui', () => {
     expect(headers['cross-origin-resource-policy']).toBe('same-origin');
     expect(headers).not.toHaveProperty('access-control-allow-origin');
   });
+
+  it('tells a request without the whole key only where to find the address', async () => {
+    const { origin, pathname } = new URL(served.url);
+    const key = pathname.slice(1, -1);
+    const altered = key.slice(0, -1) + (key.endsWith('0') ? '1' : '0');
+    const starts = ['', '/', `/${altered}`, `/${key.slice(0, -1)}`, `/${key}0`, `/x/${key}`];
+    for (const start of starts)
+      for (const path of ['/', '/lease/team/orders', '/lease/team/none', '/live.js', `/?key=${key}`]) {
+        const { status, headers, body } = await get(origin + start + path);
+        expect(status, start + path).toBe(403);
+        expect(body).toMatch(/^This address is incomplete, or from an earlier run\. Open [^<]*$/);
+        expect(JSON.stringify(headers)).not.toContain(key);
+      }
+  });
+
+  it('gives each run a long key of its own', async () => {
+    const other = await serve();
+    onTestFinished(() => other.stop());
+    const { origin, pathname } = new URL(other.url);
+    expect(pathname).toMatch(/^\/[\da-f]{32}\/$/);
+    expect((await get(other.url)).status).toBe(200);
+    expect((await get(origin + new URL(served.url).pathname)).status).toBe(403);
+  });
+
+  it('keeps the key out of pages, cookies and referrers', async () => {
+    const key = new URL(served.url).pathname.slice(1, -1);
+    for (const path of ['/', '/lease/team/orders', '/none']) {
+      const { headers, body } = await get(path);
+      expect(JSON.stringify(headers) + body, path).not.toContain(key);
+      expect(headers['referrer-policy']).toBe('no-referrer');
+    }
+  });
+
+  it.each(['', '?page=2', 'lease/team/orders', 'none', 'lease/team/none', 'a/b/c/d/'])(
+    'keeps each link of /%s below the key',
+    async (path) => {
+      const address = served.url + path;
+      const links = (await get(address)).body.match(/(?<= (?:href|src)=")(?!data:)[^"]+/g) ?? [];
+      const targets = links.map((link) => new URL(link, address).href);
+      expect(targets).toEqual(
+        expect.arrayContaining([served.url, `${served.url}style.css`, `${served.url}live.js`]),
+      );
+      expect(targets.filter((target) => !target.startsWith(served.url))).toEqual([]);
+    },
+  );
 
   it('answers 404 for unknown paths and 405 for writes', async () => {
     expect((await get('/lease/team/none')).status).toBe(404);
