@@ -1,6 +1,6 @@
 /** `lockwarden start` as a user runs it: the whole demonstration, an interrupted one, and with a given cluster. */
 import { spawnSync } from 'node:child_process';
-import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer, type AddressInfo, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -131,6 +131,13 @@ describe('lockwarden start, kept running', () => {
   // The steps print the rejections that they cause, so any warning from lockwarden's log is a false alarm.
   it('prints no warning that none of its steps has caused', () => {
     expect(demo.output).not.toMatch(/\(lockwarden (?:logs|lacks)/);
+  });
+
+  it('shows its page only with the key, and opens no health port', async () => {
+    const url = printed(/Live page +(\S+)/);
+    expect((await fetch(url)).status).toBe(200);
+    expect((await fetch(new URL('/', url))).status).toBe(403);
+    expect(await readFile(printed(/JSON log +(\S+)/), 'utf8')).toContain('"healthPort":0,');
   });
 
   it.runIf(hasTools)('runs docs/first-steps.md and the other commands', () =>

@@ -13,6 +13,7 @@ import type { ObjectLocation } from '../../../kube-client/paths.ts';
 import { create, get, remove } from '../../../kube-client/requests.ts';
 import { deployments, pods } from '../../../kube-client/resources.ts';
 import { parseServeConfig, type ServeConfig } from '../../../webhook/replica/config.ts';
+import { createNodeJsPlatform, type Platform } from '../../../webhook/replica/platform.ts';
 import { Server } from '../../../webhook/server.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { ControlPlane } from '../../../sandbox/control-plane.ts';
@@ -76,7 +77,9 @@ async function runReplica(pod: TokenBoundPod, options: ReplicaOptions): Promise<
     signal,
   });
   await reportPodRunning(admin, pod.name, { namespace, container: deploymentName });
-  const server = new Server(configOf(pod, kubeconfig), { log: demoLog.log, clock, addFeatures });
+  const config = configOf(pod, kubeconfig);
+  const platform = withoutHealthPort(createNodeJsPlatform(config));
+  const server = new Server(config, { log: demoLog.log, clock, addFeatures, platform });
   const untilUnwanted = async (): Promise<void> => {
     while (
       !signal.aborted &&
@@ -88,6 +91,12 @@ async function runReplica(pod: TokenBoundPod, options: ReplicaOptions): Promise<
   const unwanted = untilUnwanted();
   await Promise.race([server.start().then(() => unwanted), unwanted]).finally(() => server.stop());
   await remove(admin, place, { body: { gracePeriodSeconds: 0 } }).catch(nullOnErrorKind('not-found'));
+}
+
+/** Leaves the health port closed. Nothing probes the demo's replica, and every user of this machine could read its metrics. */
+function withoutHealthPort(platform: Platform): Platform {
+  const closed = { listen: () => Promise.resolve(0), close: () => Promise.resolve() };
+  return { ...platform, createHealthServer: () => closed };
 }
 
 /** Reads an object. Null if it does not exist or is being deleted. */
