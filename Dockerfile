@@ -37,7 +37,7 @@ COPY --from=program /work/build/image /app
 WORKDIR /app
 # A numeric user lets the kubelet verify runAsNonRoot. This user owns no files.
 USER 65532:65532
-# Without a shell, Node is the first process and receives SIGTERM itself. The flags keep memory low: the young heap
-# stays small, and V8 does not conclude from the first list that the objects of every renewal live long.
+# Without a shell, Node receives SIGTERM itself. The flags keep memory low: the young heap stays small,
+# and V8 does not conclude from the first list that the objects of every renewal live long.
 ENTRYPOINT ["node", "--max-semi-space-size=8", "--no-allocation-site-pretenuring", "/app/bin/lockwarden.js"]
 CMD ["serve"]

@@ -1,5 +1,5 @@
 /** Runs the programs of the image and of the Secrets with the image's entry point, but outside a container. */
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { globSync } from 'node:fs';
 import { mkdir, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
@@ -14,7 +14,7 @@ import { secretOf } from '../../src/commands/install/program.ts';
 import { shippedProgram } from '../../src/commands/install/shipped.ts';
 import { createKubeClient } from '../../src/kube-client/client.ts';
 import { loadKubeconfig } from '../../src/kube-client/login/kubeconfig.ts';
-import { startControlPlane } from '../../src/sandbox/control-plane.ts';
+import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { killProcessOnExit } from '../../src/sandbox/parent-watch.ts';
 import { entrypointOf, ownDockerfile } from '../../tools/image/dockerfile.ts';
 import { buildProgram } from '../../tools/image/program.ts';
@@ -176,5 +176,51 @@ describe('each of the two programs', () => {
     } finally {
       await plane.stop();
     }
+  });
+});
+
+/** The flags with which `unshare` runs a command as the first process of a namespace, as a container does. */
+const asFirstProcess = ['--map-root-user', '--pid', '--fork', '--kill-child'];
+const canUnshare = spawnSync('unshare', [...asFirstProcess, 'true']).status === 0;
+
+describe.runIf(canUnshare)('each of the two programs, as the first process of a container', () => {
+  let plane: ControlPlane;
+
+  beforeAll(async () => {
+    plane = await startControlPlane({ binaries: inject('binaries') });
+    const client = createKubeClient(loadKubeconfig({ file: plane.kubeconfig }));
+    await createOwnNamespace(client);
+    client.close();
+  });
+
+  afterAll(() => plane.stop());
+
+  /** Runs a replica after the script `preload`. Resolves to its exit code, or to `joined` as soon as it joins the election. */
+  async function outcomeAfter(preload: string, app: string): Promise<unknown> {
+    const node = [process.execPath, `--import=data:text/javascript,${encodeURIComponent(preload)}`];
+    const flags = [`--kubeconfig=${plane.kubeconfig}`, '--leader-elect', '--shutdown-grace-period=200ms'];
+    const command = [...node, ...nodeArgs(app), 'serve', ...flags, ...onAnyPort];
+    const child = spawn('unshare', [...asFirstProcess, ...command], { stdio: ['ignore', 'pipe', 'ignore'] });
+    onTestFinished(() => void child.kill('SIGKILL'));
+    const ended = once(child, 'exit');
+    for await (const line of createInterface({ input: child.stdout }))
+      if (line.includes('standing for election')) return 'joined';
+    await ended;
+    return child.exitCode;
+  }
+
+  const terminate = "process.kill(process.pid, 'SIGTERM')";
+  const whileLoadingServe = `import { registerHooks } from 'node:module';
+    registerHooks({ load(url, context, next) { if (url.includes('/bin/serve-')) ${terminate}; return next(url, context); } });`;
+  // The signal waits in a queue until the replica has begun to start.
+  const onceListening = `process.on('newListener', (name) => name === 'SIGTERM' && queueMicrotask(() => ${terminate}));`;
+
+  it.each([
+    ['ends at a SIGTERM before its first line', terminate, 0],
+    ['ends at a SIGTERM while it loads', whileLoadingServe, 0],
+    ['ends at a SIGTERM that is queued when it starts', onceListening, 0],
+    ['joins the election without a signal', '', 'joined'],
+  ])('%s', async (_, preload, expected) => {
+    for (const app of [folder, unpacked]) expect(await outcomeAfter(preload, app), app).toBe(expected);
   });
 });

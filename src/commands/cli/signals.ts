@@ -1,4 +1,6 @@
 /** Signal handling for a graceful shutdown. */
+import { readFileSync } from 'node:fs';
+import { constants } from 'node:os';
 
 /** The first and the second SIGTERM or SIGINT. The signals do not end the process, so the caller must. */
 interface ShutdownSignals {
@@ -20,6 +22,32 @@ export function listenForShutdown(): ShutdownSignals {
   process.on('SIGTERM', onSignal).on('SIGINT', onSignal);
   onNpmExit(() => onSignal('SIGTERM'));
   return { first: first.promise, second: second.promise };
+}
+
+/**
+ * Whether a SIGTERM has arrived, and was dropped because this is the first process of a container. Call it right before
+ * `listenForShutdown`, whose listener erases the evidence.
+ *
+ * Node catches SIGINT and SIGTERM from its start, each only once, and then sends the signal to itself again. Any other process dies of
+ * that. The first one goes on, and no longer catches that signal.
+ */
+export function hasMissedSigterm(): boolean {
+  if (process.pid !== 1) return false;
+  const caught = readCaughtSignals();
+  const catches = (signal: number): boolean => (caught & (1 << (signal - 1))) !== 0;
+  // If SIGINT is not caught either, this Node or this kernel works differently, and nothing is known.
+  return catches(constants.signals.SIGINT) && !catches(constants.signals.SIGTERM);
+}
+
+/** The first 32 signals as bits, which are set for those that this process catches. None is set if the system does not tell. */
+function readCaughtSignals(): number {
+  try {
+    const status = readFileSync('/proc/self/status', 'utf8');
+    const [, bits = '0'] = /^SigCgt:\s*\w*(\w{8})$/m.exec(status) ?? [];
+    return Number.parseInt(bits, 16);
+  } catch {
+    return 0;
+  }
 }
 
 /**

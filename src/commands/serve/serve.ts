@@ -5,7 +5,7 @@ import { processStopLogMessage } from '../../webhook/log/record.ts';
 import { Server } from '../../webhook/server.ts';
 import { createBufferedLogger } from '../../webhook/log/logger.ts';
 import { createMetrics } from '../../webhook/metrics/metrics.ts';
-import { listenForShutdown } from '../cli/signals.ts';
+import { hasMissedSigterm, listenForShutdown } from '../cli/signals.ts';
 import { addFeatures } from '../../features/all.ts';
 
 const standardOutput = 1;
@@ -27,6 +27,10 @@ export async function runServeCommand(options: RawServeFlags): Promise<number> {
   process.once('exit', () => logging.flush());
   try {
     const server = new Server(config, { log, clock, metrics, addFeatures });
+    if (hasMissedSigterm()) {
+      console.error('lockwarden: SIGTERM arrived while the program loaded, so the replica does not start');
+      return 0;
+    }
     const { first, second } = listenForShutdown();
     try {
       const signal = await Promise.race([server.start().then(() => first), first]);
