@@ -1,5 +1,5 @@
 # Installs lockwarden cluster-wide; see docs/install.md. Generated from manifests/base by `npm run render`. Do not edit.
-# The image is a placeholder that anybody might publish. Replace it before you apply this file.
+# The image is a placeholder, so no pod starts. Use `lockwarden install --print`, or name your image in a kustomization.
 # For another namespace, use manifests/base. In this file, kustomize's `namespace:` misses the stand-in, the limits and the FlowSchemas.
 apiVersion: v1
 kind: Namespace
@@ -1791,7 +1791,7 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.namespace
-        image: ghcr.io/lockwarden/lockwarden:0.10.0
+        image: ghcr.io/lockwarden/lockwarden:0.10.0@sha256:NO-IMAGE--run-lockwarden-install--or-set-newName-and-newTag-in-your-kustomization
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6

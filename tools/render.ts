@@ -22,7 +22,7 @@ const kustomize = {
 };
 const header =
   '# Installs lockwarden cluster-wide; see docs/install.md. Generated from manifests/base by `npm run render`. Do not edit.\n' +
-  '# The image is a placeholder that anybody might publish. Replace it before you apply this file.\n' +
+  '# The image is a placeholder, so no pod starts. Use `lockwarden install --print`, or name your image in a kustomization.\n' +
   "# For another namespace, use manifests/base. In this file, kustomize's `namespace:` misses the stand-in, the limits and the FlowSchemas.\n";
 /** LIMIT: more than ten times the size of the CRDs, which are about 50 KB. */
 const outputBytesMax = 2 ** 20;
@@ -73,7 +73,7 @@ async function stampVersion(): Promise<void> {
   ] as const) {
     const path = join(root, file);
     const text = await readFile(path, 'utf8');
-    await writeFile(path, text.replace(new RegExp(`(?<=${before})[^"\\n]*`), ownVersion()));
+    await writeFile(path, text.replace(new RegExp(`(?<=${before})[^"@\\n]*`), ownVersion()));
   }
 }
 

@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { placeholderDigest } from '../../src/inspect/cluster/no-image.ts';
 import { ownVersion } from '../../src/runtime/version.ts';
 import { renderedChart, switches, unversionedIfAnchor } from '../../tools/chart.ts';
 import { helm } from '../../tools/helm.ts';
@@ -18,7 +19,7 @@ async function chartWith(...settings: readonly string[]): Promise<readonly JsonO
   const flags = settings.map((setting) => (setting.startsWith('--') ? setting : `--set=${setting}`));
   // The chart rejects the registry that the manifests name.
   const text = await template('--set=image.repository=own.example/lockwarden/lockwarden', ...flags);
-  return objectsIn(text.replace('"own.example/', '"ghcr.io/'));
+  return objectsIn(text.replace(/"own\.example\/([^"]+)/, `"ghcr.io/$1${placeholderDigest}`));
 }
 
 function template(...flags: readonly string[]): Promise<string> {
@@ -156,11 +157,12 @@ describe('the Helm chart', { timeout: buildTimeoutMs }, () => {
       'image.repository=ghcr.io/lockwarden/lockwarden',
       'global.imageRegistry=ghcr.io',
       'global.imageRegistry=docker.io',
+      'global.imageRegistry=mirror.example',
     ])
       await expect(template(`--set=${setting}`)).rejects.toThrow('set image.repository');
     expect(await template(`--set=image.digest=${digest}`)).toContain(`/lockwarden/lockwarden@${digest}"`);
-    expect(await template('--set=global.imageRegistry=mirror.example')).toContain(
-      `"mirror.example/lockwarden/lockwarden:${ownVersion()}"`,
+    expect(await template('--set=global.imageRegistry=mirror.example,image.repository=team/guard')).toContain(
+      `"mirror.example/team/guard:${ownVersion()}"`,
     );
   });
 
@@ -173,7 +175,7 @@ describe('the Helm chart', { timeout: buildTimeoutMs }, () => {
       nodeSelector: { role: 'system', 'kubernetes.io/os': 'linux' },
       containers: [
         {
-          image: `ghcr.io/lockwarden/lockwarden@${digest}`,
+          image: expect.stringContaining(`/lockwarden/lockwarden@${digest}`) as unknown,
           env: expect.arrayContaining([{ name: 'LOCKWARDEN_LOG_LEVEL', value: 'debug' }]) as unknown,
         },
       ],

@@ -6,6 +6,7 @@ import { parse } from 'yaml';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { requestToken } from '../../src/kube-client/login/identity.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { placeholderDigest, placeholderRepository } from '../../src/inspect/cluster/no-image.ts';
 import { labelsOf } from '../../src/kube-client/resource.ts';
 import { defaultEnforcementOf } from '../../src/policy/built-in.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
@@ -247,7 +248,7 @@ describe('the installation', () => {
 
   test('has the same version everywhere', () => {
     const { version } = JSON.parse(read('package.json')) as { readonly version: string };
-    expect(textAt(container(base), 'image')).toBe(`ghcr.io/lockwarden/lockwarden:${version}`);
+    expect(textAt(container(base), 'image')).toBe(`${placeholderRepository}:${version}${placeholderDigest}`);
     for (const object of base) {
       expect(objectAt(objectAt(object, 'metadata'), 'labels')).toMatchObject({
         'app.kubernetes.io/name': 'lockwarden',

@@ -1,6 +1,7 @@
 /** Puts the names of a release's home into files of the checkout, which have only placeholders. */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { placeholderDigest, placeholderRepository } from '../../src/inspect/cluster/no-image.ts';
 import { ownVersion } from '../../src/runtime/version.ts';
 import { chartOf, fileUrl, type Home } from '../home.ts';
 import { downloadStep, manifestHeader, packageReadme, packageSpec } from './instructions.ts';
@@ -14,7 +15,8 @@ export function nameManifests(folder: string, home: Home): void {
       .replace(/^\{\{- \/\* The image is a placeholder\b.*?^\{\{- end -\}\}\n/ms, '')
       .replace(/^# Installs lockwarden cluster-wide; .*/, manifestHeader(home))
       .replaceAll(/^ *# The image is a placeholder\b.*\n/gm, '')
-      .replaceAll('ghcr.io/lockwarden/lockwarden', image)
+      .replaceAll(placeholderDigest, '')
+      .replaceAll(placeholderRepository, image)
       .replace(/(?<=^image:\n {2}repository: )''/m, image)
       .replaceAll('https://repository.invalid/', fileUrl(home, '')),
   );

@@ -124,9 +124,10 @@ spec: {{- toYaml $entry.spec | nindent 2 }}
 {{- with (.Values.global).imageRegistry -}}
 {{- $repository = printf "%s/%s" (trimSuffix "/" .) (regexReplaceAll "^([^/]*[.:][^/]*|localhost)/" $repository "") -}}
 {{- end -}}
-{{- /* The image is a placeholder that anybody might publish, so only a digest makes it safe. A release has no such check. */ -}}
+{{- /* The image is a placeholder that anybody might publish, also behind a mirror, so only a digest makes it safe. A release has no such check. */ -}}
 {{- $isPinned := or .Values.image.digest (contains "@" (toString .Values.image.tag)) -}}
-{{- if and (regexMatch "^((ghcr|docker)[.]io/)?lockwarden/lockwarden$" $repository) (not $isPinned) -}}
+{{- $isUnowned := or (not .Values.image.repository) (regexMatch "^((ghcr|docker)[.]io/)?lockwarden/lockwarden$" $repository) -}}
+{{- if and $isUnowned (not $isPinned) -}}
 {{- fail "set image.repository to your own: the chart of a checkout has no image; `npm run deploy -- --registry PREFIX --print` builds one" -}}
 {{- end -}}
 {{- with .Values.image -}}

@@ -1,6 +1,7 @@
 /** Chooses what the pods run: an image of lockwarden, or this command's program on an image of Node. Pure. */
 import { parseJson, textAt } from '../../core/locks/json.ts';
 import { defaultImageKey } from '../../inspect/cluster/mode-source.ts';
+import { placeholderRepository } from '../../inspect/cluster/no-image.ts';
 import type { Deployment } from '../../kube-client/objects.ts';
 import { lastAppliedKey } from '../../core/last-applied.ts';
 import { writersOf } from '../../kube-client/owner.ts';
@@ -21,12 +22,9 @@ export interface ShippedImage {
   readonly isPublished: boolean;
 }
 
-/** A release replaces this name in the manifests by its own. */
-const placeholder = 'ghcr.io/lockwarden/lockwarden';
-
 export function imageIn(manifests: string): ShippedImage {
-  const image = /^ +image: (\S+)/m.exec(manifests)?.[1] ?? placeholder;
-  return { image, isPublished: repositoryOf(image) !== placeholder };
+  const image = /^ +image: (\S+)/m.exec(manifests)?.[1] ?? placeholderRepository;
+  return { image, isPublished: repositoryOf(image) !== placeholderRepository };
 }
 
 export const unpackerName = 'unpack';

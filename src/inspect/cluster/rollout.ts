@@ -10,6 +10,7 @@ import { replicaSelector } from '../../webhook/replica/names.ts';
 import { printable } from '../../text/print/text.ts';
 import { deploymentPlace } from './deployment-place.ts';
 import { foundOrNull, type ObjectRead } from './installation.ts';
+import { explainPlaceholder } from './no-image.ts';
 
 /** Why the rollout does not advance. */
 export interface Obstacle {
@@ -155,6 +156,8 @@ export function obstacleOfPod(pod: unknown, events: readonly unknown[]): Obstacl
   const metadata = objectAt(pod, 'metadata');
   if ('deletionTimestamp' in metadata || trueCondition(pod, 'Ready') !== undefined) return null;
   const name = textAt(metadata, 'name');
+  const noImage = explainPlaceholder(textAt(listAt(pod, 'spec', 'containers').find(isReplica), 'image'));
+  if (noImage !== null) return obstacleOf(name, { isError: true }, noImage);
   const own = events.filter((each) => textAt(each, 'involvedObject', 'uid') === textAt(metadata, 'uid'));
   const containers = ['initContainerStatuses', 'containerStatuses'].flatMap((key) =>
     listAt(pod, 'status', key),
@@ -172,6 +175,10 @@ export function obstacleOfPod(pod: unknown, events: readonly unknown[]): Obstacl
     ...obstacleOf(name, { isError: reason === 'FailedMount' }, explained(last)),
     isProbe: reason === 'Unhealthy',
   };
+}
+
+function isReplica(container: unknown): boolean {
+  return textAt(container, 'name') === 'lockwarden';
 }
 
 /** Why a container cannot be pulled or started, or has crashed. */

@@ -89,7 +89,7 @@ describe('a release', () => {
       /\.(?:yaml|json|tpl)$/.test(path),
     );
     expect(
-      all.filter((path) => /ghcr\.io\/lockwarden|\.invalid\/|is a placeholder/.test(textAt(path))),
+      all.filter((path) => /ghcr\.io\/lockwarden|\.invalid\/|is a placeholder|NO-IMAGE/.test(textAt(path))),
     ).toEqual([]);
     expect(textAt('manifests/install.yaml')).toContain(`image: ghcr.io/jane/lockwarden:${ownVersion()}\n`);
     expect(textAt('manifests/monitoring/rules.yaml')).toContain(
