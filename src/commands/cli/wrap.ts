@@ -4,7 +4,7 @@ import { addressAdvice, commandStart } from '../../text/print/advice.ts';
  * Matches the pieces that stay on one line: a word, a text in backticks, or a command. A command without backticks ends with its clause.
  */
 const words = new RegExp(
-  `(?<=^| )(?:\`[^\`]*\`?|(?:${commandStart}|(?:kubectl|helm) --)(?:\\\\'|'[^']*'|(?![.,;] ).)*|[^ ])*`,
+  `(?<=^| )(?:\`[^\`]*\`?|(?:${commandStart}|(?:kubectl|helm) --)(?:\\\\['\\\\]|'[^']*'|(?![.,;] ).)*|[^ ])*`,
   'gu',
 );
 

@@ -327,7 +327,7 @@ function applyCommand(lock: string): string {
     kind,
     metadata: { namespace, name },
   };
-  return `echo ${quoteForShell(JSON.stringify(manifest))} | kubectl apply --server-side --field-manager=first-apply -f -`;
+  return `printf %s ${quoteForShell(JSON.stringify(manifest))} | kubectl apply --server-side --field-manager=first-apply -f -`;
 }
 
 function holderSentences(explanation: LockExplanation): readonly string[] {

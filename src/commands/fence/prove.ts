@@ -115,14 +115,13 @@ function onlyWarns({ gaps, trials }: FenceProof): boolean {
 }
 
 function beforeDeny({ fence: { namespace, candidates } }: FenceProof): string {
-  const logs = `kubectl logs -n ${namespace} $pod --all-containers --prefix`;
+  const pods = `kubectl get pods -n ${namespace} -o name --field-selector spec.serviceAccountName=${candidates.serviceAccount}`;
+  const logs = `kubectl logs -n ${namespace} POD --all-containers --prefix`;
   return [
     'Next: see whom it would reject. Go through a rollout and a failover, and search the logs for the warnings:',
-    `  for pod in $(kubectl get pods -n ${namespace} -o name --field-selector spec.serviceAccountName=${candidates.serviceAccount}); do`,
-    `    ${logs}`,
+    `  ${pods} | xargs -I POD ${logs} | grep NotTheHolder`,
     // A leader exits when it loses its lock, so the warnings about its last writes are in the log of the previous container.
-    `    ${logs} --previous --ignore-errors`,
-    '  done | grep NotTheHolder',
+    `  ${pods} | xargs -I POD ${logs} --previous --ignore-errors | grep NotTheHolder`,
     'A log ends with its pod, and not every client logs warnings. The audit log and the API servers’ metrics have them all. If only old leaders were warned, set `enforcement: Deny`.',
   ].join('\n');
 }

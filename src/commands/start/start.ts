@@ -87,10 +87,10 @@ Paste this into a second terminal:
   export KUBECONFIG=${quoteForShell(kubeconfig)}
   alias lockwarden=${quoteForShell(lockwardenCommandLine().map(quoteForShell).join(' '))}
 
-Then try these, or follow docs/first-steps.md to write and test a policy:
-  lockwarden locks -A           # who leads, and is it protected?
-  lockwarden review --cluster   # what was rejected?
-  lockwarden diagnose -n demo   # why were leaders lost?
+Then see who leads, what was rejected, and why leaders were lost (docs/first-steps.md has more):
+  lockwarden locks -A
+  lockwarden review --cluster
+  lockwarden diagnose -n demo
 
 Or play the thief. In a second election, ${readmeHolder.name} holds lease/${readmeHolder.namespace}/${lockName}:
   kubectl patch lease ${lockName} --type=merge -p '{"spec":{"holderIdentity":"thief"}}'`;

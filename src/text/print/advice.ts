@@ -43,7 +43,7 @@ const commands: readonly (readonly [RegExp, AdviceTarget])[] = [
   [/lockwarden (?:lint|replay)/, { ownNamespace: '--lockwarden-namespace' }],
 ];
 
-const opening = /(?<=(?:^ *|[`(]|[:;|&] |\b[Rr]un )(?:\p{Cc}\[\d+m)?)/u;
+const opening = /(?<=(?:^ *|[`(]|[:;|&] |\b[Rr]un |\| xargs -I POD )(?:\p{Cc}\[\d+m)?)/u;
 
 /** A pattern that matches the start of an advised command. It needs the flag `u`, and its first lookahead is only for speed. */
 export const commandStart = `(?=kubectl |helm |lockwarden )${opening.source}(?:${commands.map(([{ source }]) => `(${source})`).join('|')})(?![\\w-])`;
@@ -51,7 +51,7 @@ export const commandStart = `(?=kubectl |helm |lockwarden )${opening.source}(?:$
 /** Patterns of data that may contain a command, but is no advice. */
 const embeddedData = [
   // A quoted argument, such as a patch.
-  /(?<=[ =])'(?:'\\''|,\n|[^'\n])*'/,
+  /(?<=[ =])'(?:'\\['\\]'|,\n|[^'\n])*'/,
   // A policy with its comments.
   /^# .*|^apiVersion: .*(?:\n(?:kind:|metadata:|spec:| |\n+ {4}).*)*/,
   // The first cell of a table's row.

@@ -55,7 +55,7 @@ describe('an advised command', () => {
 
   it.each([
     '`lockwarden fence« --context=C» FILE | kubectl« --context=C» apply -f -`',
-    'for pod in $(kubectl« --context=C» get pods); do\n  kubectl« --context=C» logs $pod',
+    'kubectl« --context=C» get pods -o name | xargs -I POD kubectl« --context=C» logs POD | grep A',
     'Look: kubectl« --context=C» -n a get pods; kubectl« --context=C» -n a logs b',
     'Run `helm« --kube-context=C» uninstall a`. Then `lockwarden uninstall« --context=C» -n a`.',
     '`lockwarden status« --context=C --namespace=N»`, or `lockwarden lint« --lockwarden-namespace=N» a`',

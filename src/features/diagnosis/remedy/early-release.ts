@@ -120,6 +120,7 @@ export function earlyReleaseStep(
     hasBlanks && 'Fill in the capitals.',
     `Before you rely on it, check that \`lockwarden explain ${quoteForShell(`lease/${name}`)} -n ${quoteForShell(namespace)}\` says “the lock is released”.`,
   ];
-  const commands = [grant, `echo ${quoteForShell(manifest)} | kubectl apply -f -`];
+  // The `echo` of zsh would read the backslashes of JSON as escapes.
+  const commands = [grant, `printf %s ${quoteForShell(manifest)} | kubectl apply -f -`];
   return buildRemedyStep(sentences, commands.filter((each) => each !== null).join('\n'));
 }

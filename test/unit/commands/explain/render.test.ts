@@ -62,7 +62,7 @@ describe('explain', () => {
     ['says when the holder’s pod will be known', '\nThe pod is known once', open('HolderUnknown')],
     [
       'gives the command for a lock without stamps',
-      `echo '{"apiVersion":"coordination.k8s.io/v1","kind":"Lease","metadata":{"namespace":"team","name":"election"}}' | kubectl apply --server-side`,
+      `printf %s '{"apiVersion":"coordination.k8s.io/v1","kind":"Lease","metadata":{"namespace":"team","name":"election"}}' | kubectl apply --server-side`,
       open('NoStamps'),
     ],
     [

@@ -167,7 +167,7 @@ it('`prove` says where the warnings of a fence are', async () => {
   apply(fenceObjects({ ...fence, enforcement: 'Warn' }, 'lockwarden-system'));
   const { text, exitCode } = await prove(undefined, { enforcement: 'Warn' });
   expect(text).toContain('--field-selector spec.serviceAccountName=operator');
-  expect(text).toMatch(/kubectl logs -n team \$pod .*--previous/);
+  expect(text).toMatch(/kubectl logs -n team POD .*--previous/);
   expect(text).toMatch(/no +warned +yes\n/);
   expect(exitCode).toBe(3);
 });
