@@ -182,13 +182,23 @@ function inputsOf(command: Command, shared: readonly Row[]): readonly string[] {
   ];
 }
 
+/** A list of examples, as blocks of commands. Its captions, which end with a colon, stay outside, so that a block can be pasted. */
+function examplesOf(list: string): readonly string[] {
+  const lines = list.replace(/^.*\n/u, '').replaceAll(/^ +/gmu, '');
+  return lines
+    .split(/^(.*:)$/mu)
+    .map((part) => part.trim())
+    .filter((part) => part !== '')
+    .map((part) => (part.endsWith(':') ? part : block(part, 'sh')));
+}
+
 function commandSection(name: string, command: Command, shared: readonly Row[]): string {
   const lists = listsOf(command);
   const examples = lists.filter((list) => /^Examples?:/u.test(list));
   return [
     `## ${name}`,
     command.description(),
-    ...examples.map((list) => block(list.replace(/^.*\n/u, '').replaceAll(/^ {2}/gmu, ''))),
+    ...examples.flatMap(examplesOf),
     ...inputsOf(command, shared),
     ...lists.filter((list) => !examples.includes(list)).map((list) => block(list)),
   ].join('\n\n');

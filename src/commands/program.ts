@@ -65,12 +65,18 @@ const tasks: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 
 const examples = `
 Examples:
-  lockwarden install --audit-only         install it, and only record thefts for now
-  lockwarden lint orders.yaml             check a policy before you apply it with kubectl
-  lockwarden review --cluster --since 1d  the rejections of the last day
-  lockwarden test policies/               run the policy tests in a folder
-  lockwarden --context prod locks -A      every lock; needs no installation
-  lockwarden suspend --reason INC-42      stop all rejections until \`lockwarden resume\`
+  Install lockwarden, and only record thefts for now:
+    lockwarden install --audit-only
+  Check a policy before you apply it with kubectl:
+    lockwarden lint orders.yaml
+  The rejections of the last day:
+    lockwarden review --cluster --since 1d
+  Run the policy tests in a folder:
+    lockwarden test policies/
+  Every lock; needs no installation:
+    lockwarden --context prod locks -A
+  Stop all rejections until \`lockwarden resume\`:
+    lockwarden suspend --reason INC-42
 
 As with kubectl, -n, -A, --context and --kubeconfig may come before the command.
 

@@ -20,8 +20,10 @@ Exit codes:
 
 const certsRotateHelp = `
 Examples:
-  lockwarden certs rotate               a new authority; the old one stays trusted for a while
-  lockwarden certs rotate leaf --wait   a new serving certificate, showing each step
+  A new authority; the old one stays trusted for a while:
+    lockwarden certs rotate
+  A new serving certificate, showing each step:
+    lockwarden certs rotate leaf --wait
 
 No call to the webhook fails during a rotation.
 

@@ -27,13 +27,16 @@ export function addCompletionCommands(program: CliCommand): void {
 
 const completionExamples = `
 Examples:
-  eval "$(lockwarden completion bash)"    in this bash; add it to ~/.bashrc to keep it
-  source <(lockwarden completion zsh)     in this zsh; add it to ~/.zshrc, after compinit
-  lockwarden completion zsh > "\${fpath[1]}/_lockwarden"
-                                          or load it when it is needed
-  lockwarden completion fish | source     in this fish
-  lockwarden completion fish > ~/.config/fish/completions/lockwarden.fish
-                                          in every fish
+  In this bash; add it to ~/.bashrc to keep it:
+    eval "$(lockwarden completion bash)"
+  In this zsh; add it to ~/.zshrc, after compinit:
+    source <(lockwarden completion zsh)
+  In every zsh, loaded when it is needed:
+    lockwarden completion zsh > "\${fpath[1]}/_lockwarden"
+  In this fish:
+    lockwarden completion fish | source
+  In every fish:
+    lockwarden completion fish > ~/.config/fish/completions/lockwarden.fish
 
 The scripts call the \`lockwarden\` that is on the path. They contact no cluster and read no files, so names of locks, namespaces and
 contexts are not completed.`;

@@ -73,10 +73,11 @@ function mayBeLog(word: string): boolean {
 
 const examples = `
 Examples:
-  lockwarden diagnose -n team                        why did the operator restart last night?
   lockwarden diagnose -A --since 7d -o json
   lockwarden diagnose lease/orders --log orders-*.log
   lockwarden diagnose --audit-log audit.log
+  Find out why the operator restarted last night:
+    lockwarden diagnose -n team
 
 It only reads, and also works where lockwarden is not installed. If you give it files, it reads a cluster too only if --kubeconfig or
 --context names one.

@@ -3,9 +3,11 @@ import type { CliCommand } from '../cli/command.ts';
 const explainHelp = `
 Examples:
   lockwarden explain lease/my-operator -n team
-  lockwarden explain lease/team/my-operator            as lockwarden prints it
-  lockwarden explain lease/team/my-operator -o wide    also the default settings and rules
-  lockwarden explain cm/legacy-lock -n team -o yaml`;
+  lockwarden explain cm/legacy-lock -n team -o yaml
+  Name the lock as lockwarden prints it:
+    lockwarden explain lease/team/my-operator
+  Also show the default settings and rules:
+    lockwarden explain lease/team/my-operator -o wide`;
 
 export function addExplainCommand(program: CliCommand): void {
   program

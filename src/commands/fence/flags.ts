@@ -42,9 +42,11 @@ function withFences(command: CliCommand): CliCommand {
 
 const fenceExamples = `
 Examples:
-  lockwarden fence fence.yaml | kubectl apply -f -   enforce a fence; needs no installation
   lockwarden fence suggest lease/my-operator -n team --audit-log audit.log
-  lockwarden fence prove fence.yaml                  check it, with dry runs
+  Enforce a fence; needs no installation:
+    lockwarden fence fence.yaml | kubectl apply -f -
+  Check it with dry runs:
+    lockwarden fence prove fence.yaml
 
 The output includes an anchor. This admission policy rejects nothing, but API servers need it to go on watching Leases, so do not delete it.
 If the output goes into a pipe and the cluster has an anchor already, it is left out, so that \`kubectl delete -f -\` is safe. Give this

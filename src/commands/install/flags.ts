@@ -4,11 +4,15 @@ import { componentNames } from './components.ts';
 
 const installHelp = `
 Examples:
-  lockwarden install --audit-only                  the first time: only record violations
-  lockwarden install --no-audit-only               start to enforce
-  lockwarden install                               upgrade or repair; a new installation enforces
   lockwarden install --component ha monitoring
-  lockwarden install --print > lockwarden.yaml     for kubectl apply -f
+  The first time, only record violations:
+    lockwarden install --audit-only
+  Start to enforce:
+    lockwarden install --no-audit-only
+  Upgrade or repair; a new installation enforces:
+    lockwarden install
+  Print the manifests for kubectl:
+    lockwarden install --print > lockwarden.yaml
 
 It needs kubectl and the role cluster-admin. Unless the release has a published image, the pods run the official Node image, and load
 lockwarden’s program from Secrets.

@@ -4,11 +4,16 @@ import { failOnFlag, type CliCommand } from '../cli/command.ts';
 
 const locksHelp = `
 Examples:
-  lockwarden locks                                      in the context’s namespace
-  lockwarden locks -A -o wide --sort-by age             in all namespaces, the oldest renewal first
-  lockwarden locks -n team -w                           then print each change
-  lockwarden locks -A --fail-on expired,pod-gone        for scripts: exit code 3 if one is found
-  lockwarden locks -A -w --fail-on flapping -o json     JSON lines, until the first finding
+  In the context’s namespace:
+    lockwarden locks
+  In all namespaces, the oldest renewal first:
+    lockwarden locks -A -o wide --sort-by age
+  Go on to print each change:
+    lockwarden locks -n team -w
+  For scripts, exit with 3 if one is found:
+    lockwarden locks -A --fail-on expired,pod-gone
+  JSON lines, until the first finding:
+    lockwarden locks -A -w --fail-on flapping -o json
 
 Findings:
   expired          its lease has expired, and nobody has taken it, although its program still exists

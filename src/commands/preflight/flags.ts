@@ -2,11 +2,15 @@ import { collectRepeatedFlag, type CliCommand } from '../cli/command.ts';
 
 const preflightHelp = `
 Examples:
-  lockwarden preflight                            watch the cluster for a minute
-  lockwarden preflight --for 1h -n team -o wide   one namespace for an hour; all columns
-  lockwarden preflight --audit-log audit.log      past writes, with their users
-  lockwarden preflight -o policies                write policies and tests to lockwarden-policies/
   ssh control-plane cat audit.log | lockwarden preflight --audit-log - -o json | jq .conclusion
+  Watch the cluster for a minute:
+    lockwarden preflight
+  One namespace for an hour; all columns:
+    lockwarden preflight --for 1h -n team -o wide
+  Past writes, with their users:
+    lockwarden preflight --audit-log audit.log
+  Write policies and tests to lockwarden-policies/:
+    lockwarden preflight -o policies
 
 Choose \`preflight\` to get recommended policies, and \`replay\` to try your own on an audit log. Nothing is written to the cluster.
 

@@ -2,10 +2,11 @@ import { envFlag, type CliCommand } from '../cli/command.ts';
 
 const renderHelp = `
 Examples:
-  lockwarden render my-policies/ > stand-in.yaml     from files, without a cluster
-  lockwarden render --context dev | kubectl diff -f -
-                                                   compare with what that cluster has
   kubectl get clusterlockpolicies,lockpolicies,namespaces -A -o yaml | lockwarden render -
+  From files, without a cluster:
+    lockwarden render my-policies/ > stand-in.yaml
+  Compare with what a cluster has:
+    lockwarden render --context dev | kubectl diff -f -
 
 It prints the stand-in: two ValidatingAdmissionPolicies and their bindings. Nothing is written to the cluster. By default, lockwarden’s
 leading replica keeps them up to date. To apply them yourself, use \`serve --generate-policies=false\`, and render them again after each

@@ -5,12 +5,13 @@ import { allNamespacesFlag } from '../cli/live-flags.ts';
 
 const replayHelp = `
 Examples:
-  lockwarden replay audit.log                            with the built-in settings
-  lockwarden replay audit*.log audit*.log.gz -f my-policies/ -o wide
+  lockwarden replay audit*.log* -f my-policies/ -o wide
   kubectl get lockpolicies,clusterlockpolicies,namespaces -A -o yaml > now.yaml
   lockwarden replay audit.log -f now.yaml
   ssh control-plane cat audit.log | lockwarden replay - --fail-on Deny
   lockwarden replay audit.log --records | lockwarden review -o wide
+  With the built-in settings:
+    lockwarden replay audit.log
 
 Choose \`replay\` to try your own policies on an audit log, and \`preflight\` to get recommended ones. Files may be given in any order. The
 report counts unusable lines, and says which writes were skipped and why. No cluster is contacted.

@@ -86,14 +86,18 @@ const exitCodes = `Exit codes:
 
 const reviewExamples = `
 Examples:
-  lockwarden review --cluster --since 1h             the last hour, of all replicas
-  lockwarden review --may-enforce -n team            whether it is safe to enforce in one namespace
   lockwarden review --cluster --since 7d --fail-on Deny
-  lockwarden review --cluster -f -n team             as it happens
   lockwarden review --live -n team --service-account reader
-  lockwarden review a.log b.log -o wide              files, merged by time; with the UIDs
   lockwarden review --cluster --reason PrematureTakeover
   lockwarden review --cluster --since 7d -o csv > rejected.csv
+  The last hour, of all replicas:
+    lockwarden review --cluster --since 1h
+  Whether it is safe to enforce in one namespace:
+    lockwarden review --may-enforce -n team
+  As it happens:
+    lockwarden review --cluster -f -n team
+  From files, merged by time, and with the UIDs:
+    lockwarden review a.log b.log -o wide
 
 Choose --cluster if you may read lockwarden’s logs. Otherwise choose --live, which knows only the time since the replicas started. The
 command skips lines that other programs wrote, and counts lines that were cut off.
@@ -111,9 +115,10 @@ Exit codes:
 const showExamples = `
 Examples:
   lockwarden review show 8f14e45f --cluster
-  lockwarden review show 8f14e45f --cluster -o policies > exemption.yaml   read it first
   lockwarden review show 8f14e45f --live -n team --service-account reader
   lockwarden review show 8f14e45f-ceea-4e1c-9f3d-0a1b2c3d4e5f replica-*.log
+  Write an exemption, which you should read before you apply it:
+    lockwarden review show 8f14e45f --cluster -o policies > exemption.yaml
 
 ${exitCodes}`;
 

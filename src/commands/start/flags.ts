@@ -4,10 +4,12 @@ import { withServeFlags } from '../serve/flags.ts';
 
 const startHelp = `
 Examples:
-  lockwarden start                      run a demo on a local API server, and keep that running
-  lockwarden start --once               exit after the demo, with 0 only if every step succeeded
-  lockwarden start --kubeconfig F --webhook-url https://10.0.0.7:9443
-                                        protect that cluster
+  Run a demo on a local API server, and keep that running:
+    lockwarden start
+  Exit after the demo, with 0 only if every step succeeded:
+    lockwarden start --once
+  Protect a cluster:
+    lockwarden start --kubeconfig F --webhook-url https://10.0.0.7:9443
 
 The demo always uses its own settings. The flags of \`serve\` apply only with --kubeconfig.`;
 

@@ -3,10 +3,13 @@ import type { CliCommand } from '../cli/command.ts';
 const statusHelp = `
 Examples:
   lockwarden status
-  lockwarden status -n team                          whether the locks of one team are protected
-  lockwarden status --wait --timeout 2m              after an installation or an upgrade
-  lockwarden status --wait --enforcing               after the step from audit to enforcement
   lockwarden status -o json | jq .protected
+  Whether the locks of one team are protected:
+    lockwarden status -n team
+  After an installation or an upgrade:
+    lockwarden status --wait --timeout 2m
+  After the step from audit to enforcement:
+    lockwarden status --wait --enforcing
 
 A cluster is protected while thefts of locks are rejected. This command stores nothing.
 
