@@ -1,6 +1,6 @@
 /** Follows the advice to enforce on a real API server, whose field managers tell the ways of installing apart. No pod runs. */
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { processIo } from '../../src/commands/cli/io.ts';
@@ -21,9 +21,9 @@ let controlPlane: ControlPlane;
 let client: KubeClient;
 let folder: string;
 
-function shell(line: string, cwd = folder): string {
+function shell(line: string): string {
   const env = { ...process.env, KUBECONFIG: controlPlane.kubeconfig };
-  return execFileSync('sh', ['-c', line], { cwd, env, encoding: 'utf8', stdio: 'pipe' });
+  return execFileSync('sh', ['-c', line], { cwd: folder, env, encoding: 'utf8', stdio: 'pipe' });
 }
 
 async function print({ auditOnly }: { auditOnly: boolean }): Promise<string> {
@@ -40,6 +40,12 @@ const readMode = async (): Promise<string> => (await readPolicies(client, null, 
 const readStep = async (): Promise<EnforceStep> =>
   stepToEnforce(await readPolicies(client, null, namespace), namespace);
 
+/** Makes the edit of a step, as a reader would. */
+function withoutNamedLine(manifests: string, { edits }: EnforceStep): string {
+  const [, key] = /^delete the line with (\S+) from the Namespace/.exec(edits.join()) ?? [];
+  return manifests.replace(new RegExp(`^ +${key}:.*\n`, 'm'), '');
+}
+
 function saveAndApply(manifests: string): void {
   writeFileSync(join(folder, 'lockwarden.yaml'), manifests);
   shell('kubectl apply -f lockwarden.yaml');
@@ -50,7 +56,7 @@ describe.runIf(isInstalled('kubectl'))('the step to enforce', () => {
     ({ controlPlane, client } = await startCluster());
     // Beside the cluster's kubeconfig, so it is deleted with that.
     folder = `${controlPlane.kubeconfig}.saved`;
-    mkdirSync(join(folder, 'elsewhere'), { recursive: true });
+    mkdirSync(folder);
     saveAndApply(withEdit(await print({ auditOnly: true })));
   });
 
@@ -59,29 +65,21 @@ describe.runIf(isInstalled('kubectl'))('the step to enforce', () => {
     await controlPlane.stop();
   });
 
-  test('changes nothing in a folder without the saved file', async () => {
-    const command = describeStep(await readStep());
-    expect(() => shell(command, join(folder, 'elsewhere'))).toThrow('lockwarden.yaml');
-    expect(readdirSync(join(folder, 'elsewhere'))).toEqual([]);
-    expect(await readMode()).toBe('Audit');
-  });
-
   test('is named by `install --no-audit-only`, which changes only the cluster', async () => {
     const said = describeModeChange(await readInstalled(client, namespace, null), null, namespace);
-    expect(said.at(-1)).toMatch(/^Warning: .* ends the rejections\. .*`sed .* lockwarden\.yaml/);
+    expect(said.at(-1)).toMatch(/^Warning: .* ends the rejections\. .*delete the line with \S+enforcement /);
   });
 
   test('renews the saved file with its flags and edits, also after a change of the label to Warn', async () => {
     const before = await readStep();
     shell('kubectl label namespace guard lockwarden.dev/enforcement=Warn --overwrite');
     expect(await readStep()).toEqual(before);
-    shell(describeStep(before));
+    writeFileSync(join(folder, 'lockwarden.yaml'), withoutNamedLine(readSaved(), before));
+    shell(before.command ?? 'false');
     expect(await readMode()).toBe('Deny');
     const enforcing = objectsOf(withEdit(await print({ auditOnly: false })));
 
     expect(objectsOf(readSaved())).toEqual(enforcing);
-    expect(readSaved()).not.toMatch(/^#.*audit-only/m);
-    expect(readdirSync(folder).sort()).toEqual(['elsewhere', 'lockwarden.yaml']);
     shell('kubectl apply -f lockwarden.yaml');
     expect(await readMode()).toBe('Deny');
   });
@@ -90,6 +88,13 @@ describe.runIf(isInstalled('kubectl'))('the step to enforce', () => {
     shell('kubectl label namespace guard lockwarden.dev/enforcement=Audit');
     expect(await readStep()).toEqual({ edits: [], command: removeLabel });
     shell(removeLabel);
+  });
+
+  test('may be to apply the edited file, as in the README', async () => {
+    saveAndApply(await print({ auditOnly: true }));
+    expect(await readMode()).toBe('Audit');
+    saveAndApply(withoutNamedLine(readSaved(), await readStep()));
+    expect(await readMode()).toBe('Deny');
   });
 
   test('names the kustomization, for manifests that were not printed', async () => {

@@ -145,7 +145,9 @@ describe.runIf(isInstalled('kubectl'))('lockwarden install', () => {
   test('prints manifests for `kubectl apply`, without a cluster and without the placeholder', async () => {
     const manifests = await install({ ...first, print: true, kubeconfig: '/missing' });
     expect(manifests).not.toContain('ghcr.io');
-    expect(manifests).toMatch(/^# These manifests are audit-only.*\n# .*without --audit-only/);
+    expect(manifests).toMatch(
+      /^# These manifests are audit-only .*delete its line\.\n# .*end the rejections/,
+    );
     expect(kubectl('apply -f -', manifests)).toContain('deployment.apps/lockwarden created');
   });
 

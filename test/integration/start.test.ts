@@ -142,6 +142,7 @@ describe('lockwarden start, kept running', () => {
 
   it.runIf(hasTools)('runs docs/first-steps.md and the other commands', () =>
     runPageCommands('docs/first-steps.md', kubeconfig(), {
+      shell: 'fish',
       skipped: onRunningElection,
       afterwards: async (run) => {
         const log = printed(/JSON log +(\S+)/);
@@ -168,6 +169,7 @@ describe('lockwarden start, kept running', () => {
 
   it.runIf(hasTools)('runs the commands of the README', () =>
     runPageCommands('README.md', kubeconfig(), {
+      shell: 'zsh',
       beforehand: async (run) => {
         // The holder must still be renewing. This also keeps the theft from racing with a renewal, which changes the answer's evidence.
         const { code, output } = await run(untilRenewedInShell);
@@ -184,7 +186,7 @@ describe('lockwarden start, kept running', () => {
         );
       },
       // These need a new checkout, or a cluster with nodes and the file that was applied to it.
-      skipped: /^npm |^lockwarden install|^sed .* lockwarden\.yaml/m,
+      skipped: /^npm |^lockwarden install|^kubectl apply -f lockwarden\.yaml/m,
     }),
   );
 

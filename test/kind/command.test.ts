@@ -123,9 +123,10 @@ describe('the packed command', () => {
     await shell(readmeLine(/^lockwarden install --print[^`]+/m));
     await shell(`${theft} --dry-run=server`);
     const printed = await shell('lockwarden install --audit-only');
-    const [, enforce = ''] = /To enforce: (.*)/.exec(printed) ?? [];
-    expect(enforce).toMatch(/^sed .* lockwarden\.yaml .* && kubectl label /);
+    const [, key, enforce = 'false'] = /delete the line with (\S+) .* run `(.*)`/.exec(printed) ?? [];
     await shell(`${theft} --dry-run=server`);
+    const saved = join(folder, 'team/lockwarden.yaml');
+    await writeFile(saved, (await readFile(saved, 'utf8')).replace(new RegExp(`^ +${key}:.*\n`, 'm'), ''));
     await shell(`${enforce} && kubectl apply -f lockwarden.yaml && lockwarden status --wait --enforcing`);
     expect(await shell(theft, 1)).toContain('denied the request');
     expect(await shell(`lockwarden explain -n ${namespace} lease/${lock}`)).toContain(

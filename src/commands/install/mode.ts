@@ -1,11 +1,5 @@
 /** Keeps an installation from changing between audit-only and enforcing by accident, and says when it does change. Pure. */
-import {
-  clausesOf,
-  commandToRenewFile,
-  editOfManifests,
-  modeManual,
-  stepForLabel,
-} from '../../inspect/cluster/enforce-step.ts';
+import { clausesOf, editOfManifests, modeManual, stepForLabel } from '../../inspect/cluster/enforce-step.ts';
 import {
   savedManifestsOf,
   type LabelSource,
@@ -56,17 +50,15 @@ export function describeModeChange(
 
 /** Says how to renew the manifests that somebody has applied with kubectl, because the installer changes only the cluster. */
 function warnOfOutdated(saved: SavedManifests): string {
-  const step =
-    saved === 'printed' ? `In their folder, run \`${commandToRenewFile}\`` : `So ${editOfManifests}`;
-  return `Warning: if your saved manifests are audit-only, applying them again ends the rejections. ${step}`;
+  return `Warning: if your saved manifests are audit-only, applying them again ends the rejections. So ${editOfManifests[saved]}`;
 }
 
-/** The comment above printed manifests. They are often applied again, long after the cluster has changed its mode. */
+/** The comment above printed manifests. They are often applied again, long after the cluster has changed its mode. It stays true without the label. */
 export function printedHeader(isAuditOnly: boolean): string {
   const lines = isAuditOnly
     ? [
-        'These manifests are audit-only. Applied to a cluster that enforces, they end the rejections.',
-        'To go on without --audit-only, run the step that `lockwarden status` gives. It changes this file too.',
+        `These manifests are audit-only while their Namespace has the label ${enforcementLabel}. To enforce, delete its line.`,
+        'With that line, they end the rejections of a cluster that enforces.',
       ]
     : [
         'These manifests enforce. Applied over audit-only manifests, they begin the rejections.',

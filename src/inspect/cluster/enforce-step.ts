@@ -2,7 +2,7 @@
 import type { Enforcement } from '../../core/reasons.ts';
 import { sourceOf, type Owner } from '../../kube-client/owner.ts';
 import { enforcementLabel } from '../../policy/built-in.ts';
-import type { LabelSource } from './mode-source.ts';
+import type { LabelSource, SavedManifests } from './mode-source.ts';
 
 /** The step to enforce: first the edits, and then the command. */
 export interface EnforceStep {
@@ -15,30 +15,15 @@ export interface EnforceStep {
 
 export const modeManual = 'docs/install-options.md#keep-the-mode';
 
-/** The name under which the README saves the output of `install --print`. */
-const savedFile = 'lockwarden.yaml';
-
-const labelLine = `/^ *${enforcementLabel.replace('/', '.')}:/`;
-
 /**
- * Deletes the label only from the Namespace before the CRDs, where every version prints it. The user's own objects may have the same label,
- * and a selector without it would select everything.
- *
- * LIMIT: the sed of macOS needs a `;` before each `}`.
+ * The edits that make saved manifests enforce. Printing a file again would need its flags and its version, and would drop the user's
+ * edits.
  */
-const renewingScript = `1,/^kind: Custom/{/^#.*audit-only/d;/^kind: Namespace/,/^---/{${labelLine}d;};}`;
-
-/**
- * The command that makes the saved file enforce, by deleting the label and the comment on the mode. Printing the file again would need its
- * flags and its version, and would drop the user's edits. It fails if the file is not there.
- *
- * LIMIT: `-i` with a suffix is the only form that the sed of both Linux and macOS takes.
- */
-export const commandToRenewFile = `sed -i.bak '${renewingScript}' ${savedFile} && rm ${savedFile}.bak`;
-
-/** The edit that makes other manifests than the printed ones enforce. */
-export const editOfManifests =
-  'remove audit-only from the kustomization or file that you apply (the component audit-only, or the namespace’s label)';
+export const editOfManifests: Readonly<Record<SavedManifests, string>> = {
+  printed: `delete the line with ${enforcementLabel} from the Namespace in your saved file`,
+  other:
+    'remove audit-only from the kustomization or file that you apply (the component audit-only, or the namespace’s label)',
+};
 
 /**
  * The command that ends audit-only mode by removing its label. `lockwarden install --no-audit-only` would also install its own version, and
@@ -71,9 +56,7 @@ export function stepForLabel(source: LabelSource, flag: Enforcement, ownNamespac
     if (edits.length > 0) return { edits, command };
     return { note: describeOverride(source), edits, command };
   }
-  if (source.manifests === 'other') return { edits: [...edits, editOfManifests], command };
-  const note = `The step to enforce also changes your saved ${savedFile}, so run it in that file’s folder (${modeManual}).`;
-  return { note, edits, command: `${commandToRenewFile} && ${command}` };
+  return { edits: [...edits, editOfManifests[source.manifests]], command };
 }
 
 /** A step without its note: a bare command if that is all, so that it can be pasted, and otherwise a clause. */

@@ -5,18 +5,20 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect } from 'vitest';
+import { quoteForShell } from '../../../src/text/print/shell.ts';
+import { isInstalled } from '../../../tools/run.ts';
 import { filesOnPage, read } from '../../project/style/tree.ts';
 import { ownProgram } from './serve-process.ts';
 
 /**
- * Runs each block of commands with bash and expects the whole output that the next block shows. A command may fail only if the page shows
+ * Runs each block of commands in `shell` and expects the whole output that the next block shows. A command may fail only if the page shows
  * an error. A YAML block is saved under the name in its first line. `beforehand` and `afterwards` run more commands in the same folder.
  * The output of commands that match `differing` is not compared, and those that match `skipped` are not run.
  */
 export async function runPageCommands(
   path: string,
   kubeconfig: string,
-  { beforehand, afterwards, differing, skipped }: PageOptions,
+  { beforehand, afterwards, differing, skipped, shell = 'bash' }: PageOptions,
 ): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), 'lockwarden-page-'));
   try {
@@ -28,6 +30,13 @@ export async function runPageCommands(
       const ended = new Promise<number | null>((resolveCode) => bash.once('close', resolveCode));
       return { output: await text(bash.stdout), code: await ended };
     };
+    const options = shell === 'fish' ? '--no-config' : '-f -e -o pipefail';
+    const paste = (commands: string): Promise<Ran> =>
+      run(
+        shell === 'bash' || !isInstalled(shell)
+          ? commands
+          : `${shell} ${options} -c ${quoteForShell(commands)}`,
+      );
     for (const file of filesOnPage(path)) await writeFile(join(folder, file.name), file.text);
     const blocks = [...read(path).matchAll(/^```sh\n(.*?)^```\n(?:\n^```\n(.*?)^```\n)?/gms)].filter(
       ([, commands = '']) => skipped?.test(commands) !== true,
@@ -35,7 +44,7 @@ export async function runPageCommands(
     expect(blocks.length).toBeGreaterThan(0);
     await beforehand?.(run);
     for (const [, commands = '', shown] of blocks) {
-      const { output, code } = await run(commands);
+      const { output, code } = await paste(commands);
       if (shown !== undefined && differing?.test(commands) !== true)
         expect(comparable(output), `${commands}${output}`).toBe(comparable(shown));
       expect(code, `${commands}${output}`).toBe(shown?.startsWith('Error') ? 1 : 0);
@@ -51,6 +60,8 @@ interface PageOptions {
   readonly afterwards?: (run: (commands: string) => Promise<Ran>) => Promise<void>;
   readonly differing?: RegExp;
   readonly skipped?: RegExp;
+  /** bash takes the place of a shell that is not installed. */
+  readonly shell?: 'bash' | 'zsh' | 'fish';
 }
 
 interface Ran {

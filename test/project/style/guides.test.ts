@@ -5,7 +5,6 @@ import { parse } from 'yaml';
 import { renderExplanation } from '../../../src/commands/explain/render.ts';
 import { runLintCommand } from '../../../src/commands/lint/lint.ts';
 import { allViolationReasons, compatibleProfile, strictProfile } from '../../../src/core/reasons.ts';
-import { commandToEnforce, commandToRenewFile } from '../../../src/inspect/cluster/enforce-step.ts';
 import type { LockPolicySpec } from '../../../src/policy/api.ts';
 import { rejectionRecordSchema } from '../../../src/webhook/log/record-schema.ts';
 import { violationLogMessages } from '../../../src/webhook/log/record.ts';
@@ -32,10 +31,10 @@ it.each(['review.md', 'enforce.md', 'emergency.md'])('each output in %s is one o
   expect(shown.filter((output) => !printed.includes(output))).toEqual([]);
 });
 
-it('the README enforces with the step that `status` prints for a saved file', () =>
-  expect(read('README.md')).toContain(
-    `\n${commandToRenewFile} &&\n${commandToEnforce('lockwarden-system')}\n`,
-  ));
+it('the README enforces by deleting the line that the component audit-only adds', () => {
+  const [, line] = /Delete the line `(.+?)` from the Namespace/u.exec(read('README.md')) ?? [];
+  expect(read('manifests/components/audit-only/namespace.yaml')).toContain(`  ${line}\n`);
+});
 
 describe('policies.md', () => {
   const recipes = blocksOf('policies.md', 'yaml').filter((text) => text.startsWith('apiVersion'));

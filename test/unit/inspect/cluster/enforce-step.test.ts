@@ -1,14 +1,5 @@
-import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
-import { printedHeader } from '../../../../src/commands/install/mode.ts';
-import {
-  commandToRenewFile,
-  describeStep,
-  stepForLabel,
-} from '../../../../src/inspect/cluster/enforce-step.ts';
+import { describe, expect, it } from 'vitest';
+import { describeStep, stepForLabel } from '../../../../src/inspect/cluster/enforce-step.ts';
 import { sourceOfAppliedLabel, sourceOfLabelBeside } from '../../../../src/inspect/cluster/mode-source.ts';
 import type { KubeObject } from '../../../../src/kube-client/objects.ts';
 import type { Owner } from '../../../../src/kube-client/owner.ts';
@@ -86,38 +77,16 @@ describe('a label that kubectl has applied', () => {
   it('may be in any manifests if the Deployment cannot be read', () =>
     expect(sourceOfAppliedLabel(null)).toEqual({ kind: 'manifests', manifests: 'other' }));
 
+  it('is first deleted from a printed file, which would otherwise end the rejections', () =>
+    expect(describeStep(stepForLabel({ kind: 'manifests', manifests: 'printed' }, 'Deny', 'own'))).toBe(
+      `delete the line with ${label} from the Namespace in your saved file, and run \`${removeLabel}\``,
+    ));
+
   it('is removed in the user’s context', () => {
     const step = describeStep(stepForLabel({ kind: 'manifests', manifests: 'printed' }, 'Deny', 'own'));
     setAdviceTarget({ context: 'prod' });
     const addressed = addressAdvice(`To enforce: ${step}`);
     setAdviceTarget({});
     expect(addressed).toBe(`To enforce: ${step.replace('kubectl', 'kubectl --context=prod')}`);
-  });
-});
-
-describe('the command that renews the saved file', () => {
-  const labelLine = `    ${label}: Audit\n`;
-  const namespaceOf = (name: string, labels: string): string =>
-    `apiVersion: v1\nkind: Namespace\nmetadata:\n  labels:\n${labels}    team: a\n  name: ${name}\n`;
-  const crd = 'apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\n';
-  const policy = `kind: ClusterLockPolicy\nspec:\n  match:\n    namespaceSelector:\n      matchLabels:\n    ${labelLine}`;
-
-  function renewed(text: string): string {
-    const cwd = mkdtempSync(join(tmpdir(), 'lockwarden-saved-'));
-    onTestFinished(() => rmSync(cwd, { recursive: true }));
-    writeFileSync(join(cwd, 'lockwarden.yaml'), text);
-    execFileSync('sh', ['-c', commandToRenewFile], { cwd });
-    return readFileSync(join(cwd, 'lockwarden.yaml'), 'utf8');
-  }
-
-  it.each<[string, string[], string[]]>([
-    ['nothing else', [], []],
-    ['a policy at the end', [], [`# These stay audit-only.\n${policy}`]],
-    ['a policy at the start', [policy], []],
-    ['another namespace at the end', [], [namespaceOf('batch', labelLine)]],
-  ])('changes only lockwarden’s Namespace, in a file with %s', (_, before, after) => {
-    const fileWith = (labels: string): string =>
-      [...before, namespaceOf('own', labels), crd, ...after].join('---\n');
-    expect(renewed(printedHeader(true) + fileWith(labelLine))).toBe(fileWith(''));
   });
 });
