@@ -30,12 +30,19 @@ starts_without_scripts() {
 installs_the_command() {
   # Without the link, the build begins on this machine's Node, as in a new clone.
   rm -f node_modules/.bin/node
-  npm install --global --install-links --prefix "$work/global" ./ &&
+  npm install --global --install-links --prefix "$work/global" ./ && survives_an_update
+}
+links_the_command() {
+  npm install --global --prefix "$work/global" ./ && survives_an_update
+}
+survives_an_update() {
+  # npm must not need a registry for lockwarden, where that name is somebody else's.
+  (cd "$work" && npm update --global --prefix "$work/global" --offline --cache "$work/no-cache") &&
     LOCKWARDEN_CACHE=$work/cache "$work/global/bin/lockwarden" test policies/audit-only
 }
 
 passed=0 failed=0
-for check in installs_quietly starts_without_scripts installs_the_command; do
+for check in installs_quietly starts_without_scripts installs_the_command links_the_command; do
   if $check; then passed=$((passed + 1)) result=passed; else failed=$((failed + 1)) result=FAILED; fi
   echo "npm $(npm --version) on Node $(node --version): $check: $result"
 done

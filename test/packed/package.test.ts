@@ -34,7 +34,7 @@ beforeAll(async () => {
   project = join(folder, 'project');
   installed = join(project, 'node_modules', 'lockwarden');
   await mkdir(project);
-  clone = join(folder, 'clone');
+  clone = join(folder, '_cacache/tmp/git-clone1');
   const isLeftOut = /^(?:\.|(?:node_modules|dist|build|reports)$)/;
   await cp(root, clone, { recursive: true, filter: (path) => !isLeftOut.test(relative(root, path)) });
   // LIMIT: npm would install them anew, which takes a minute.

@@ -38,14 +38,17 @@ function nodeForTheBuild() {
 
 linkOwnNode();
 
-// With this flag, npm installs a packed copy of a checkout.
-const isCopied =
-  process.env['npm_config_global'] === 'true' && process.env['npm_config_install_links'] === 'true';
+const isGlobal = process.env['npm_config_global'] === 'true';
+// With this flag, npm installs a packed copy of a checkout or a clone. Without it, npm links to the folder.
+const isCopied = isGlobal && process.env['npm_config_install_links'] === 'true';
+// npm clones a git address into its cache.
+const isClone = /\/_cacache\/tmp\/git-clone[^/]*$/.test(process.cwd());
+// A linked checkout needs no build. `npm update --global` runs this there too, from any folder.
+const needsBuild = isGlobal ? isCopied || isClone : !isCheckout;
 // npm runs this twice for a git address, and the first time it still sets that variable.
-if ((!isCheckout || isCopied) && !isInstallingForTheBuild) {
+if (needsBuild && !isInstallingForTheBuild) {
   // Otherwise npm reports success, and leaves only a link to its temporary clone.
-  if (process.env['npm_config_global'] === 'true' && process.env['npm_config_install_links'] !== 'true')
-    fail('to install it globally from a git address, add --install-links');
+  if (isGlobal && !isCopied) fail('to install it globally from a git address, add --install-links');
   // With `--global`, npm does not install the packages that the build needs.
   if (!existsSync('node_modules/esbuild'))
     execSync(`npm ci ${here} --include=dev --include=optional --ignore-scripts`, { stdio: 'inherit' });

@@ -15,6 +15,18 @@ export function downloadStep(home: Home, { file }: NpmPackage): string {
     : ` Download [${file}](${filesUrl(home)}/${file}) first, because it is not on npm.`;
 }
 
+/** The commands that install the command. One that is not on npm becomes a link, which `npm update --global` leaves alone. */
+function commandSteps(home: Home): readonly string[] {
+  const command = commandPackage(home);
+  const spec = packageSpec(home, command);
+  if (home.isOnNpm) return [`npm install --global ${spec}`];
+  const folder = '~/.local/share/lockwarden';
+  return [
+    `npm install ${spec} --prefix ${folder} &&`,
+    `npm install --global ${folder}/node_modules/${command.name}`,
+  ];
+}
+
 /** The commands that install `install.yaml` audit-only. They stop if the namespace exists, so that a second run cannot end the rejections. */
 function kubectlSteps(home: Home): readonly string[] {
   return [
@@ -44,7 +56,7 @@ export function instructions(home: Home): string {
 The command \`lockwarden\` needs Node 20 or later, on Linux or macOS.${downloadStep(home, command)} If npm fails with \`EEXIST\`, remove the command that you have built yourself, with \`npm uninstall --global lockwarden\`.
 
 \`\`\`sh
-npm install --global ${packageSpec(home, command)}
+${commandSteps(home).join('\n')}
 \`\`\`
 
 Then install lockwarden in **one** of three ways. You need Kubernetes 1.30 or later, and the role \`cluster-admin\`. Each way begins audit-only: lockwarden records the writes that it would reject, and lets them pass.

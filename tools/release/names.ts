@@ -52,7 +52,7 @@ function releaseText(page: string, home: Home): string {
 /** Turns an unpacked package into one that can be published under `name`. */
 export function namePackage(folder: string, name: string, home: Home): void {
   const file = join(folder, 'package.json');
-  const own = JSON.parse(readFileSync(file, 'utf8')) as { name: string };
+  const own = JSON.parse(readFileSync(file, 'utf8')) as { name: string; scripts: { postinstall?: string } };
   const isLibrary = own.name !== 'lockwarden';
   const directory = isLibrary ? 'packages/election' : undefined;
   const links = {
@@ -61,8 +61,9 @@ export function namePackage(folder: string, name: string, home: Home): void {
     // npm compares this with the repository in the provenance.
     repository: { type: 'git', url: `git+${home.url}.git`, directory },
   };
-  // The scripts need a checkout, and npm would warn of `prepare` at each installation.
-  const published = { ...own, name, private: undefined, scripts: undefined, ...links };
+  // Most scripts need a checkout. `postinstall` keeps npm from updating the command by its name, which is safe only if it is on npm.
+  const scripts = home.isOnNpm || isLibrary ? undefined : { postinstall: own.scripts.postinstall };
+  const published = { ...own, name, private: undefined, scripts, ...links };
   writeFileSync(file, `${JSON.stringify(published, null, 2)}\n`);
   if (isLibrary) replaceIn(folder, /\.(?:md|mjs)$/, (text) => text.replaceAll(own.name, name));
   namePages(folder, directory ?? '', home);

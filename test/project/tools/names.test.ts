@@ -128,17 +128,29 @@ describe('a release', () => {
   });
 
   it.each([
-    ['lockwarden', '', true, `--global @jane/lockwarden@${ownVersion()}`],
-    ['lockwarden', '', false, `--global ./jane-lockwarden-${ownVersion()}.tgz`],
-    ['lockwarden-election', 'packages/election', true, `@jane/lockwarden-election@${ownVersion()}`],
-    ['lockwarden-election', 'packages/election', false, `./jane-lockwarden-election-${ownVersion()}.tgz`],
-  ])('says in the README of %s (%s) how to install it, if on npm is %s', (name, path, isOnNpm, spec) => {
+    ['lockwarden', '', true, [`--global @jane/lockwarden@${ownVersion()}`]],
+    [
+      'lockwarden',
+      '',
+      false,
+      [
+        `./jane-lockwarden-${ownVersion()}.tgz`,
+        '--global ~/.local/share/lockwarden/node_modules/@jane/lockwarden',
+      ],
+    ],
+    ['lockwarden-election', 'packages/election', true, [`@jane/lockwarden-election@${ownVersion()}`]],
+    ['lockwarden-election', 'packages/election', false, [`./jane-lockwarden-election-${ownVersion()}.tgz`]],
+  ])('says in the README of %s (%s) how to install it, if on npm is %s', (name, path, isOnNpm, specs) => {
     const at = copyOf(join(path, 'package.json'), join(path, 'README.md'));
     namePackage(at(path), `@jane/${name}`, { ...home, isOnNpm });
     const readme = readFileSync(at(join(path, 'README.md')), 'utf8');
-    expect(readme.match(/(?<=^npm install )(?:--global )?\S+/gm)).toEqual([spec]);
+    expect(readme.match(/(?<=^npm install )(?:--global )?\S+/gm)).toEqual(specs);
     expect(readme).not.toMatch(/published|checkout|\$[A-Z]/);
-    expect(JSON.parse(readFileSync(at(join(path, 'package.json')), 'utf8'))).not.toHaveProperty('scripts');
+    const { scripts } = JSON.parse(readFileSync(at(join(path, 'package.json')), 'utf8')) as {
+      scripts?: object;
+    };
+    const becomesLink = name === 'lockwarden' && !isOnNpm;
+    expect(scripts).toEqual(becomesLink ? { postinstall: 'node bin/become-link.js' } : undefined);
     expect(readme.includes(`/releases/download/v${ownVersion()}/jane-${name}-`)).toBe(!isOnNpm);
   });
 
