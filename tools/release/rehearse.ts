@@ -119,7 +119,7 @@ async function serve(prefix: string, npm: LoopbackNpm | null): Promise<void> {
     ...(npm === null ? [] : [`NPM_FLAG=${npm.scopeFlag}`]),
   ];
   console.log(
-    `The release stays until Ctrl-C. To install it, set these in another terminal:\n\n${lines.join('\n')}`,
+    `The release stays until Ctrl-C. To install it, paste these into another terminal:\n\n${lines.map((line) => `export ${line}`).join('\n')}`,
   );
   // A signal handler does not keep Node running, and this process may have started no registry.
   const timer = setInterval(() => undefined, 60_000);
