@@ -62,6 +62,14 @@ export function withEntries(state: LockState, entries: readonly Stamp[]): LockSt
   return { ...state, stamps: { entries, count: entries.length } };
 }
 
+/** The same state, in which each field manager has also written a label. Any stamp may then be that of the label. */
+export function labelled(state: LockState): LockState {
+  return withEntries(
+    state,
+    state.stamps.entries.map((each) => ({ ...each, ownsMetadata: true })),
+  );
+}
+
 /** The state after `manager` stored `next` over `before` at `at`. `manager` null: an untracked lock. */
 export function stored(
   next: LockRecord,

@@ -29,9 +29,11 @@ describe('a takeover that keeps the renew time', () => {
     ['removes the acquire time', { acquired: null }, {}],
     ['finds and writes no acquire time', { acquired: null }, { acquired: null }],
     ['keeps an acquire time that is the only time', onlyAcquired, onlyAcquired],
-  ])('and %s is rejected for one more lease, and then warned of', (_, written, held) => {
-    const answers = [20_000, 40_000, 3 * dayMs].map((afterMs) => answerTo(written, afterMs, held));
-    expect(answers).toEqual(['Deny', 'Warn', 'Warn']);
+  ])('and %s is always rejected in an election, and elsewhere for one more lease', (_, written, held) => {
+    const answersWith = (more: RecordOptions): string[] =>
+      [20_000, 40_000, 3 * dayMs].map((ms) => answerTo({ ...written, ...more }, ms, { ...held, ...more }));
+    expect(answersWith({})).toEqual(['Deny', 'Deny', 'Deny']);
+    expect(answersWith({ transitions: null })).toEqual(['Deny', 'Warn', 'Warn']);
   });
 
   it.each([20_000, 3 * dayMs])('passes with a new acquire time after %i ms', (afterMs) =>
@@ -40,6 +42,29 @@ describe('a takeover that keeps the renew time', () => {
 
   it('passes in the second in which the holder has let go, because whole seconds repeat', () =>
     expect(answerTo({}, 500, { durationS: 1 })).toBe('nothing'));
+});
+
+describe('a new holder that keeps the times of a release', () => {
+  it.each<[string, string, number, RecordOptions, RecordOptions]>([
+    ['Deny', 'it writes only itself, at once', 500, { transitions: 0 }, {}],
+    ['Deny', 'it counts a transition, much later', 60_000, {}, {}],
+    ['Deny', 'the last holder has left its identity', 500, { transitions: 0 }, { holder: 'a' }],
+    ['nothing', 'it may be a candidate with a lease of one second', 500, {}, {}],
+    ['nothing', 'it writes a duration', 60_000, { durationS: 15 }, {}],
+    ['nothing', 'it shortens the duration itself', 60_000, {}, { durationS: 15 }],
+    ['nothing', 'it writes an acquire time', 60_000, { acquired: t0 + 60_000 }, {}],
+    [
+      'nothing',
+      'the lock is no election, as with Terraform',
+      60_000,
+      { transitions: null },
+      { transitions: null },
+    ],
+    ['nothing', 'the lock has no times', 60_000, { renewed: null }, { renewed: null }],
+  ])('gets %s if %s', (answer, _, afterMs, written, last) => {
+    const released = { holder: null, durationS: 1, ...last };
+    expect(answerTo({ durationS: 1, ...written }, afterMs, released)).toBe(answer);
+  });
 });
 
 describe('a renew time from long ago', () => {

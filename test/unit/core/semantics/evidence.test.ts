@@ -13,6 +13,7 @@ import {
   entry,
   facts,
   heldByA,
+  labelled,
   observedFor,
   record,
   stored,
@@ -170,7 +171,7 @@ describe('E5: contradicting evidence widens the bounds', () =>
     expect(decision.violations).toMatchObject([{ reason: 'UncertainExpiry', enforcement: 'Warn' }]);
   }));
 
-describe('E5: a holder that was written without a new renew time, as by `kubectl patch`', () => {
+describe('E11: a holder that was written without a new renew time, as by `kubectl patch`', () => {
   const patched = stored(record({ holder: 'b' }), t0 + 6_000, 'kubectl-patch', heldByA);
   /** A replica that has only watched the patch knows no maximum age from its own clock. */
   const expiryAt = (ms: number, isAdmitted: boolean) => {
@@ -178,20 +179,17 @@ describe('E5: a holder that was written without a new renew time, as by `kubectl
     return expiryOf(patched, { ageMs, stampedAt: serverMs(t0 + 6_000) }, now(ms), tolerance);
   };
 
-  it.each([true, false])('E5: is live while both writes are young (admitted here: %s)', (isAdmitted) =>
-    expect(expiryAt(9_000, isAdmitted)).toMatchObject({ verdict: 'live', ageMs: { min: 3_000, max: 9_000 } }),
-  );
-
-  it.each([true, false])('E5: is in doubt once the renew time is too old (admitted here: %s)', (isAdmitted) =>
-    expect(expiryAt(15_000, isAdmitted).verdict).toBe('doubt'),
-  );
+  it.each([true, false])('E11: has a whole lease from that write (admitted here: %s)', (isAdmitted) => {
+    expect(expiryAt(19_000, isAdmitted).verdict).toBe('live');
+    expect(expiryAt(21_000, isAdmitted).verdict).toBe('expired');
+  });
 });
 
 describe('E5: latency is no contradiction', () => {
   // Stamped at the end of a second, seen by the replica in the next one.
   const seen = (lateMs: number, ageMs: number) => {
     const storedAt = t0 + 990;
-    const state = stored(record({ holder: 'a', renewed: storedAt - 60_000 }), storedAt, 'a');
+    const state = labelled(stored(record({ holder: 'a', renewed: storedAt - 60_000 }), storedAt, 'a'));
     const observation = observedFor(ageMs - lateMs);
     return expiryOf(state, observation, stampedNow(990 + ageMs - ((990 + ageMs) % 1000)), tolerance);
   };

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Requester } from '../../../../src/core/lock.ts';
 import { expiryOf } from '../../../../src/core/time/expiry.ts';
-import { at, pod, record, stored, t0, user, type RecordOptions } from '../../../support/locks.ts';
+import { at, labelled, pod, record, stored, t0, type RecordOptions, user } from '../../../support/locks.ts';
 import { World, type WorldOptions } from '../../../support/world.ts';
 
 const a = pod('a');
@@ -87,7 +87,7 @@ describe('E2: a holder whose clock is behind, and whose last renewal the watch h
     world.writeUnjudged('a', renewal());
     world.deliver();
     world.advance(5_000);
-    world.writeUnjudged('a', renewal());
+    world.store(labelled(stored(record(renewal()), t0 + world.nowMs, 'a', world.state)));
     world.advance(waitMs);
     const { decision } = await world.write(b, { holder: 'b' });
     return [decision.outcome, decision.expiry.verdict];

@@ -87,12 +87,10 @@ it('a lock with a duration but no time is untimed', () =>
     verdict: 'untimed',
   }));
 
-it('an earlier renewal does not prove that a lease without stamps is live', () => {
-  const earlier = { ...observedFor(2000), isOfEarlierRenewal: true } as const;
-  expect(expiryOf(untracked, earlier, now(2000), toleranceMs)).toMatchObject({
-    verdict: 'doubt',
-    source: 'recorded',
-  });
+it('an earlier renewal can prove that a lease without stamps is live, but not that it has expired', () => {
+  const verdictAfter = (ms: number) =>
+    expiryOf(untracked, { ...observedFor(ms), isOfEarlierRenewal: true }, now(ms), toleranceMs).verdict;
+  expect([2_000, 60_000].map(verdictAfter)).toEqual(['live', 'doubt']);
 });
 
 it('a renew time that agrees with its stamp still bounds the age after the lease has expired', () =>

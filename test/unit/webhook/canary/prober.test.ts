@@ -70,13 +70,13 @@ const warning = `299 - "${canaryWarning}"`;
 
 afterEach(() => canary.stop());
 
-function leaseOf({ ageS = 0, spec = {}, stamped = true } = {}): JsonObject {
+function leaseOf({ ageS = 0, spec = {}, stamped = true, owned = {} } = {}): JsonObject {
   const at = new Date(serverMs - ageS * 1000).toISOString();
   const entry = {
     manager: 'lockwarden',
     operation: 'Update',
     time: `${at.slice(0, 19)}Z`,
-    fieldsV1: { 'f:spec': { 'f:holderIdentity': {}, 'f:renewTime': {} } },
+    fieldsV1: { ...owned, 'f:spec': { 'f:holderIdentity': {}, 'f:renewTime': {} } },
   };
   return {
     metadata: { uid: 'uid-1', resourceVersion: '7', managedFields: stamped ? [entry] : [] },
@@ -253,7 +253,10 @@ describe('the Lease', () => {
     ['nobody’s', { spec: { holderIdentity: null } }],
     ['too short', { spec: { leaseDurationSeconds: 15 } }],
     ['without a time', { spec: { renewTime: null } }],
-    ['stamped at another time than it says', { spec: { renewTime: '2026-03-01T11:00:00.000000Z' } }],
+    [
+      'stamped by a later label',
+      { spec: { renewTime: '2026-03-01T11:00:00.000000Z' }, owned: { 'f:metadata': {} } },
+    ],
   ])('that is %s is rewritten by compare-and-swap', async ([, found]) => {
     reply(await expectNext('GET'), 200, leaseOf(found));
     const written = await expectNext('PUT');

@@ -57,8 +57,18 @@ describe('a listed lock', () => {
     [{ transitions: 7 }, { transitions: 7 }],
     [{ stampedAgoMs: null }, { lease: 'doubt', evidence: null }],
     [{ holder: null }, { lease: 'free', renewedAgoMs: null }],
-    [{ renewedAgoMs: 9_000, stampedAgoMs: 3_000 }, { renewedAgoMs: { min: 2_000, max: 10_000 } }],
-    [{ renewedAgoMs: 19_000, stampedAgoMs: 3_000 }, { renewedAgoMs: { min: 2_000, max: null } }],
+    [
+      { renewedAgoMs: 19_000, stampedAgoMs: 3_000 },
+      { lease: 'live', renewedAgoMs: { max: 4_000 } },
+    ],
+    [
+      { renewedAgoMs: 9_000, stampedAgoMs: 3_000, ownsLabels: true },
+      { renewedAgoMs: { min: 2_000, max: 10_000 } },
+    ],
+    [
+      { renewedAgoMs: 19_000, stampedAgoMs: 3_000, ownsLabels: true },
+      { renewedAgoMs: { min: 2_000, max: null } },
+    ],
     [{ holder: '\u001b[31mred' }, { holder: '\\u{1b}[31mred' }],
   ])('with %j shows %j', (written, row) => expect(rowOf(written)).toMatchObject(row));
 
