@@ -75,9 +75,8 @@ const cases: Readonly<Record<string, Case>> = {
   'short-neighbour': { state: 'Enforcing', seconds: 10 },
   'slow-clock': { state: 'Enforcing', clockMs: -900_000 },
   'slow-clock-labels': { state: 'Enforcing', clockMs: -900_000, hasLabels: true, whileDown: 'Nothing' },
+  untracked: { state: 'Enforcing', isUntracked: true, whileDown: 'Nothing' },
 };
-/** One replica checks each of its renewals, and so knows more than two would. It is compared only while lockwarden is down. */
-const untracked: Case = { state: 'WarningOnly', isUntracked: true, whileDown: 'Nothing' };
 
 interface Actor {
   readonly locks: Namespace;
@@ -326,14 +325,11 @@ describe('while lockwarden is down', () => {
     );
   }, 180_000);
 
-  test.for(Object.entries({ ...cases, untracked }))(
-    'exactly the thefts that explain names pass: %s',
-    ([name, each]) => {
-      const { whileDown = 'Switch' } = each;
-      return compare(() => new Lock(name, each).hold(), {
-        protection: whileDown === 'Switch' ? 'StandInOnly' : 'Nothing',
-        whileDown,
-      });
-    },
-  );
+  test.for(Object.entries(cases))('exactly the thefts that explain names pass: %s', ([name, each]) => {
+    const { whileDown = 'Switch' } = each;
+    return compare(() => new Lock(name, each).hold(), {
+      protection: whileDown === 'Switch' ? 'StandInOnly' : 'Nothing',
+      whileDown,
+    });
+  });
 });

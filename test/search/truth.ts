@@ -42,7 +42,6 @@ export interface Truth {
  * - `lost fact`: the holder has deleted its lock, and the replica that checked that has restarted or lost its watch before it told the other.
  * - `outage`: no replica answers, and the Lease does not show that its holder leads, or has died.
  * - `stamps alone`: a replica has not seen the last renewal, and the renew time does not agree with its stamp.
- * - `no stamps`: the lock has lost its stamps while it showed no live promise.
  * - `appointed`: the stranger has stored the leader's identity itself, when the lock was free.
  * - `not yet renewed`: no token ties the holder to one pod, and a person frees its lock before the first renewal.
  * - `like a mutex`: a person deletes the lock of a holder whose pod is not known, and whose identity is not `HOST_UUID`.
@@ -55,7 +54,6 @@ export type Exception =
   | 'lost fact'
   | 'outage'
   | 'stamps alone'
-  | 'no stamps'
   | 'appointed'
   | 'not yet renewed'
   | 'like a mutex';
@@ -123,10 +121,7 @@ export function afterWrite(
       (now.renewed ?? 0) - (object.byHand?.owns.includes('renewed') ? object.byHand.at : object.stampedAt),
     ) > impreciseMs;
   const isCut = (now.durationS ?? 0) < (then.durationS ?? 0) || object.terminating;
-  const isUnstamped =
-    !object.hasStamps && (now.holder !== then.holder || (old?.hasStamps === true && !isLive(before, time)));
-  const exception = before.exception ?? (isUnstamped ? 'no stamps' : null);
-  const truth = { ...before, exception, isStampOff, isDisturbed: before.isDisturbed || isCut };
+  const truth = { ...before, isStampOff, isDisturbed: before.isDisturbed || isCut };
   if (now.holder === then.holder && now.renewed === then.renewed && now.durationS === then.durationS)
     return truth;
   const untilMs = time.nowMs + (now.durationS ?? 0) * 1_000;
@@ -139,7 +134,7 @@ export function afterWrite(
   const { actor } = write;
   if (isCandidate(actor)) {
     // A new term owes nothing to earlier steps.
-    const term = now.holder === then.holder || isUnstamped ? truth : { ...truth, exception: null };
+    const term = now.holder === then.holder ? truth : { ...truth, exception: null };
     return { ...term, promise: { pod: actor, untilMs }, claim, ...renewed };
   }
   if (now.holder === then.holder) {

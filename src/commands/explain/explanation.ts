@@ -36,7 +36,7 @@ import { describeUnreadData, unreadDataLines, type UnreadData } from '../../insp
 import type { LockWithHolderProcess } from '../../inspect/cluster/one-lock.ts';
 import type { HolderPod } from '../../inspect/cluster/pods/pod-index.ts';
 import { durationlessHoldersOf, type DurationlessHolders } from '../../inspect/cluster/rows/lock-rows.ts';
-import { datedByWrite } from './misdated.ts';
+import { datedByWrite, observedAtStart } from './misdated.ts';
 import { candidateRequirementsOf, type CandidateRequirements } from './requirements.ts';
 
 /** One setting of the lock, and where its value comes from. */
@@ -338,7 +338,8 @@ function takeoverOf(subject: ExplanationInputs, configured: Settings): Explained
     theft.before && datedByWrite(theft.before, { now, installedAtMs, toleranceMs: settings.toleranceMs });
   const write = { ...theft, before: dated ?? theft.before, dryRun: true };
   const holderPods = { ...emptyDecisionFacts.holderPods, holderPod, takenBy: holderPod, holderProcess };
-  const facts = { ...emptyDecisionFacts, serverNow: now, tombstone, holderPods };
+  const observation = theft.before && observedAtStart(theft.before, now);
+  const facts = { ...emptyDecisionFacts, serverNow: now, observation, tombstone, holderPods };
   // The next candidate is unknown, so the report lists the requirements instead of evaluating them.
   const { outcome, violations, expiry } = decide(write, facts, overrideSettings(settings, noRequirements));
   const told = violations.filter(({ enforcement }) => enforcement !== 'Audit');

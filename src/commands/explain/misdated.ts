@@ -2,10 +2,12 @@
  * Dates a lease by the stamp of its write, if its renew time is wrong. A replica counts a lease from the write that it saw, whatever renew
  * time that stored, but `explain` has seen no write. Pure.
  */
+import type { RenewalObservation } from '../../core/facts.ts';
 import type { LockState } from '../../core/lock.ts';
+import { unstampedRenewalSince } from '../../core/memory/unstamped.ts';
 import { expiryOf } from '../../core/time/expiry.ts';
 import { lastRenewalStamp, lockRecordOf } from '../../core/time/stamps.ts';
-import { stampResolutionMs, type Interval } from '../../core/time/time.ts';
+import { monotonicMs, stampResolutionMs, type Interval } from '../../core/time/time.ts';
 
 interface Circumstances {
   readonly now: Interval;
@@ -30,4 +32,12 @@ export function datedByWrite(
   const renewTime = { ...record.renewTime, at };
   const dated: LockState = { ...state, reading: { kind: 'record', record: { ...record, renewTime } } };
   return expiryOf(dated, null, now, toleranceMs).verdict === 'live' ? dated : null;
+}
+
+/** What a replica that started now would know of a lock without stamps: only that its renewal is no older than its renew time. */
+export function observedAtStart(state: LockState, now: Interval): RenewalObservation | null {
+  const at = monotonicMs(0);
+  const since = unstampedRenewalSince({ state, source: 'list', at, serverNow: now });
+  if (since === -Infinity) return null;
+  return { ageMs: { min: 0, max: at - since }, stampedAt: null, isOfEarlierRenewal: true };
 }

@@ -248,6 +248,7 @@ const verdicts: Readonly<Record<ProtectionState, string>> = {
 
 /** Says what protects the lock while lockwarden is down. Leaves out why the protection is not enough if the report has already said so. */
 function outageSentences({
+  lock,
   whileDown,
   gapWhileDown: gap,
   gaps,
@@ -268,6 +269,7 @@ function outageSentences({
       ? ''
       : `${whileDown === 'Switch' ? ', but' : ', because'} ${gap.why} (${gap.remedy})`;
   const sentence = `While lockwarden is down, ${outageProtections[whileDown]}${why}.`;
+  if (gap?.cause === 'NoStamps' && !isReported) return [`${sentence}\n  ${applyCommand(lock)}`];
   if (whileDown !== 'Switch' || rejectsAtOnce === null) return [sentence];
   const since = rejectsAtOnce
     ? 'That holds from the first second of an outage on.'

@@ -268,7 +268,7 @@ function afterRenewal(target: TheftTarget): LockMoment {
 function afterWrite({ memory, atMs }: LockMoment, write: LockWrite, effect: Decision['effect']): LockMemory {
   const at = monotonicMs(atMs);
   const admitted = effect === null ? memory : nextLockMemory(memory, { kind: 'admitted', effect, at });
-  const serverNow = { min: atMs, max: atMs };
+  const serverNow = { min: atMs, max: atMs + stampResolutionMs - 1 };
   if (write.after !== null)
     return nextLockMemory(admitted, { kind: 'shown', state: write.after, source: 'watch', at, serverNow });
   const version = versionPlus(memory.stored?.version ?? 0, 1);

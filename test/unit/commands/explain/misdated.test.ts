@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { renderExplanation } from '../../../../src/commands/explain/render.ts';
-import { record, stored, t0 } from '../../../support/locks.ts';
+import { labelled, record, stored, t0 } from '../../../support/locks.ts';
 import { explained, held, type Situation } from '../../../support/inspect/explanations.ts';
 
 const hourMs = 3_600_000;
-const writtenWith = (offMs: number) => stored(record({ renewed: t0 + offMs }), t0, 'a');
+const writtenWith = (offMs: number) => labelled(stored(record({ renewed: t0 + offMs }), t0, 'a'));
 
 describe('explain, for a lock with a wrong renew time', () => {
   it.each([-26_000, -8, 8])('counts the lease from the write if the time is off by %i hours', (hours) => {
@@ -31,4 +31,10 @@ describe('explain, for a lock with a wrong renew time', () => {
 
   it('says nothing of this if the time is right', () =>
     expect(renderExplanation(explained([]), 'table')).not.toContain('counts from the write'));
+});
+
+it('explain promises a rejection for a lock without stamps while its renew time is recent', () => {
+  const state = stored(record(), t0, null);
+  const outcomes = [2_000, 20_000].map((afterMs) => explained([], { state, afterMs }).takeover?.outcome);
+  expect(outcomes).toEqual(['Deny', 'Warn']);
 });

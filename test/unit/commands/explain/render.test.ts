@@ -38,6 +38,16 @@ describe('explain', () => {
       { whileDown: 'Nothing', rejectsAtOnce: false },
     ],
     [
+      'gives the command for a lock that lacks only the stamps that an outage needs',
+      '| kubectl apply --server-side',
+      {
+        protection: enforcing,
+        whileDown: 'Nothing',
+        gapWhileDown: { cause: 'NoStamps', ways: ['Take'], subjects: [] },
+        rejectsAtOnce: false,
+      },
+    ],
+    [
       'says that some thefts fail in an outage without the stand-in',
       'although no stand-in covers the lock',
       { whileDown: 'Nothing', rejectsAtOnce: true },

@@ -361,6 +361,7 @@ describe('well-behaved clients', () => {
 
   it('a restarted lockwarden allows the takeover of a lock whose age is unknown', async () => {
     const world = await heldWorld({ untracked: true });
+    await world.write(holder, { holder: 'a', acquired: t0, renewed: t0 + 30_000 });
     world.restart();
     const taken = await world.write(thief, { holder: 'b', transitions: 1 });
     expect(taken.allowed).toBe(true);

@@ -151,7 +151,7 @@ describe('a theft now', () => {
       { spec: { ...mild('PrematureRecreation'), deletion: 'Deny' } },
     ],
     ['if times may be removed', 'Partial MildRule StripTimesAndTake', { spec: mild('StrippedTiming') }],
-    ['if stamps may be removed', 'Partial MildRule StripStampsAndTake', { spec: mild('EvidenceTampered') }],
+    ['if stamps may be removed', 'Enforcing', { spec: mild('EvidenceTampered') }],
     ['if a Lease’s record may be removed', 'Enforcing', { spec: mild('StrippedRecord') }],
     [
       'if an annotation may be removed',
@@ -229,7 +229,22 @@ describe('a theft now', () => {
       { record: { holder: null, leaseDurationMs: null, renewTime: null } },
     ],
     ['of an object without a record', 'Nothing NoRecord', { state: { reading: { kind: 'none' } } }],
-    ['of a lock without stamps', 'WarningOnly NoStamps', { state: untracked }],
+    ['of a lock without stamps', 'Enforcing', { state: untracked }],
+    [
+      'of a lease of two seconds without stamps',
+      'WarningOnly ShortLease',
+      { state: untracked, record: { leaseDurationMs: 2_000 } },
+    ],
+    [
+      'of a lock without stamps whose holder writes only an acquire time',
+      'WarningOnly NoStamps',
+      { state: untracked, record: record({ holder: 'a', renewed: null, acquired: t0 }) },
+    ],
+    [
+      'of a lock without stamps and without a duration',
+      'Nothing Untimed',
+      { state: untracked, record: { leaseDurationMs: null } },
+    ],
     ['after a release', 'Enforcing', { record: { holder: null, leaseDurationMs: 1_000 } }],
     ['after the lease has expired', 'Enforcing', expired],
     [
