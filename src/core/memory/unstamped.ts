@@ -36,15 +36,20 @@ export interface Sighting {
 }
 
 /**
- * The earliest moment at which a new renewal without stamps was stored, on the monotonic clock. -Infinity if nothing dates it.
- * @param previousSince the same for the renewal before it, so that setting the renew time back does not age the lease
+ * The earliest moment at which a new renewal without stamps was stored, on the monotonic clock. -Infinity if nothing dates it. It is never
+ * before the previous renewal, so setting the renew time back does not age the lease.
  */
-export function unstampedRenewalSince(sighting: Sighting, previousSince = -Infinity): number {
+export function unstampedRenewalSince(
+  sighting: Sighting,
+  previous: ObservedStoredLock | null = null,
+): number {
   const { state, at, serverNow } = sighting;
   if (state.stamps.count > 0 || serverNow === null) return -Infinity;
-  const storedAfter = Math.max(lastLandmarkBefore(sighting), believedRenewTime(sighting, serverNow));
-  const ageMs = Math.max(0, serverNow.max - storedAfter);
-  return Math.max(previousSince, at - ageMs);
+  const momentOf = (serverMs: number): number => at - Math.max(0, serverNow.max - serverMs);
+  const byLandmark = momentOf(lastLandmarkBefore(sighting));
+  const byRenewTime = momentOf(believedRenewTime(sighting, serverNow));
+  const byHolder = Math.min(byRenewTime, momentByInterval(state, previous));
+  return Math.max(previous?.since.min ?? -Infinity, byLandmark, byHolder);
 }
 
 /** A list gets no landmark, because its version may be that of a later write, such as a new label. */
@@ -61,4 +66,16 @@ function believedRenewTime({ state, source }: Sighting, serverNow: Interval): nu
   const recorded = lockRecordOf(state)?.renewTime?.at ?? -Infinity;
   const isAhead = recorded > serverNow.max + stampResolutionMs;
   return isAhead && source !== 'watch' ? -Infinity : recorded;
+}
+
+/**
+ * Dates a renewal by how far the holder has moved its renew time, which does not depend on how far its clock is ahead. Infinity without a
+ * dated renewal of the same holder.
+ */
+function momentByInterval(state: LockState, previous: ObservedStoredLock | null): number {
+  const now = lockRecordOf(state);
+  if (previous === null || previous.holder !== now?.holder) return Infinity;
+  const then = lockRecordOf(previous.state);
+  const intervalMs = (now.renewTime?.at ?? Infinity) - (then?.renewTime?.at ?? -Infinity);
+  return previous.since.min === -Infinity ? Infinity : previous.since.min + intervalMs;
 }

@@ -134,6 +134,20 @@ describe('a lock that was created empty', () => {
     },
   );
 
+  it('has a whole lease from its last renewal if the clock is ahead and the watch then falls behind', async () => {
+    const world = await taken(30_000, { watching: false });
+    world.deliver();
+    for (const ms of [2_000, 2_000]) {
+      world.advance(ms);
+      await world.write(pod('a'), { renewed: t0 + world.nowMs + 30_000, acquired: t0 + hourMs + 30_000 });
+    }
+    world.advance(12_000);
+    world.deliver();
+    expect(await answerOf(world, 'B')).toBe('Deny');
+    world.advance(3_000);
+    expect(await answerOf(world, 'B')).toBe('Allow');
+  });
+
   it('stays protected at the other replica after a stranger has set its renew time back', async () => {
     const world = await taken(0);
     await world.write(pod('thief'), { holder: 'a', renewed: t0, acquired: t0 + hourMs });
