@@ -18,15 +18,16 @@ export interface Release {
    * version 6 the failing tasks, version 7 the CAs that each replica needs, version 8 the marks of tests, version 9 their namespaces,
    * version 10 the Secrets with the program, version 11 the installer's record and defaults, version 12 the webhook that fails
    * closed for provable thefts, version 13 its table of namespaces, version 14 the hash of an edited policy's checks,
-   * version 15 the stand-in's check of a release by a stranger, version 16 its fixed bindings, and version 17 the replicas' flags.
+   * version 15 the stand-in's check of a release by a stranger, version 16 its fixed bindings, version 17 the replicas' flags,
+   * and version 18 the last valid version of a fence.
    */
-  readonly format: 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10 | 11 | 12 | 13 | 14 | 15 | 16 | 17;
+  readonly format: 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10 | 11 | 12 | 13 | 14 | 15 | 16 | 17 | 18;
 }
 
 export const lastRelease: Release = {
-  name: '1e597652',
-  commit: '1e59765255deb66e6a47e3d6ab6f747013932b46',
-  format: 17,
+  name: 'c8812c4c',
+  commit: 'c8812c4c270e2974bfd050e277bbaf998322eb50',
+  format: 18,
 };
 
 /** The releases from which an upgrade must work, oldest first. A rollback must work to the last one. */
@@ -47,6 +48,7 @@ export const releases: readonly Release[] = [
   { name: '3b2c5731', commit: '3b2c573135b43becba127af9a7fa3006fff3490c', format: 14 },
   { name: 'f8d79379', commit: 'f8d793794e0f57e77094ff3ca524707e3002c165', format: 15 },
   { name: 'd73638d9', commit: 'd73638d94f4d152bc4cc9746f7f92ff8e4ddf07e', format: 16 },
+  { name: '1e597652', commit: '1e59765255deb66e6a47e3d6ab6f747013932b46', format: 17 },
   lastRelease,
 ];
 
