@@ -1,9 +1,10 @@
 /** The read API on a real API server, with the permissions of the manifests, real tokens and RBAC for one namespace. */
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { parse, stringify } from 'yaml';
 
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
@@ -206,6 +207,35 @@ test('`review --live` reads the API as a ServiceAccount, and shows the same as f
   ]);
   expect(rejected).toMatchObject({ code: 1, stdout: '' });
   expect(rejected.stderr).toContain('you cannot list resource "rejections"');
+});
+
+test('a reader needs only the ConfigMap with the CA, and not the webhook configuration', async () => {
+  const metadata = { name: 'ca-reader', namespace: 'lockwarden-system' };
+  const rbac = { apiVersion: 'rbac.authorization.k8s.io/v1', metadata };
+  const rules = [
+    { apiGroups: [''], resources: ['configmaps'], resourceNames: ['lockwarden-ca'], verbs: ['get'] },
+  ];
+  const roleRef = { kind: 'Role', name: metadata.name };
+  const applier = new Applier(client);
+  await applier.apply({ ...rbac, kind: 'Role', rules });
+  await applier.apply({ ...rbac, kind: 'RoleBinding', roleRef, subjects: [{ kind: 'User', name: 'alex' }] });
+  const config = parse(await readFile(controlPlane.kubeconfig, 'utf8')) as { users: { user: object }[] };
+  for (const { user } of config.users) Object.assign(user, { as: 'alex' });
+  const kubeconfig = join(folder, 'alex');
+  const tokenFile = join(folder, 'token');
+  await writeFile(kubeconfig, stringify(config));
+  await writeFile(tokenFile, await tokenOf(team.name, 'reader', ['lockwarden-review']));
+
+  const flags = [
+    `--kubeconfig=${kubeconfig}`,
+    `--token-file=${tokenFile}`,
+    `--server=https://127.0.0.1:${readPort}`,
+  ];
+  await vi.waitFor(async () => {
+    const read = await runLockwarden(['review', '--live', '-n', team.name, ...flags]);
+    expect(read, read.stderr).toMatchObject({ code: 0 });
+    expect(read.stdout).toContain('PrematureTakeover');
+  }, 60_000);
 });
 
 test('these tests needed exactly the permissions of the manifests', async () => {

@@ -16,7 +16,7 @@ export function addLiveFlags(command: CliCommand): CliCommand {
     .option('--token-file <file>', 'authenticate with this token, whose audience is `lockwarden-review`')
     .option('--server <url>', 'https://HOST:PORT of the read API, instead of a port-forward to each replica')
     .option('--server-name <name>', 'the host name to expect in the read API’s certificate')
-    .option('--ca-file <file>', 'the CAs to trust, instead of those in the webhook configuration')
+    .option('--ca-file <file>', 'the CAs to trust, instead of those that the cluster has for lockwarden')
     .option(
       '--read-port <port>',
       'the read API’s port, if the pods have no port named `review`; by default 9444',

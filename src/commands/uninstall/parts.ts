@@ -18,6 +18,7 @@ import { suspensionName } from '../../webhook/registration/suspension.ts';
 import { webhookConfigurationName } from '../../webhook/registration/webhook-configuration.ts';
 import {
   bypassesConfigMapName,
+  caConfigMapName,
   lockoutsConfigMapName,
   ownElectionLeaseName,
   summaryConfigMapName,
@@ -123,7 +124,13 @@ const namespaced = [
   group(kube.secrets, named(caSecretName), isProgram, isIssued),
   group(
     kube.configMaps,
-    named(replicasConfigMapName, summaryConfigMapName, lockoutsConfigMapName, bypassesConfigMapName),
+    named(
+      replicasConfigMapName,
+      summaryConfigMapName,
+      lockoutsConfigMapName,
+      bypassesConfigMapName,
+      caConfigMapName,
+    ),
     named('lockwarden-dashboard', ...factShardNames),
     isReleaseStop,
   ),

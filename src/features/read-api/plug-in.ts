@@ -1,12 +1,13 @@
 import { annotationLockKinds, type LockRef } from '../../core/lock.ts';
 import type { Replica } from '../../webhook/feature.ts';
 import { lockDisplayStateOf } from '../../webhook/judge/lock-view.ts';
+import { CaPublisher } from './ca-publisher.ts';
 import { ReadApiMetrics } from './metrics.ts';
 import { ReadApi } from './read-api.ts';
 
 /** Plugs the read API into a replica, if `--read-port` is set. Its metrics are registered either way. */
 export function addReadApi(replica: Replica): void {
-  const { context, store, recent } = replica;
+  const { context, store, recent, webhookWatch } = replica;
   const { config, memories, clock, logger } = context;
   const { readPort, bindAddress, replicaName } = config;
   const metrics = new ReadApiMetrics(context.metrics.registry);
@@ -32,6 +33,7 @@ export function addReadApi(replica: Replica): void {
     connectionMetrics: context.metrics.webhook,
   });
   replica.serveTls(api);
+  replica.lead(new CaPublisher({ ...context, webhookWatch }));
   replica.add('ports', {
     start: async () =>
       logger.info({ readPort: await api.listen(readPort, bindAddress) }, 'read API listening'),

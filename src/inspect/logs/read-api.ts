@@ -1,20 +1,20 @@
 /** Reads recent rejections from the read API of the replicas. All are asked, because each knows only its own. */
 import { readFile } from 'node:fs/promises';
-import { KubeError, redactUrlCredentials } from '../../kube-client/errors.ts';
+import { KubeError, nullOnErrorKind, redactUrlCredentials } from '../../kube-client/errors.ts';
 import { contextNamespace } from '../../kube-client/login/kubeconfig.ts';
 import type { Pod } from '../../kube-client/objects.ts';
 import { openPortForward } from '../../kube-client/port-forward.ts';
 import { hostAndPortOf } from '../../kube-client/proxy.ts';
 import { create, get } from '../../kube-client/requests.ts';
-import { serviceAccountTokens, webhookConfigurations } from '../../kube-client/resources.ts';
+import { configMaps, serviceAccountTokens } from '../../kube-client/resources.ts';
 import { connectTcp } from '../../kube-client/tcp.ts';
 import type { JsonObject } from '../../core/locks/json.ts';
 import { enforcementActions } from '../../core/reasons.ts';
-import { webhookConfigurationName } from '../../webhook/registration/webhook-configuration.ts';
+import { webhookConfigurationPlace } from '../../webhook/registration/webhook-configuration.ts';
 import { parseNamespace } from '../../webhook/replica/config.ts';
 import { setInLruMap } from '../../runtime/lru.ts';
 import { LockwardenError, messageOf, usageError } from '../../runtime/errors.ts';
-import { readApiAudience } from '../../webhook/replica/names.ts';
+import { caConfigMapName, readApiAudience } from '../../webhook/replica/names.ts';
 import { unreadableFileError } from '../../text/input/files.ts';
 import type { LogCollector } from './collector.ts';
 import { parseLoggedViolation, type LoggedViolation } from './entry.ts';
@@ -137,8 +137,7 @@ export function newWritesIn(raw: JsonObject, counts: Map<string, number>): Logge
 /** Finds the replicas to ask: the address in `--server`, or else a port-forward to each ready pod. */
 async function findReplicas(session: LogSession, signal: AbortSignal): Promise<readonly Replica[]> {
   const { caFile, server, serverName, readPort, lockwardenNamespace: namespace } = session.options;
-  const { ca, host } =
-    caFile === undefined ? await readRegistration(session) : { ca: await readText(caFile) };
+  const { ca, host } = caFile === undefined ? await readTrust(session) : { ca: await readText(caFile) };
   const via = (fallback: string) => ({ ca, serverName: serverName ?? host ?? fallback, isRunning: true });
   if (server !== undefined) {
     const url = parseServer(server);
@@ -166,9 +165,29 @@ async function fetchToken(session: LogSession): Promise<string> {
   return status?.token ?? '';
 }
 
-/** Reads from the webhook configuration which CA and host name a replica's certificate must have. */
-async function readRegistration({ client }: LogSession): Promise<{ ca: string; host?: string }> {
-  const configuration = await get(client, { ...webhookConfigurations, name: webhookConfigurationName });
+/** The CA and the host name that a replica's certificate must have. */
+interface Trust {
+  readonly ca: string;
+  readonly host?: string | undefined;
+}
+
+/** Reads the webhook configuration, or else the leader's copy. Teams may not read the first, because it has the key. */
+async function readTrust(session: LogSession): Promise<Trust> {
+  const registered = await readRegistration(session).catch(nullOnErrorKind('forbidden'));
+  return registered ?? (await readPublishedTrust(session));
+}
+
+async function readPublishedTrust({ client, options }: LogSession): Promise<Trust> {
+  const place = { ...configMaps, namespace: options.lockwardenNamespace, name: caConfigMapName };
+  const { 'ca.crt': ca, host } = (await get(client, place))?.data ?? {};
+  if (ca !== undefined) return { ca, host };
+  const advice = 'ask an administrator to add the component read-api, or give --ca-file';
+  const what = `the ConfigMap \`${caConfigMapName}\` is missing in \`${place.namespace}\``;
+  throw new LockwardenError('CertificateInvalid', `${what}: ${advice}`);
+}
+
+async function readRegistration({ client }: LogSession): Promise<Trust> {
+  const configuration = await get(client, webhookConfigurationPlace);
   if (!configuration) {
     const advice = 'run `lockwarden status` to see whether it is installed';
     throw new LockwardenError('StorageFailed', `lockwarden is not registered in this cluster: ${advice}`);

@@ -14,6 +14,9 @@ export const lockoutsConfigMapName = 'lockwarden-lockouts';
 export const bypassesConfigMapName = 'lockwarden-bypasses';
 export const summaryConfigMapName = 'lockwarden-summary';
 
+/** The ConfigMap with the CA bundle for the readers of the read API. */
+export const caConfigMapName = 'lockwarden-ca';
+
 /** All lockwarden manifests put these labels on the replicas' pods. */
 export const replicaSelector = 'app.kubernetes.io/name=lockwarden,app.kubernetes.io/component=webhook';
 
