@@ -65,13 +65,14 @@ export const shippedStandInObjects: readonly AdmissionObject[] = [
   ...confiningBindings,
 ];
 
-/** Without a CA bundle, which each installation makes itself. */
+/** Without a CA bundle, and with a placeholder for the key. Each installation makes its own. */
 export function defaultAdmissionObjects(): readonly JsonObject[] {
   const store = new PolicyStore(ownNamespace);
   const scope = standInScopeOf(store, ownNamespace);
   const username = `system:serviceaccount:${ownNamespace}:lockwarden`;
   const configuration = desiredWebhookConfiguration({
     ...webhookOptionsFor(store, ownNamespace),
+    callKey: 'KEY',
     certainThefts: certainTheftsOf(scope, store, { ownNamespace, username, clockSkewMs: 0 }),
   });
   const filled = standInObjects({ scope, ownNamespace, username }).filter(isAdmissionPolicy);

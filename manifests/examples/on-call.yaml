@@ -47,12 +47,12 @@ rules:
   - apiGroups: [lockwarden.dev]
     resources: [clusterlockpolicies, lockfences, lockpolicies]
     verbs: [list]
+  # The validating webhook configurations are left out, because lockwarden's has the key by which it recognises API servers.
   - apiGroups: [admissionregistration.k8s.io]
     resources:
       - mutatingwebhookconfigurations
       - validatingadmissionpolicies
       - validatingadmissionpolicybindings
-      - validatingwebhookconfigurations
     verbs: [get, list]
   - apiGroups: [rbac.authorization.k8s.io]
     resources: [clusterrolebindings]

@@ -24,8 +24,9 @@ webhooks:
         namespace: lockwarden-system
         name: lockwarden
         port: 443
-        path: /validate
+        path: /validate/KEY
       caBundle: ''
+    failurePolicy: Ignore
     matchPolicy: Equivalent
     objectSelector: {}
     sideEffects: NoneOnDryRun
@@ -45,12 +46,10 @@ webhooks:
           - leases
         scope: Namespaced
     matchConditions:
-      # Selects every write of a Lease, apart from three kinds. Each has its own `!(...)` below.
+      # Selects every write of a Lease, apart from two kinds. Each has its own `!(...)` below.
       # - A plain renewal. It keeps holder and duration, moves the renew time forward to at most a minute
       #   past its stamp, and adds no other stamp.
       # - A write of one of two Leases of Kyverno, which are not locks.
-      # - A takeover that the next webhook gets, so that none is checked twice. After the test of the
-      #   namespace, this part repeats `certainly-too-early`.
       - name: not-a-plain-renewal
         expression: |-
           !(
@@ -123,160 +122,6 @@ webhooks:
               && oldObject != null
               && oldObject.?metadata.?name.orValue('') == 'kyvernopre-lock'
           )
-          && !(
-            !(
-              request.namespace
-              in [
-                'kube-node-lease',
-                'kube-public',
-                'kube-system',
-                'lockwarden-system',
-                'longhorn-system'
-              ]
-            )
-            && request.operation == 'UPDATE'
-            && !(object.?spec.?holderIdentity == oldObject.?spec.?holderIdentity)
-            && type(oldObject.?spec.?leaseDurationSeconds.orValue(0)) == int
-            && oldObject.?spec.?leaseDurationSeconds.orValue(0) > 0
-            && size(oldObject.?metadata.?managedFields.orValue([])) <= 64
-            && size(object.?metadata.?managedFields.orValue([])) <= 64
-            && object.?metadata.?managedFields.orValue([]).exists(m,
-              'f:holderIdentity' in m.?fieldsV1[?'f:spec'].orValue({})
-              && type(m.?time.orValue('')) == string
-              && m.?time.orValue('').matches('^(19|2[01])[0-9]{2}-.{14}Z$')
-              && [
-                string(
-                  timestamp(m.time)
-                  - duration(
-                    string([int(oldObject.?spec.?leaseDurationSeconds.orValue(0)), 86400].min())
-                    + 's'
-                  )
-                )
-              ].exists(start,
-                oldObject.?metadata.?managedFields.orValue([]).exists(o,
-                  type(o.?time.orValue(0)) == string && o.time > start
-                )
-                || oldObject.?metadata.?creationTimestamp.orValue('') > start
-              )
-            )
-            && type(object.?spec.?holderIdentity.orValue('')) == string
-            && object.?spec.?holderIdentity.orValue('') != ''
-            && type(oldObject.?spec.?holderIdentity.orValue('')) == string
-            && oldObject.?spec.?holderIdentity.orValue('') != ''
-            && type(oldObject.?spec.?leaseDurationSeconds.orValue(0)) == int
-            && oldObject.?spec.?leaseDurationSeconds.orValue(0) > 0
-            && type(oldObject.?spec.?renewTime.orValue('')) == string
-            && oldObject.?spec.?renewTime.orValue('').matches('^(19|2[01])[0-9]{2}-.{21}Z$')
-            && size(oldObject.?metadata.?managedFields.orValue([])) > 0
-            && [
-              object.?metadata.?managedFields.orValue([]).exists_one(m,
-                'f:holderIdentity' in m.?fieldsV1[?'f:spec'].orValue({})
-              )
-              ? object.?metadata.?managedFields.orValue([]).filter(m,
-                  'f:holderIdentity' in m.?fieldsV1[?'f:spec'].orValue({})
-                  && type(m.?time.orValue('')) == string
-                  && m.?time.orValue('').matches('^(19|2[01])[0-9]{2}-.{14}Z$')
-                ).map(m, timestamp(m.time))
-              : []
-            ].exists(_now,
-              [
-                oldObject.?metadata.?managedFields.orValue([]).filter(m,
-                  'f:renewTime' in m.?fieldsV1[?'f:spec'].orValue({})
-                  && type(m.?time.orValue('')) == string
-                  && m.?time.orValue('').matches('^(19|2[01])[0-9]{2}-.{14}Z$')
-                ).map(m, timestamp(m.time))
-              ].exists(_before,
-                [
-                  type(oldObject.?metadata.?creationTimestamp.orValue('')) == string
-                    && oldObject.?metadata.?creationTimestamp.orValue('')
-                      .matches('^(19|2[01])[0-9]{2}-.{14}Z$')
-                  ? [timestamp(oldObject.?metadata.?creationTimestamp.orValue(''))]
-                  : []
-                ].exists(_created,
-                  [size(_now) == 1].exists(_isJudged,
-                    [_isJudged ? _before.filter(t, t <= _now[0] + duration('10s')) : []].exists(_stamps,
-                      [
-                        size(_stamps) > 0
-                        ? [
-                            _created.exists(c,
-                              _stamps.min() < c - duration('1s') && c <= _now[0] + duration('10s')
-                            )
-                            ? _created[0]
-                            : _stamps.min()
-                          ]
-                        : []
-                      ].exists(_stamped,
-                        [
-                          _stamped.map(t,
-                            oldObject.?metadata.?managedFields.orValue([]).exists(m,
-                              'f:renewTime' in m.?fieldsV1[?'f:spec'].orValue({})
-                              && 'f:metadata' in m.?fieldsV1.orValue({})
-                            )
-                            ? [t, timestamp(oldObject.?spec.?renewTime.orValue(''))].min()
-                            : t
-                          )
-                        ].exists(_renewed,
-                          [
-                            '^(istio-.*)$\t86460000ms\t\t\t\r\t1000ms\t\t\t\fistio-system\f\n\t1000ms\t\t\t'
-                              .split('\n')
-                              .filter(row,
-                                row.contains('\f' + request.namespace + '\f') || !row.endsWith('\f')
-                              )[0].split('\r').map(text, text.split('\t'))
-                              .filter(each,
-                                request.name.matches(each[0])
-                              )[0]
-                          ].exists(entry,
-                            _isJudged
-                            && size(_renewed) == 1
-                            && _now[0] - _renewed[0] + duration('1s')
-                              <= duration(
-                                  string(
-                                    [
-                                      int(oldObject.?spec.?leaseDurationSeconds.orValue(0)),
-                                      86400
-                                    ].min()
-                                  )
-                                  + 's'
-                                )
-                                - (duration(entry[1]) + duration('0ms'))
-                            && !(request.userInfo.?username.orValue('') in entry[2].split('\b'))
-                            && (
-                              entry[3] == ''
-                              || size(request.userInfo.?groups.orValue([]))
-                                    * size(entry[3].split('\b'))
-                                  <= 100000
-                                && !entry[3].split('\b').exists(group,
-                                  group in request.userInfo.?groups.orValue([])
-                                )
-                            )
-                          )
-                        )
-                      )
-                    )
-                  )
-                )
-              )
-            )
-            && !request.name.matches(
-              '^(istio-analyze-leader|istio-clustertrustbundle-controller-election|istio-gateway-deployment.*|istio-gateway-inferencepool.*|istio-gateway-leader|istio-gateway-status-leader.*|istio-ip-autoallocate|istio-leader|istio-namespace-controller-election|istio-node-untaint|istio-serviceexport-controller-election|istio-status-leader|kyverno-health|kyvernopre-lock)$'
-            )
-            && size(oldObject.?spec.?holderIdentity.orValue('')) <= 512
-            && !(
-              request.userInfo.?username.orValue('')
-                == 'system:serviceaccount:' + request.namespace + ':longhorn-service-account'
-              && !oldObject.?spec.?holderIdentity.orValue('')
-                .matches('_[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$')
-            )
-            && request.userInfo.?username.orValue('') != 'system:apiserver'
-            && !request.namespace.startsWith('openshift-')
-            && ![
-              authorizer.serviceAccount('lockwarden-system', 'lockwarden-suspended')
-                .group('lockwarden.dev').resource('suspensions').namespace('lockwarden-system')
-                .check('use')
-            ].exists(d, d.allowed() && d.reason().contains('lockwarden-suspended'))
-            && authorizer.serviceAccount('lockwarden-system', 'lockwarden').group('')
-              .resource('configmaps').namespace('lockwarden-system').check('create').allowed()
-          )
     namespaceSelector:
       matchExpressions:
         - key: kubernetes.io/metadata.name
@@ -287,7 +132,6 @@ webhooks:
             - kube-system
             - lockwarden-system
             - longhorn-system
-    failurePolicy: Ignore
   - name: not-expired.leases.lockwarden.dev
     clientConfig:
       service:
@@ -296,6 +140,7 @@ webhooks:
         port: 443
         path: /validate
       caBundle: ''
+    failurePolicy: Fail
     matchPolicy: Equivalent
     objectSelector: {}
     sideEffects: NoneOnDryRun
@@ -313,8 +158,8 @@ webhooks:
           - leases
         scope: Namespaced
     matchConditions:
-      # Selects a takeover that the stamps prove to be too early. Only such a write of a lock fails if no
-      # replica answers. All of this must hold:
+      # Selects a takeover that the stamps prove to be too early. The webhook above gets it too, and
+      # records it. Only such a write of a lock fails if no replica answers. All of this must hold:
       # - An update changes the holder, and the Lease was written or created within its duration.
       # - The old and the new Lease have a holder, and the old one has a renew time and stamps.
       # - The time from the last renewal (`_renewed`) to this write (`_now`) is less than the duration
@@ -478,15 +323,15 @@ webhooks:
             - kube-system
             - lockwarden-system
             - longhorn-system
-    failurePolicy: Fail
   - name: records.lockwarden.dev
     clientConfig:
       service:
         namespace: lockwarden-system
         name: lockwarden
         port: 443
-        path: /validate
+        path: /validate/KEY
       caBundle: ''
+    failurePolicy: Ignore
     matchPolicy: Equivalent
     objectSelector: {}
     sideEffects: NoneOnDryRun
@@ -713,15 +558,15 @@ webhooks:
             - kube-system
             - lockwarden-system
             - longhorn-system
-    failurePolicy: Ignore
   - name: policies.lockwarden.dev
     clientConfig:
       service:
         namespace: lockwarden-system
         name: lockwarden
         port: 443
-        path: /validate
+        path: /validate/KEY
       caBundle: ''
+    failurePolicy: Ignore
     matchPolicy: Equivalent
     objectSelector: {}
     sideEffects: NoneOnDryRun
@@ -741,7 +586,6 @@ webhooks:
           - clusterlockpolicies
         scope: '*'
     namespaceSelector: {}
-    failurePolicy: Ignore
   - name: canary.lockwarden.dev
     clientConfig:
       service:
@@ -750,6 +594,7 @@ webhooks:
         port: 443
         path: /validate
       caBundle: ''
+    failurePolicy: Fail
     matchPolicy: Equivalent
     objectSelector: {}
     sideEffects: NoneOnDryRun
@@ -791,7 +636,6 @@ webhooks:
           operator: In
           values:
             - lockwarden-system
-    failurePolicy: Fail
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

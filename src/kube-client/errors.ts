@@ -1,5 +1,6 @@
 /** The errors of requests to the API server, each with a one-line message. */
 import { LockwardenError, messageOf, systemErrorCodeOf } from '../runtime/errors.ts';
+import { withoutCallKey } from '../core/names/call-path.ts';
 import { stringFieldsOf, asUnchecked } from '../core/locks/json.ts';
 
 /**
@@ -212,7 +213,8 @@ const sentences: Readonly<Partial<Record<KubeErrorKind, string>>> = {
 };
 
 function sentenceOf(kind: KubeErrorKind, status: number, serverMessage: string): string {
-  const detail = serverMessage.replaceAll(/\s+/gu, ' ').trim();
+  // An admission check that rejects a write of the webhook configuration may quote its paths.
+  const detail = withoutCallKey(serverMessage).replaceAll(/\s+/gu, ' ').trim();
   const sentence = sentences[kind];
   if (sentence === undefined) return detail === '' ? `the API server answered with status ${status}` : detail;
   return detail === '' ? `${sentence} (status ${status})` : `${sentence}: ${detail}`;

@@ -117,6 +117,7 @@ export class SingleObjectWatch<T> {
     const query = selectorQueryParams(this.#resource);
     const { body } = await this.#client.request({ method: 'GET', path, query, ...limits });
     if (this.#changes !== before) return;
+    this.#known = true;
     this.#polledVersion = textAt(body, 'metadata', 'resourceVersion');
     const stored = parseWatchedObject<T>(listAt(body, 'items')[0]);
     if ((stored?.resourceVersion ?? '') !== this.resourceVersion) this.#update(stored);

@@ -135,6 +135,7 @@ function guardHooks(hooks: Hooks, guard: Guard, onEnd: (error: unknown, signal: 
         violated: guard((record) => listener.violated(record)),
         changed: guard((namespace, atMs) => listener.changed(namespace, atMs)),
         answeredLate: guard((period) => listener.answeredLate?.(period)),
+        missedKey: guard((period) => listener.missedKey?.(period)),
       }),
     onUnregister: (remove) => hooks.onUnregister(guard(async (hurry) => remove(hurry))),
     // An outdated condition could reject a well-behaved client, so the webhook then only fails open.

@@ -21,6 +21,7 @@ import { Metrics } from './metrics/metrics.ts';
 import { PolicyWatch } from './policies/policies.ts';
 import { PolicyStatusWriter } from './policies/policy-status.ts';
 import { TestedLocks } from './policies/tested-locks.ts';
+import { CallKey } from './replica/call-key.ts';
 import { ReplicaComponents } from './replica/components.ts';
 import type { ServeConfig } from './replica/config.ts';
 import { connectAtStartup } from './replica/connect.ts';
@@ -29,11 +30,13 @@ import { DesiredWebhook, type CertainTheftSource } from './replica/desired-webho
 import { createEventRecorder } from './replica/events.ts';
 import { Leadership } from './replica/leadership.ts';
 import { LockWatches } from './replica/lock-watch.ts';
+import { MissedKeyCheck } from './replica/missed-key.ts';
 import { createNodeJsPlatform, type Platform, type WebhookListener } from './replica/platform.ts';
 import { ReplicaCertificates } from './replica/replica-certificates.ts';
 import { ReplicaRoster } from './replica/roster.ts';
 import { WebhookWatch } from './replica/webhook-watch.ts';
 import { WebhookWriter } from './replica/webhook-writer.ts';
+import { mayWriteKey } from './replica/without-key.ts';
 import { shutdownDeadline, leaveService } from './shutdown.ts';
 import { SuspensionWatch } from './suspension-watch.ts';
 import { TurnOffWatch } from './turn-off-watch.ts';
@@ -50,6 +53,7 @@ interface ServerOptions<Features> {
 
 /** LIMIT: Prometheus scrapes the gauges only every fifteen seconds or so. */
 const tickMs = 5_000;
+const webhookListName = 'WebhookConfiguration';
 
 /** Adds what the replica knows of the cluster: locks, policies, shared facts and the holders' pods. */
 function addWatches(context: ReplicaDependencies, { add }: ReplicaComponents) {
@@ -111,10 +115,33 @@ function addReports(
   };
   return {
     recent,
-    reporter: { report, reportLate: (write: LockWrite) => reporter.reportLate(write) },
+    reporter: {
+      report,
+      reportLate: (write: LockWrite) => reporter.reportLate(write),
+      reportMissedKey: reporter.reportMissedKey.bind(reporter),
+    },
     onDecision,
     onRecord: (listener: RecordListener) => void recordListeners.push(listener),
   };
+}
+
+/** Adds the watch of the webhook configuration, and the key in it by which the replica recognises the calls of API servers. */
+function addCallKey(
+  { client, clock, logger, sleep, failures, nowMs, sync }: ReplicaDependencies,
+  { add }: ReplicaComponents,
+  reporter: Pick<DecisionReporter, 'reportMissedKey'>,
+) {
+  const callKey = new CallKey();
+  const webhookWatch = add('background', new WebhookWatch({ client, clock, logger, sleep }));
+  sync.addOptional(webhookListName);
+  webhookWatch.on('change', () => {
+    callKey.see(webhookWatch.configuration);
+    sync.listed(webhookListName);
+  });
+  const onGap = reporter.reportMissedKey;
+  const missedKey = new MissedKeyCheck({ failures, nowMs, sleep, callKey, webhookWatch, onGap });
+  add('background', missedKey);
+  return { webhookWatch, callKey, catchUp: (path: string) => missedKey.catchUp(path) };
 }
 
 /** Adds the webhook's port, the health port, and the first contact with the API server. */
@@ -122,7 +149,7 @@ function addPorts(
   context: ReplicaDependencies,
   { add }: ReplicaComponents,
   platform: Platform,
-  { store, tested }: Watches,
+  { store, tested, callKey, catchUp }: Watches & Keys,
   reporter: Pick<DecisionReporter, 'report' | 'reportLate'>,
 ) {
   const { client, clock, logger, sleep, config, metrics, failures, memories } = context;
@@ -132,11 +159,15 @@ function addPorts(
   const health = platform.createHealthServer(readiness, metrics.registry);
   const webhook = createWebhookServer(
     { ...common, config, metrics, failures, memories, controls, identity, load, readiness },
-    store,
-    reporter,
-    platform.createWebhookListener,
-    (request) => warners.flatMap((warn) => warn(request)),
-    tested,
+    {
+      store,
+      reporter,
+      tested,
+      callKey,
+      catchUp,
+      createListener: platform.createWebhookListener,
+      warn: (request) => warners.flatMap((warn) => warn(request)),
+    },
   );
   const listen = async (): Promise<void> => {
     const healthPort = await health.listen(config.healthPort, config.bindAddress);
@@ -192,9 +223,9 @@ function addPeers(
 /** Adds the webhook's configuration and the heartbeat, which make API servers call the webhook, or do without it. */
 function addRegistration(
   context: ReplicaDependencies,
-  { add, lead }: ReplicaComponents,
-  { policies, store }: Watches,
-  { certificates }: Peers,
+  { lead }: ReplicaComponents,
+  { policies, store, webhookWatch, callKey }: Watches & Keys,
+  { certificates, roster }: Peers,
 ) {
   const { client, clock, logger, sleep, config, metrics, memories, controls, identity } = context;
   const { failures, isStandalone, nowMs, reachability, readiness, serverTime, sync } = context;
@@ -202,10 +233,13 @@ function addRegistration(
   const heartbeat = config.standIn
     ? new HeartbeatRenewer({ ...common, config, metrics, memories, controls, serverTime })
     : null;
-  const webhookWatch = add('background', new WebhookWatch(common));
   webhookWatch.on('change', () => certificates.observe(webhookWatch.configuration));
   const theftSources: CertainTheftSource[] = [];
   const certainThefts = () => theftSources[0]?.() ?? null;
+  const keyToWrite = (): string | null => {
+    const listed = [...roster.living(), ...roster.unheard()];
+    return mayWriteKey(listed, webhookWatch.configuration) ? callKey.toWrite() : null;
+  };
   const webhookWriter = new WebhookWriter({
     ...common,
     metrics,
@@ -217,9 +251,10 @@ function addRegistration(
     failures,
     policies,
     webhookWatch,
+    callKey,
     certificates,
     heartbeat,
-    desired: new DesiredWebhook({ clock, config, identity, store, certainThefts }),
+    desired: new DesiredWebhook({ clock, config, identity, store, certainThefts, callKey: keyToWrite }),
   });
   const failClosedFor: Replica['failClosedFor'] = (source) => void theftSources.push(source);
   return { heartbeat, webhookWatch, webhookWriter: lead(webhookWriter), failClosedFor };
@@ -306,6 +341,7 @@ function addChecks(
 }
 
 type Watches = ReturnType<typeof addWatches>;
+type Keys = ReturnType<typeof addCallKey>;
 type Peers = ReturnType<typeof addPeers>;
 type Registration = ReturnType<typeof addRegistration>;
 
@@ -334,9 +370,10 @@ export class Server<Features = unknown> {
     const components = this.#components;
     const watches = addWatches(context, components);
     const { reporter, ...reports } = addReports(context, components, watches);
-    const { webhook, warnOnPolicies } = addPorts(context, components, platform, watches, reporter);
+    const known = { ...watches, ...addCallKey(context, components, reporter) };
+    const { webhook, warnOnPolicies } = addPorts(context, components, platform, known, reporter);
     const peers = addPeers(context, components, platform, watches, webhook);
-    const registration = addRegistration(context, components, watches, peers);
+    const registration = addRegistration(context, components, known, peers);
     const service = addService(context, components, peers, registration, webhook);
     const checks = addChecks(context, components, watches, peers, registration);
     const { add, lead } = components;

@@ -147,7 +147,9 @@ afterAll(async () => {
 async function check(store: PolicyStore, write: Write, namespace: string): Promise<boolean> {
   const { before, after, entries } = await send(write, namespace);
   const isChange = holderOf(before) !== holderOf(after);
-  expect(entries.length).toBeOneOf(isChange ? [1] : [0, 1]);
+  const recorded = entries.filter((name = '') => name !== theftWebhookName && !name.startsWith('fail.'));
+  expect(recorded.length).toBeOneOf(isChange || entries.length > 0 ? [1] : [0]);
+  expect(entries.length).toBeLessThanOrEqual(2);
   if (!entries.includes(theftWebhookName)) return false;
   expect(isChange).toBe(true);
   // A replica that knows nothing but the request rejects it too, unless the holder's own clock calls the lease expired.
@@ -167,7 +169,7 @@ async function check(store: PolicyStore, write: Write, namespace: string): Promi
 }
 
 test(
-  'no write meets an error or two webhooks, and only thefts fail closed',
+  'no write meets an error, one webhook records each, and only thefts fail closed',
   { timeout: 600_000 },
   async () => {
     let selected = 0;

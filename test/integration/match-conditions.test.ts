@@ -608,7 +608,8 @@ describe('no expression ever fails', () => {
 
   const hourMs = 3_600_000;
   const entriesCalledBy = async (write: () => Promise<unknown>): Promise<readonly string[]> =>
-    (await callsOf(write)).flatMap(({ path }) => /fail[-\w]*/u.exec(path) ?? []);
+    (await callsOf(write)).flatMap(({ path }) => /fail[-\w]*/u.exec(path) ?? []).toSorted();
+  const both = ['fail', 'fail-untracked'];
 
   test('the entry that fails closed gets no renewal of a Lease, whatever the clock says', async () => {
     await ns.post('leases', 'clock', held());
@@ -616,10 +617,10 @@ describe('no expression ever fails', () => {
     expect(await entriesFor({ renewTime: microTime() })).toEqual([]);
     expect(await entriesFor({ renewTime: microTime(2 * hourMs) })).toEqual(['fail-untracked']);
     expect(await entriesFor({ renewTime: microTime(-hourMs) })).toEqual(['fail-untracked']);
-    expect(await entriesFor({ renewTime: microTime(hourMs), holderIdentity: 'b' })).toEqual(['fail']);
-    expect(await entriesFor({ renewTime: microTime(), leaseDurationSeconds: 1 })).toEqual(['fail']);
-    expect(await entriesCalledBy(() => renewWithStamps(() => planted(3))('clock'))).toEqual(['fail']);
-    expect(await entriesFor({ renewTime: null })).toEqual(['fail']);
+    expect(await entriesFor({ renewTime: microTime(hourMs), holderIdentity: 'b' })).toEqual(both);
+    expect(await entriesFor({ renewTime: microTime(), leaseDurationSeconds: 1 })).toEqual(both);
+    expect(await entriesCalledBy(() => renewWithStamps(() => planted(3))('clock'))).toEqual(both);
+    expect(await entriesFor({ renewTime: null })).toEqual(both);
   });
 
   test('the entry that fails closed gets no renewal of a record, whatever the clock says', async () => {
@@ -628,7 +629,7 @@ describe('no expression ever fails', () => {
     expect(await entriesFor(ofClientGo.json(ofClientGo.time(1)))).toEqual([]);
     for (const time of [microTime(2 * hourMs), microTime(-hourMs), microTime().replace('Z', '+02:00')])
       expect(await entriesFor(ofClientGo.json(time))).toEqual(['fail-untracked']);
-    expect(await entriesFor(ofClientGo.json(microTime()).replace('"a"', '"b"'))).toEqual(['fail']);
+    expect(await entriesFor(ofClientGo.json(microTime()).replace('"a"', '"b"'))).toEqual(both);
   });
 
   test('a renewal with a wrong clock and many field managers stays within the CEL cost limit', async () => {

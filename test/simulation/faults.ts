@@ -23,6 +23,7 @@ import { probe } from './probes.ts';
 import { Process } from './process.ts';
 import type { Program } from './programs.ts';
 import { ownNamespace, type Replica } from './replica.ts';
+import { forgeCalls } from './stranger.ts';
 import { steal } from './thief.ts';
 import type { WatchConnection } from './watch-connection.ts';
 import type { Workload } from './workload.ts';
@@ -455,6 +456,7 @@ export const incidents = {
       random.pick(['releases it for the holder', 'cuts the lease to one second', 'deletes the lock']),
     );
   }),
+  'a stranger sends fake calls': onWorkload(forgeCalls),
   'another webhook rejects writes': onWorkload(({ scheduler }, workload, ms) => {
     workload.otherWebhookUntil = Math.max(workload.otherWebhookUntil, scheduler.now + ms);
     workload.obstructedUntil = Math.max(workload.obstructedUntil, scheduler.now + ms);

@@ -88,6 +88,7 @@ export const floors = {
   'the gauges are true': 2_000,
   'no replica floods the API server': 1_500,
   'each rejection and each change of holder is in the log': 2_000,
+  'a fake call learns nothing of a lock': 30,
   'rejections are counted once': 400,
   'review has each rejection of the time that it calls seen': 1_000,
   'review charges nobody with a write that was not theirs, or not rejected': 1_500,

@@ -51,6 +51,7 @@ export class Service {
     if (this.losesCall(review)) return Promise.resolve('connection refused');
     const [pod] = listAt(review, 'userInfo', 'extra', 'authentication.kubernetes.io/pod-name');
     const replica = this.routes.get(String(pod)) ?? this.#endpointFor(node, textAt(review, 'namespace'));
+    const url = textAt(webhook, 'clientConfig', 'url');
     const { process } = replica;
     if (process.state === 'ended' || !replica.isListening) return Promise.resolve('connection refused');
     return new Promise((resolve) => {
@@ -70,21 +71,21 @@ export class Service {
         if (failure !== null) answer(failure);
         else
           void replica
-            .review({ uid: `review-${(this.#reviews += 1)}`, ...review }, isAwaited)
+            .review({ uid: `review-${(this.#reviews += 1)}`, ...review }, url, isAwaited)
             .then((response) => {
               if (isAwaited()) this.answeredAt = scheduler.now;
+              answer(response);
+              if (!isRecorded(webhook)) return;
               this.#note(response, replica, review);
               if (!response.allowed && isAwaited() && review['dryRun'] !== true) this.rejected.push(review);
-              answer(response);
             });
       });
     });
   }
 
-  /** The replica that has answered, if any. */
+  /** The replica that has answered the call which is recorded, if any. */
   judgeOf({ calls }: Verdict): Replica | undefined {
-    const response = calls.find((each) => typeof each !== 'string');
-    return response && this.#judges.get(response);
+    return calls.flatMap((each) => (typeof each === 'string' ? [] : (this.#judges.get(each) ?? []))).at(0);
   }
 
   rejectionsIn(namespace: string): readonly number[] {
@@ -138,6 +139,11 @@ export class Service {
     this.#cluster.invariants.certificates.served(replica, isValid ? null : why);
     return isValid ? null : `tls: failed to verify certificate: x509: ${why}`;
   }
+}
+
+/** A write that goes to an entry which fails closed also goes to one that fails open. Replicas record only that call. */
+function isRecorded(webhook: JsonObject): boolean {
+  return webhook['failurePolicy'] === 'Ignore' || textAt(webhook, 'name').startsWith('canary');
 }
 
 /** From when until when each path from the leaf to a trusted CA is valid. This does not use lockwarden's own verifier. */

@@ -141,6 +141,7 @@ export const themes: readonly Theme[] = [
       { faults: ['a policy is changed', 'a rotation is requested'], everyMs: 25_000 },
       { faults: ['thieves wait for the end of a lease'], everyMs: 25_000 },
       { faults: ['a thief comes while pod lookups are slow'], everyMs: 10_000 },
+      { faults: ['a stranger sends fake calls'], everyMs: 15_000 },
     ],
     aims: [{ at: 'a deletion is rejected', faults: ['the garbage collector deletes a lock'], chance: 1 }],
     theftEveryMs: 1_500,

@@ -9,13 +9,12 @@ const nothing =
 
 export const sentences: Sentences = {
   'leases.lockwarden.dev': {
-    'not-a-plain-renewal': `Selects every write of a Lease, apart from three kinds. Each has its own \`!(...)\` below.
+    'not-a-plain-renewal': `Selects every write of a Lease, apart from two kinds. Each has its own \`!(...)\` below.
 - A plain renewal. It keeps holder and duration, moves the renew time forward to at most a minute past its stamp, and adds no other stamp.
-- A write of one of two Leases of Kyverno, which are not locks.
-- A takeover that the next webhook gets, so that none is checked twice. After the test of the namespace, this part repeats \`certainly-too-early\`.`,
+- A write of one of two Leases of Kyverno, which are not locks.`,
   },
   'not-expired.leases.lockwarden.dev': {
-    'certainly-too-early': `Selects a takeover that the stamps prove to be too early. Only such a write of a lock fails if no replica answers. All of this must hold:
+    'certainly-too-early': `Selects a takeover that the stamps prove to be too early. The webhook above gets it too, and records it. Only such a write of a lock fails if no replica answers. All of this must hold:
 - An update changes the holder, and the Lease was written or created within its duration.
 - The old and the new Lease have a holder, and the old one has a renew time and stamps.
 - The time from the last renewal (\`_renewed\`) to this write (\`_now\`) is less than the duration minus the tolerance, and the user is not exempt. The names with \`_\` mean the same as the variables of lockwarden-switch below. \`entry\` has the lock's settings, from a table that is written as one string. \`\\n\` separates its rows. A row ends with its namespaces, each between two \`\\f\`; the last row has none, and is the default. \`\\r\` separates a row's entries, and the first that matches the lock's name counts. \`\\t\` separates an entry's fields: a pattern of names, the tolerance, the exempt users and the exempt groups. \`\\b\` separates the names in those two lists.

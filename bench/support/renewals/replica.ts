@@ -3,7 +3,9 @@ import type { ChildProcess } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
+import { getOrThrow } from '../../../src/kube-client/requests.ts';
 import { formatKubeconfig } from '../../../src/sandbox/kubeconfig.ts';
+import { webhookConfigurationPlace } from '../../../src/webhook/registration/webhook-configuration.ts';
 import type { ConnectedPlane } from '../control-plane.ts';
 import { heapMiBOf, limitFor } from '../production.ts';
 import { metricOf, startReplica, type ReplicaOptions } from '../replica.ts';
@@ -30,10 +32,12 @@ export async function startOnFeed(
   await writeFile(kubeconfig, formatKubeconfig(cluster));
   const heap = `--max-old-space-size=${heapMiBOf(limitFor(feed.leases.length))}`;
   const replica = await startReplica({ name: 'bench', kubeconfig, nodeFlags: [heap, ...nodeFlags], script });
+  // Only a call with the key in this entry's URL is remembered and recorded, like that of an API server.
+  const configuration = await getOrThrow(plane.client, webhookConfigurationPlace);
   const counted = () => metricOf(replica, 'lockwarden_locks_by_protection', 'state="Enforcing"');
   return {
     process: replica.process,
-    url: `https://127.0.0.1:${replica.port}/validate`,
+    url: configuration.webhooks?.[0]?.clientConfig?.url ?? '',
     isSettled: async () => (await counted()) > feed.leases.length / 2,
   };
 }

@@ -10,6 +10,7 @@ import { get } from '../../kube-client/requests.ts';
 import { namespaces } from '../../kube-client/resources.ts';
 import { usageError } from '../../runtime/errors.ts';
 import { joinWords } from '../../text/print/words.ts';
+import { withoutCallKey } from '../../core/names/call-path.ts';
 import { webhookConfigurationPlace } from '../../webhook/registration/webhook-configuration.ts';
 import { heartbeatLocation, readServerTimeMs } from '../../inspect/cluster/installation.ts';
 import {
@@ -67,7 +68,10 @@ export async function locateInstallation(
 
   const url = configuration?.webhooks?.[0]?.clientConfig?.url;
   if (url !== undefined && homes.length === 0 && (await isHeartbeatLive(client, registered ?? home)))
-    return { names, obstacle: `A replica outside the cluster runs at ${url}. ${stopReplica}` };
+    return {
+      names,
+      obstacle: `A replica outside the cluster runs at ${withoutCallKey(url)}. ${stopReplica}`,
+    };
   if (await isReleaseLost(client, binding, home)) return { names, obstacle: null };
   const obstacle =
     managedByTool(running[0] ?? null, ['spec', 'selector'], home) ??

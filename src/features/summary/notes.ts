@@ -10,6 +10,7 @@ import type { SummaryNote as Note } from './summary.ts';
 const gapsMax = new Map([
   ['bypasses', 600],
   ['late answers', 2_000],
+  ['unrecognised calls', 100],
   ['missed violations', 100],
   ['missed incidents', 100],
 ]);
@@ -40,6 +41,7 @@ export function notedGaps(
     if (of === `missed ${kind}`) return wasSaved ? 'SummaryLost' : 'FeatureFailed';
     if (kind === 'incidents') return null;
     if (of === 'bypasses') return mayBeHolder ? 'SteppedDown' : 'Bypassed';
+    if (of === 'unrecognised calls') return 'KeyMissed';
     return of === 'late answers' ? 'Late' : null;
   };
   return notes.flatMap(unpack).flatMap((note) => {

@@ -111,8 +111,8 @@ const summarySchema = z.looseObject({
     }),
   ),
   /**
-   * When the summary is incomplete, because rows were dropped for lack of room, writes bypassed the webhook, answers came late, a feature
-   * failed, or a backup was restored. It also notes takeovers that only a longer tolerance allowed. An empty namespace stands for any.
+   * When the summary is incomplete, because rows were dropped for lack of room, writes bypassed the webhook, answers came late, a replica
+   * missed the key, a feature failed, or a backup was restored. It also notes takeovers that only a longer tolerance allowed. An empty namespace stands for any.
    */
   dropped: z.array(note),
 });

@@ -1,6 +1,7 @@
 /** Selects the webhooks that an API server would call for a request. */
 import type { Webhook } from '../../kube-client/objects.ts';
 import { annotationLockKinds, specLockKinds } from '../../core/lock.ts';
+import { admissionPath } from '../../core/names/call-path.ts';
 import type { JsonObject } from '../../core/locks/json.ts';
 import {
   desiredWebhookConfiguration,
@@ -18,7 +19,7 @@ export function webhooksForPolicies(store: PolicyStore, ownNamespace: string): r
 
 export function webhookOptionsFor(store: PolicyStore, ownNamespace: string): WebhookConfigurationOptions {
   return {
-    address: { kind: 'service', namespace: ownNamespace, name: 'lockwarden', port: 443, path: '/validate' },
+    address: { kind: 'service', namespace: ownNamespace, name: 'lockwarden', port: 443, path: admissionPath },
     caBundle: '',
     ownNamespace,
     leases: { renewals: 'skip', ...classifyNamespaces(store, specLockKinds, ownNamespace) },

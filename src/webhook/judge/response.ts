@@ -72,6 +72,16 @@ export function uncheckedResponse(uid: string, why: string): AdmissionReviewResp
   });
 }
 
+/** Reduces an answer to its verdict and the name of its rule, for a caller that may not learn of holders and policies. */
+export function bareResponse({ response }: AdmissionReviewResponse): AdmissionReviewResponse {
+  if (response.allowed) return allowedResponse(response.uid);
+  const { clause, reason = 'CouldNotJudge' } = response.auditAnnotations ?? {};
+  const rule = clause === undefined ? reason : `${clause} ${reason}`;
+  return rejectedResponse(response.uid, {
+    message: `the write breaks a rule of leader election; [lockwarden ${rule}, policy not shown]`,
+  });
+}
+
 function review(response: AdmissionReviewResponse['response']): AdmissionReviewResponse {
   return { apiVersion: 'admission.k8s.io/v1', kind: 'AdmissionReview', response };
 }

@@ -11,6 +11,7 @@ import { ViolationDeduplicator, type ViolationReport } from './deduplicator.ts';
 import type { RecentRejectionsStore } from './recent-rejections.ts';
 import {
   holderChangedLogMessage,
+  keyMissedLogMessage,
   lateLogMessage,
   buildHolderChangeRecord,
   violationLogMessages,
@@ -27,6 +28,8 @@ export interface RecordListener {
   changed(namespace: string, atMs: number): void;
   /** Hears of a period in which writes may have been rejected or stored without a record. */
   answeredLate?(period: { fromMs: number; toMs: number }): void;
+  /** Hears of a period in which calls of API servers may have been taken for those of strangers, and so have no record. */
+  missedKey?(period: { fromMs: number; toMs: number }): void;
 }
 
 interface DecisionReporterOptions {
@@ -108,6 +111,14 @@ export class DecisionReporter {
     const sentMs = Math.max(nowMs - lateMaxMs, Math.min(stampMs, nowMs - lateMinMs));
     const { fromMs = sentMs, count = 0 } = this.#late ?? {};
     this.#late = { fromMs: Math.floor(Math.min(fromMs, sentMs)), count: count + 1 };
+  }
+
+  reportMissedKey(period: { readonly fromMs: number; readonly toMs: number }): void {
+    const { log, listeners } = this.#options;
+    const since = new Date(period.fromMs).toISOString();
+    const until = new Date(period.toMs).toISOString();
+    log.warn({ since, until }, keyMissedLogMessage);
+    for (const each of listeners) each.missedKey?.(period);
   }
 
   report(write: LockWrite, decision: Decision, reviewUid: string): void {

@@ -42,23 +42,12 @@ export interface NonLockObjectRef {
   readonly name: string;
 }
 
-/**
- * Says which writes a webhook receives. Where a policy asks to fail closed, they are split between a fail-closed and a fail-open webhook.
- */
+/** Says which writes a webhook receives. */
 export type LockMatchConditionName =
   | 'a-lock'
   | 'not-a-system-renewal'
   | 'not-a-plain-renewal'
-  | 'fails-closed'
-  | 'fails-open'
-  | 'fails-open-or-a-plain-renewal';
-
-/** The conditions for namespaces in which no policy fails closed. */
-const whereAllFailOpen: readonly LockMatchConditionName[] = [
-  'a-lock',
-  'not-a-system-renewal',
-  'not-a-plain-renewal',
-];
+  | 'fails-closed';
 
 const annotation = celString(leaderAnnotation);
 
@@ -113,16 +102,12 @@ export function unlessSuspendedCondition(ownNamespace: string): MatchCondition {
   };
 }
 
-/**
- * The match conditions of a webhook for locks: one, or none if every write is sent. `records` means ConfigMap and Endpoints locks.
- * @param sentElsewhere the writes that another webhook gets where no policy fails closed, so that none is checked twice
- */
+/** The match conditions of a webhook for locks: one, or none if every write is sent. `records` means ConfigMap and Endpoints locks. */
 export function lockMatchConditions(
   group: 'leases' | 'records',
   name: LockMatchConditionName,
   notLocks: readonly NonLockObjectRef[],
   ownNamespace: string,
-  sentElsewhere: string | null = null,
 ): readonly MatchCondition[] {
   const plain = group === 'leases' ? plainLeaseRenewal : any(plainRecordRenewal, untouchedRecord);
   const withAnyClock = group === 'leases' ? leaseRenewal : any(recordRenewal, untouchedRecord);
@@ -130,14 +115,12 @@ export function lockMatchConditions(
   const terms = termsByCondition(renewals, isSuspendedCel(ownNamespace))[name];
   if (group === 'records') terms.unshift(any(hasRecord('object'), hasRecord('oldObject')));
   if (notLocks.length > 0) terms.push(not(any(...notLocks.map(isRequestFor))));
-  if (sentElsewhere !== null && whereAllFailOpen.includes(name)) terms.push(not(sentElsewhere));
   return terms.length === 0 ? [] : [{ name, expression: all(...terms) }];
 }
 
 /**
- * The terms of each match condition. Where a policy fails closed, a second webhook that fails open gets the renewals of a holder whose
- * clock is wrong, and the writes during a suspension. The test for that calls the authorizer, so it comes last and never runs for a
- * renewal.
+ * The terms of each match condition. A webhook that fails closed gets neither the renewals of a holder whose clock is wrong, nor the writes
+ * during a suspension. The test for that calls the authorizer, so it comes last and never runs for a renewal.
  */
 function termsByCondition(
   { isPlain, isAny }: { readonly isPlain: string; readonly isAny: string },
@@ -148,8 +131,6 @@ function termsByCondition(
     'not-a-system-renewal': [not(all(isInExcludedNamespace, isPlain))],
     'not-a-plain-renewal': [not(isPlain)],
     'fails-closed': [not(isAny), not(failsOpen), not(isSuspended)],
-    'fails-open': [any(failsOpen, all(not(isPlain), any(isAny, isSuspended)))],
-    'fails-open-or-a-plain-renewal': [any(failsOpen, isAny, isSuspended)],
   };
 }
 

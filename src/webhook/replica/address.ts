@@ -1,5 +1,6 @@
 /** The address at which API servers call the webhook, and the host names that its certificate needs. */
-import { admissionPath as path, type ServeConfig } from './config.ts';
+import { admissionPath as path } from '../../core/names/call-path.ts';
+import type { ServeConfig } from './config.ts';
 import type { WebhookAddress } from '../registration/webhook-configuration.ts';
 
 type Config = Pick<ServeConfig, 'namespace' | 'webhookUrl'>;

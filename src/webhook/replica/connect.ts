@@ -1,6 +1,7 @@
 /** A replica's first requests to the API server, before any watch starts. */
 import { isKubeError, isTransientError, KubeError, nullOnErrorKind } from '../../kube-client/errors.ts';
 import { heartbeatLeaseName } from '../heartbeat/heartbeat-record.ts';
+import { withoutCallKey } from '../../core/names/call-path.ts';
 import { webhookConfigurationPlace } from '../registration/webhook-configuration.ts';
 import { leaseRecordFromSpec } from '../../election/record.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
@@ -82,7 +83,8 @@ async function otherInstallation({ config, client }: Options, signal: AbortSigna
   const configuration = await get(client, webhookConfigurationPlace, { signal }).catch(
     nullOnErrorKind('forbidden'),
   );
-  const { service, url = '' } = configuration?.webhooks?.[0]?.clientConfig ?? {};
+  const { service, url: stored = '' } = configuration?.webhooks?.[0]?.clientConfig ?? {};
+  const url = withoutCallKey(stored);
   if (service?.name) {
     if (isInPod() && service.namespace === namespace) return null;
     return `the Service ${service.name} in namespace ${service.namespace ?? ''}`;

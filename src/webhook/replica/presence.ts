@@ -54,6 +54,8 @@ const lineSchema = z.object({
     .object({ run: text, toMs: z.int().min(0) })
     .optional()
     .catch(undefined),
+  /** Set if the replica answers a path with a key (`without-key.ts`). */
+  takesKey: z.literal(true).optional().catch(undefined),
   /** Set if the replica is shutting down, and only answers the requests that still reach it. */
   leaves: z.literal(true).optional().catch(undefined),
 });

@@ -117,7 +117,9 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
   living(): readonly ReplicaReport[] {
     if (!this.options.isStandalone)
       return livingReplicas(this.#replicas, livenessTimeMs(this.#reports, this.#nowMs));
-    return this.#state === null ? [] : [{ ...this.#state, name: this.#name, saidAtMs: this.#nowMs }];
+    return this.#state === null
+      ? []
+      : [{ ...this.#state, name: this.#name, saidAtMs: this.#nowMs, takesKey: true }];
   }
 
   /** The failing tasks of all living replicas. */
@@ -198,6 +200,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
       ...state,
       brought: describeExternal(certificates),
       flags: { enforcement, leasesOnly },
+      takesKey: true,
       saidAtMs,
       saved: this.saved,
       ...(this.#isLeaving && { leaves: true }),

@@ -22,6 +22,7 @@ const tasks = {
   ConfigMapWatch: { words: 'watch ConfigMaps', opens: ['ConfigMap'] },
   EndpointsWatch: { words: 'watch Endpoints', opens: ['Endpoints'] },
   PolicyWatch: { words: 'watch policies or namespaces', outdatesSettings: true },
+  CallKey: { words: 'recognise the calls of API servers', opens: lockKinds },
   Heartbeat: { words: 'renew the heartbeat', blocks: 'proof' },
   Canary: { words: 'use the canary', blocks: 'proof' },
   Certificates: { words: 'keep the Secret with the certificates', blocks: 'calls' },

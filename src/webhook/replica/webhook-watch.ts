@@ -57,6 +57,11 @@ export class WebhookWatch extends EventEmitter<{ change: []; lost: [reason: stri
     await this.#watch.refresh();
   }
 
+  /** Like `refresh`, but an event that the watch delivers later cannot bring back an older state. @throws KubeError */
+  async poll(limits: { readonly timeoutMs: number; readonly signal: AbortSignal }): Promise<void> {
+    await this.#watch.poll(limits);
+  }
+
   /** Whether the configuration is deleted. A direct read confirms that, as the watch may have missed a new one. @throws KubeError */
   async isDeleted(signal: AbortSignal): Promise<boolean> {
     if (!this.isKnown || this.configuration !== null) return false;

@@ -95,8 +95,13 @@ export function candidates(
   ];
 }
 
-/** A pod that uses the candidates' ServiceAccount to make itself the holder, and prints the response. */
-export function rogue(namespace: string, name: string, image: string): JsonObject {
+/** A pod that uses the candidates' ServiceAccount to make itself the holder, and prints the response. It can run another `command`. */
+export function rogue(
+  namespace: string,
+  name: string,
+  image: string,
+  command?: readonly string[],
+): JsonObject {
   const program = `
     const { readFileSync } = require('node:fs');
     const folder = '/var/run/secrets/kubernetes.io/serviceaccount';
@@ -130,7 +135,7 @@ export function rogue(namespace: string, name: string, image: string): JsonObjec
           name: 'rogue',
           image,
           imagePullPolicy: 'Never',
-          command: ['node', '-e', program],
+          command: command ?? ['node', '-e', program],
           securityContext,
         },
       ],

@@ -47,10 +47,16 @@ export async function admit(
   const { request, scope, isSelected, covers } = matcherOf(attempt, cache);
   const selected = configuration.webhooks.filter((each) => covers(each, 'rules') && isSelected(each));
   const webhooks = selected.filter((each) => meetsConditions(each, scope()));
-  const calls = await Promise.all(webhooks.map((each) => call(each, { ...request, object, oldObject })));
-  const rejection = webhooks
-    .map((each, index) => rejectionOf(each, calls[index]!))
-    .find((each) => each !== null);
+  // The calls are made at once, and the writer gets the rejection that comes first.
+  const rejections: (Answer | null)[] = [];
+  const calls = await Promise.all(
+    webhooks.map(async (each) => {
+      const result = await call(each, { ...request, object, oldObject });
+      rejections.push(rejectionOf(each, result));
+      return result;
+    }),
+  );
+  const rejection = rejections.find((each) => each !== null);
   const warnings = calls.flatMap((each) => (typeof each === 'string' ? [] : (each.warnings ?? [])));
   return { rejection: rejection ?? null, warnings, calls };
 }

@@ -59,7 +59,7 @@ export function issueCertificate(): Promise<ServingCertificate> {
 
 export const certificate = await issueCertificate();
 
-/** A webhook that has no certificate and does not listen yet. It is closed at the end of the test. */
+/** A webhook that has no certificate and does not listen yet. It believes every call whose URL lacks the word `stranger`. It is closed at the end of the test. */
 export function createWebhook(
   judge: AdmissionHandler = ({ uid }) => Promise.resolve({ answer: allowedResponse(uid) }),
   overrides: Limits = {},
@@ -74,6 +74,7 @@ export function createWebhook(
   const backlog = { isBehind: false, pausedMs: 0 };
   const handler = createAdmissionApp({
     judge,
+    believes: (_, path) => !path.includes('stranger'),
     report: (_, { outcome }) => reported.push(outcome),
     settingsFor: () => settings,
     ownNamespace: 'own',

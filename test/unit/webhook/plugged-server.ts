@@ -2,6 +2,7 @@
 import { setImmediate as settle } from 'node:timers/promises';
 import { onTestFinished, vi } from 'vitest';
 import { webCryptoIssuer } from '../../../src/certificates/issuer.ts';
+import { listAt, textAt } from '../../../src/core/locks/json.ts';
 import type { Replica } from '../../../src/webhook/feature.ts';
 import type { AdmissionAppOptions } from '../../../src/webhook/https/app.ts';
 import type { ReplicaDependencies } from '../../../src/webhook/replica/context.ts';
@@ -63,9 +64,13 @@ export async function start(plugIn: (replica: Replica) => void, labels = {}) {
   await server.start();
   cluster.put('namespaces', { metadata: { name: 'own', labels } });
   await settle();
-  const review = async (changes = {}, { isLate = false } = {}) => {
+  const review = async (changes = {}, { isLate = false, path = '' } = {}) => {
     let isAnswered = false;
-    const judging = app.judge({ ...parsedLeaseRequest, ...changes }).finally(() => (isAnswered = true));
+    const [entry] = listAt(cluster.objects.get(configuration), 'webhooks');
+    const url = textAt(entry, 'clientConfig', 'url');
+    const judging = app
+      .judge({ ...parsedLeaseRequest, ...changes }, 0, path || url)
+      .finally(() => (isAnswered = true));
     // The judge waits briefly for its watch and for other replicas.
     await until(() => isAnswered || time.advance(50));
     const { answer, decided } = await judging;

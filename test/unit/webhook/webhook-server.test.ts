@@ -14,6 +14,11 @@ import { converse, parseAnswers } from '../../support/webhook/https.ts';
 import { testContext } from '../../support/webhook/replica-context.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
 
+const believing = {
+  callKey: { believes: () => true, isUnknownIn: () => false },
+  catchUp: () => Promise.resolve(),
+};
+
 /** Sends one review. `report` is called for its decision, with the number of answers so far. */
 async function review(report: (answersSoFar: number) => void, logger = new RecordingLogger()) {
   const server = await startFakeApiServer();
@@ -21,7 +26,12 @@ async function review(report: (answersSoFar: number) => void, logger = new Recor
   const context = testContext(server.client, {}, new ManualTime(), logger);
   const answered = vi.spyOn(context.metrics.webhook.durationSeconds, 'observe');
   const reporter = { report: () => report(answered.mock.calls.length) };
-  const listener = createWebhookServer(context, new PolicyStore('own'), reporter);
+  const listener = createWebhookServer(context, {
+    ...believing,
+    store: new PolicyStore('own'),
+    reporter,
+    createListener: createHttpsListener,
+  });
   onTestFinished(async () => {
     await listener.drain({ settleMs: 0, graceMs: 0 });
   });
@@ -64,12 +74,17 @@ describe('the webhook server', () => {
       const ref = { kind: 'LockPolicy', namespace: 'apps', name: 'p' } as const;
       store.put({ ref, generation: 1, spec: { deadHolder: { action } } });
       const createListener = vi.fn(createHttpsListener);
-      createWebhookServer(context, store, { report: () => undefined }, createListener);
+      createWebhookServer(context, {
+        ...believing,
+        store,
+        reporter: { report: () => undefined },
+        createListener,
+      });
       const checked = vi.spyOn(context.memories, 'factsFor');
 
       const [{ judge }] = createListener.mock.calls[0]!;
       const object = { ...(parsedLeaseRequest.oldObject as object), spec: { holderIdentity: '' } };
-      await judge({ ...parsedLeaseRequest, object, userInfo: { username, groups: [], extra: {} } });
+      await judge({ ...parsedLeaseRequest, object, userInfo: { username, groups: [], extra: {} } }, 0, '');
       expect(checked.mock.calls[0]?.[0].requester.groups).toEqual(expected ? [releasersGroup] : []);
     },
   );

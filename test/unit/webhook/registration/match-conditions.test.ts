@@ -9,26 +9,25 @@ const notLocks = [
 ];
 
 // test/integration checks that each expression compiles and never fails.
-describe.each([
-  'a-lock',
-  'not-a-system-renewal',
-  'not-a-plain-renewal',
-  'fails-closed',
-  'fails-open',
-  'fails-open-or-a-plain-renewal',
-] as const)('%s', (name) => {
-  test.each(['leases', 'records'] as const)('is one condition with balanced parentheses for %s', (group) => {
-    const conditions = lockMatchConditions(group, name, notLocks, 'own');
-    expect(conditions).toMatchObject([{ name }]);
-    const code = conditions[0]!.expression.replaceAll(/'(?:[^'\\]|\\.)*'/gu, '');
-    expect(code.split('(')).toHaveLength(code.split(')').length);
-  });
+describe.each(['a-lock', 'not-a-system-renewal', 'not-a-plain-renewal', 'fails-closed'] as const)(
+  '%s',
+  (name) => {
+    test.each(['leases', 'records'] as const)(
+      'is one condition with balanced parentheses for %s',
+      (group) => {
+        const conditions = lockMatchConditions(group, name, notLocks, 'own');
+        expect(conditions).toMatchObject([{ name }]);
+        const code = conditions[0]!.expression.replaceAll(/'(?:[^'\\]|\\.)*'/gu, '');
+        expect(code.split('(')).toHaveLength(code.split(')').length);
+      },
+    );
 
-  test('first checks that a ConfigMap has a record', () =>
-    expect(lockMatchConditions('records', name, [], 'own')[0]?.expression).toMatch(
-      /^\(\(\(object != null\) &&\n\('control-plane\.alpha\.kubernetes\.io\/leader' in /u,
-    ));
-});
+    test('first checks that a ConfigMap has a record', () =>
+      expect(lockMatchConditions('records', name, [], 'own')[0]?.expression).toMatch(
+        /^\(\(\(object != null\) &&\n\('control-plane\.alpha\.kubernetes\.io\/leader' in /u,
+      ));
+  },
+);
 
 test('there is no condition if every write is sent', () =>
   expect(lockMatchConditions('leases', 'a-lock', [], 'own')).toEqual([]));

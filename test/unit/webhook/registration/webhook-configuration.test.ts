@@ -17,6 +17,26 @@ const options: WebhookConfigurationOptions = {
 };
 
 describe('the webhook configuration', () => {
+  test.each([{}, { canaryFailsOpen: true }, { isWithdrawn: true }])(
+    'has the key in each entry that fails open, and never in one that fails closed (%j)',
+    (changes) => {
+      const special = [{ namespaces: ['a'], renewals: 'skip', failurePolicy: 'Fail' }] as const;
+      const { webhooks } = desiredWebhookConfiguration({
+        ...options,
+        ...changes,
+        callKey: 'KEY',
+        leases: { ...options.leases, special },
+        certainThefts: { condition: 'true', leftOut: [] },
+      });
+      const keyed = webhooks.filter((each) => each.clientConfig?.url?.endsWith('/KEY'));
+      const open = webhooks.filter(
+        (each) => each.failurePolicy === 'Ignore' && !each.name?.startsWith('canary'),
+      );
+      expect(keyed).toEqual(open);
+      expect(keyed).toHaveLength(4);
+    },
+  );
+
   test('has an entry for Leases and one for records, which never stop the cluster', () => {
     const { webhooks, metadata } = desiredWebhookConfiguration(options);
     expect(metadata?.name).toBe('lockwarden');
@@ -94,9 +114,9 @@ describe('the webhook configuration', () => {
     expect(entries).toEqual([
       [leases, 'Ignore', 'NotIn a b c d lockwarden-system', ['not-a-plain-renewal']],
       [`fail.${leases}`, 'Fail', 'In a b', ['fails-closed']],
-      [`fail-untracked.${leases}`, 'Ignore', 'In a b', ['fails-open']],
+      [`fail-untracked.${leases}`, 'Ignore', 'In a b', ['not-a-plain-renewal']],
       [`fail-inspect.${leases}`, 'Fail', 'In c', ['fails-closed']],
-      [`fail-renewals.${leases}`, 'Ignore', 'In c', ['fails-open-or-a-plain-renewal']],
+      [`fail-renewals.${leases}`, 'Ignore', 'In c', ['a-lock']],
       [`inspect.${leases}`, 'Ignore', 'In d', ['a-lock']],
       ['records.lockwarden.dev', 'Ignore', 'NotIn kube-system lockwarden-system', ['not-a-plain-renewal']],
       ['policies.lockwarden.dev', 'Ignore', ' ', []],

@@ -153,7 +153,7 @@ describe('the report of a replica', () => {
     expect([asked.method, asked.url.pathname]).toEqual(['PATCH', path]);
     expect(asked.headers['content-type']).toBe('application/merge-patch+json');
     const flags = { enforcement: 'Deny', leasesOnly: false };
-    expect(reported(asked)).toEqual({ ...state, flags, saidAtMs: nowMs });
+    expect(reported(asked)).toEqual({ ...state, flags, takesKey: true, saidAtMs: nowMs });
     asked.reply(200, {});
   });
 
@@ -248,7 +248,7 @@ describe('a standalone process', () => {
     expect(roster.living()).toEqual([]);
     roster.report(state);
     roster.report({ ...state });
-    expect(roster.living()).toEqual([{ ...state, name: 'one', saidAtMs: nowMs }]);
+    expect(roster.living()).toEqual([{ ...state, takesKey: true, name: 'one', saidAtMs: nowMs }]);
     expect(wakeTasks).toHaveBeenCalledOnce();
     expect(await roster.leave(AbortSignal.timeout(1))).toBe(true);
   });

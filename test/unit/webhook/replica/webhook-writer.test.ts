@@ -56,7 +56,8 @@ function createWriter(): void {
   webhookWatch = new WebhookWatch(options);
   writer = new WebhookWriter({
     ...options,
-    desired: new DesiredWebhook(options),
+    desired: new DesiredWebhook({ ...options, callKey: () => null }),
+    callKey: { termBegan: () => undefined },
     webhookWatch,
     certificates,
   });
