@@ -1845,6 +1845,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       serviceAccountName: lockwarden
+      shareProcessNamespace: true
       terminationGracePeriodSeconds: 110
       topologySpreadConstraints:
       - labelSelector:

@@ -44,6 +44,9 @@ spec:
       automountServiceAccountToken: true
       # The Service is called `lockwarden`, so service links would set `LOCKWARDEN_PORT=tcp://...`, which lockwarden reads as a setting.
       enableServiceLinks: false
+      # Keeps Node from being the first process, which survives a SIGTERM until it has a handler. A replica that was stopped right after
+      # its start would otherwise go on, and could lead.
+      shareProcessNamespace: true
       # Evicted last, and scheduled before the workloads that wait for a leader.
       priorityClassName: system-cluster-critical
       # LIMIT: `--shutdown-grace-period` (100 s, because API servers keep idle connections for 90 s), plus 10 s to exit.

@@ -31,6 +31,11 @@ describe('the image', () => {
     expect(JSON.parse(inImage(dockerfile, 'CMD').at(-1)!)).toEqual(['serve']);
   });
 
+  it('is not the first process of its pod, which would survive an early SIGTERM', () => {
+    for (const file of ['manifests/install.yaml', 'charts/lockwarden/templates/deployment.yaml'])
+      expect(read(file), file).toMatch(/^ {6}shareProcessNamespace: true$/m);
+  });
+
   it('has no RUN instruction, because its base may have no shell', () =>
     expect(inImage(dockerfile, 'RUN')).toEqual([]));
 
