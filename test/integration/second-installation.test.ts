@@ -20,7 +20,7 @@ import { runLockwarden, startServe, type ServeProcess } from './support/serve-pr
 const patience = { timeout: 60_000, interval: 250 };
 const slow = { timeout: 180_000 };
 const found = 'an API server has a frozen view of Leases';
-const byWebhook = 'admission webhook "not-expired.leases.lockwarden.dev" denied the request';
+const byWebhook = 'leases.lockwarden.dev" denied the request';
 const heartbeatPath = objectPath(
   lockLocation({ kind: 'Lease', namespace: ownNamespace, name: heartbeatLeaseName }),
 );

@@ -16,7 +16,7 @@ import { runLockwarden, startServe, untilCalled, type ServeProcess } from './sup
 /** LIMIT: the heartbeat lasts ten seconds, and a busy machine adds to that. */
 const patience = { timeout: 90_000, interval: 250 };
 const standInMessage = 'lockwarden is down';
-const webhookMessage = 'admission webhook "not-expired.leases.lockwarden.dev" denied the request';
+const webhookMessage = 'leases.lockwarden.dev" denied the request';
 
 let controlPlane: ControlPlane;
 let client: KubeClient;

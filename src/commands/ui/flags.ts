@@ -5,8 +5,8 @@ const uiHelp = `
 Examples:
   lockwarden ui
   lockwarden ui -n team --port 8080
-  lockwarden ui -n team --live --service-account reader
-                                                     if you may not read lockwarden’s logs
+  If you may not read lockwarden’s logs:
+    lockwarden ui -n team --live --service-account reader
 
 It uses your permissions, installs nothing and writes nothing. Only you can open the page: its address contains a secret key.
 

@@ -55,7 +55,7 @@ export class KindCluster {
     const metrics = await this.#text('/metrics');
     const countOf = (name: string): number =>
       sumOf(metrics, 'apiserver_admission_webhook_rejection_count', { name }) ?? 0;
-    return countOf('leases.lockwarden.dev') + countOf('not-expired.leases.lockwarden.dev');
+    return countOf('leases.lockwarden.dev');
   }
 
   #text(path: string): Promise<string> {
