@@ -17,16 +17,15 @@ interface Example {
   readonly readFile: (name: string) => string;
 }
 
-/** A page names a file in the first line of a YAML block, or writes it with `cat`. */
+/** A page names a file in the first line of a YAML block, or writes it with `echo`. */
 function examplesIn(path: string): readonly Example[] {
+  const page = read(path);
   const blocks = [
-    ...read(path).matchAll(/^(?:```yaml(?:\n# (\S+))?|cat > (\S+) <<'?END'?)\n(.*?)^(?:```|END)$/gmsu),
-  ];
-  const readFile = (name: string): string =>
-    blocks.find((block) => (block[1] ?? block[2]) === name)?.[3] ?? '';
-  return blocks.flatMap(({ 3: text = '' }) =>
-    text.includes('kind: LockTest') ? { path, text, readFile } : [],
-  );
+    ...page.matchAll(/^```yaml(?:\n# (?<name>\S+))?\n(?<text>.*?)^```$/gmsu),
+    ...page.matchAll(/^echo '(?<text>[^']*)' > (?<name>\S+)$/gmu),
+  ].map(({ groups }) => ({ name: groups?.['name'], text: groups?.['text'] ?? '' }));
+  const readFile = (name: string): string => blocks.find((block) => block.name === name)?.text ?? '';
+  return blocks.flatMap(({ text }) => (text.includes('kind: LockTest') ? { path, text, readFile } : []));
 }
 
 const pages = ['README.md', ...files('{docs,policies}/**/*.md')];
