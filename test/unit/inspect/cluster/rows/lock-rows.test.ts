@@ -59,7 +59,7 @@ describe('a listed lock', () => {
     [{ holder: null }, { lease: 'free', renewedAgoMs: null }],
     [
       { renewedAgoMs: 19_000, stampedAgoMs: 3_000 },
-      { lease: 'live', renewedAgoMs: { max: 4_000 } },
+      { lease: 'live', renewedAgoMs: { min: 2_000, max: 4_000 } },
     ],
     [
       { renewedAgoMs: 9_000, stampedAgoMs: 3_000, ownsLabels: true },
