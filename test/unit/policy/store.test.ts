@@ -15,6 +15,14 @@ describe('PolicyStore', () => {
   const warning = team({ enforcement: 'Warn' });
   const invalid = { ref: warning.ref, generation: 2, spec: { enforcement: 'Nothing' } };
 
+  it('forgets made-up namespaces once its cache is full', () => {
+    const store = storeWith(cluster('all', {}));
+    const cached = store.policiesFor('made-up');
+    expect(store.policiesFor('made-up')).toBe(cached);
+    for (let index = 0; index <= 150_000; index += 1) store.effectiveFor({ ...lock, name: `lock-${index}` });
+    expect(store.policiesFor('made-up')).not.toBe(cached);
+  });
+
   it('answers the same with and without its caches, after any changes', () => {
     const namespaces = ['team', 'other', ownNamespace];
     const spec = fc.record({
