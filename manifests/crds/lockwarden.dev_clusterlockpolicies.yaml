@@ -471,10 +471,10 @@ spec:
                 staleRenewTime:
                   description:
                     How a new holder is handled whose renew time is more than its lease behind, or who keeps the last
-                    holder’s times (StaleRenewTime). Delay rejects it until two leases after the last renewal,
-                    and only warns on a free or new lock. Deny always rejects it, so the lock can stay without
-                    a leader, and its backup cannot be restored. Inherited if unset; the built-in default is
-                    Delay.
+                    holder’s times (StaleRenewTime). Delay rejects a slow clock until two leases after the
+                    last renewal, and only warns of it on a free or new lock. Deny always rejects it, so the
+                    lock can stay without a leader, and its backup cannot be restored. Inherited if unset; the
+                    built-in default is Delay.
                   enum:
                     - Delay
                     - Deny

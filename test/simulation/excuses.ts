@@ -3,7 +3,6 @@
  * excuses.test.ts checks that the section exists, and that docs/limits.md has it or links to it.
  */
 const ordinary = 'limits.md#every-cluster';
-const programs = 'limits.md#some-programs';
 const policies = 'limits.md#policies';
 const fences = 'fences.md#limits';
 const releases = 'failover.md#limits';
@@ -37,7 +36,6 @@ export const exceptions = {
   'the conditions lag': policies,
   'lockwarden may be suspended': afterFaults,
   'the pod of the holder is not known': ordinary,
-  'the lock has no stamps': programs,
   'the identity is shared': identity,
   'the stand-in lets it pass': outage,
   'the stand-in knows less': outage,

@@ -1,6 +1,6 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
 {{- $namespace := include "lockwarden.namespace" . }}
-{{- if $form := include "lockwarden.crdForm" (list . "clusterlockpolicies.lockwarden.dev" "f7b444a66d655471") }}
+{{- if $form := include "lockwarden.crdForm" (list . "clusterlockpolicies.lockwarden.dev" "ba26bea6be661c25") }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -442,7 +442,7 @@ spec:
                     - reason
                   x-kubernetes-list-type: map
                 staleRenewTime:
-                  description: How a new holder is handled whose renew time is more than its lease behind, or who keeps the last holder’s times (StaleRenewTime). Delay rejects it until two leases after the last renewal, and only warns on a free or new lock. Deny always rejects it, so the lock can stay without a leader, and its backup cannot be restored. Inherited if unset; the built-in default is Delay.
+                  description: How a new holder is handled whose renew time is more than its lease behind, or who keeps the last holder’s times (StaleRenewTime). Delay rejects a slow clock until two leases after the last renewal, and only warns of it on a free or new lock. Deny always rejects it, so the lock can stay without a leader, and its backup cannot be restored. Inherited if unset; the built-in default is Delay.
                   enum:
                     - Delay
                     - Deny
@@ -572,7 +572,7 @@ spec:
         status: {}
 {{- end }}
 {{- end }}
-{{- if $form := include "lockwarden.crdForm" (list . "lockpolicies.lockwarden.dev" "f7b444a66d655471") }}
+{{- if $form := include "lockwarden.crdForm" (list . "lockpolicies.lockwarden.dev" "ba26bea6be661c25") }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -875,7 +875,7 @@ spec:
                     - reason
                   x-kubernetes-list-type: map
                 staleRenewTime:
-                  description: How a new holder is handled whose renew time is more than its lease behind, or who keeps the last holder’s times (StaleRenewTime). Delay rejects it until two leases after the last renewal, and only warns on a free or new lock. Deny always rejects it, so the lock can stay without a leader, and its backup cannot be restored. Inherited if unset; the built-in default is Delay.
+                  description: How a new holder is handled whose renew time is more than its lease behind, or who keeps the last holder’s times (StaleRenewTime). Delay rejects a slow clock until two leases after the last renewal, and only warns of it on a free or new lock. Deny always rejects it, so the lock can stay without a leader, and its backup cannot be restored. Inherited if unset; the built-in default is Delay.
                   enum:
                     - Delay
                     - Deny

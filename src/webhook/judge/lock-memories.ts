@@ -17,6 +17,7 @@ import { caughtUpMemory } from '../../core/memory/recall.ts';
 import type { ResourceVersion } from '../../core/memory/resource-version.ts';
 import type { SharedLockFacts } from '../../core/memory/shared-facts.ts';
 import { holderPodsOf, type ObservedStoredLock } from '../../core/memory/stored.ts';
+import { withLandmark, type Landmarks } from '../../core/memory/unstamped.ts';
 import type { Interval, MonotonicMs } from '../../core/time/time.ts';
 import { LockTable, type LockEntry } from './lock-table.ts';
 import { ProcessPauseDetector } from './pauses.ts';
@@ -72,6 +73,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   readonly #absent = new Set<LockEntry<Notes>>();
   /** The admission requests that wait for news, by lock. */
   readonly #followers = new Map<string, Set<() => void>>();
+  #landmarks: Landmarks = [];
 
   constructor(options: LockMemoriesOptions = {}) {
     super(options.locksMax ?? locksMax);
@@ -163,7 +165,8 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
 
   /** Records a lock's stored state, from a watch event or an item of a list. */
   stored(lock: LockRef, state: LockState, at: MonotonicMs, source: 'watch' | 'list'): void {
-    this.#change(lock, { kind: 'shown', state, source, at, serverNow: this.serverTimeAt(at) });
+    const serverNow = this.serverTimeAt(at);
+    this.#change(lock, { kind: 'shown', state, source, at, serverNow, landmarks: this.#landmarks });
   }
 
   /** Records that a lock was deleted. `state` is the last state, or null if only the absence was noticed. */
@@ -259,6 +262,8 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     const { before, after } = entry.apply(event);
     if (after.stored === null) this.#absent.add(entry);
     else if (before.stored === null) this.#evicted.delete(describeLock(lock));
+    if (after.stored !== null && after.heldAt !== before.heldAt)
+      this.#landmarks = withLandmark(this.#landmarks, after.stored);
     if (after.own !== before.own) this.#onFacts(lock, after.own);
     if (after.stored !== before.stored) this.#onShown(lock, before.stored, after.stored);
     if (this.#followers.size > 0) this.#followers.get(describeLock(lock))?.forEach((listener) => listener());

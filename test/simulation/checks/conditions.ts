@@ -141,7 +141,7 @@ export class Conditions implements Check {
     if (!this.#isLed(workload) || this.#cluster.scheduler.now - policyChangedAt <= followsMs) return null;
     if (spec.identity === 'shared name') return 'any pod may release its lock';
     if (toleranceMsOf(policy) >= spec.timing.leaseMs) return 'the tolerance covers the lease';
-    return workload.isStamped ? null : 'its lock has no stamps';
+    return null;
   }
 
   /** Whether one candidate has been renewing for long enough to be in the reports. They assume an ordinary holder for a vacant lock. */

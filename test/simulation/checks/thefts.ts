@@ -112,7 +112,8 @@ export class Thefts implements Check {
     const isEmpty = attempt.object === attempt.oldObject;
     // It also stamps the writer's own entry anew.
     const isUndone = actor.intent === 'back-dates the stamps' && actor.manager !== 'thief';
-    if (before.holder !== victim.holder || isEmpty || isUndone) return;
+    const findsNoStamps = !isStamped(write) && actor.intent?.endsWith(' stamps') === true;
+    if (before.holder !== victim.holder || isEmpty || isUndone || findsNoStamps) return;
     const isRejected = verdict.rejection !== null;
     const what = [
       `${actor.identity} (${actor.manager}) ${actor.intent ?? ''}: ${JSON.stringify(before.record)}`,
@@ -176,7 +177,7 @@ export class Thefts implements Check {
   /** Why a theft in several steps may pass. */
   #whyWeakened(write: LockWrite, victim: Commitment): Excuse | null {
     const { protection } = this.#cluster;
-    const { actor, workload, ledger, attempt } = write;
+    const { actor, workload, ledger } = write;
     const { identity } = workload.spec;
     const { isWitnessed, isFound } = ledger.term;
     const isPerson = isKubectl(actor.manager);
@@ -186,7 +187,6 @@ export class Thefts implements Check {
     const isOnRecord = workload.leadingAs(victim.holder).every(({ removedAt }) => removedAt > neededAt);
     return excuseAmong({
       'the policy lets it pass': !rejectsEveryTheft(workload.policy),
-      'the lock has no stamps': attempt.oldObject !== null && !isStamped(write),
       'the identity is shared': needsPod && !identity.startsWith('pod name'),
       'a fault is recent': !protection.isCalm || protection.wasDisturbedAfter(victim.at - 12_000),
       'the pod of the holder is not known': !isOnRecord || (needsPod && !isWitnessed && !isFound),

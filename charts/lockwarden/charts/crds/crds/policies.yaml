@@ -7,7 +7,7 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
     kustomize.toolkit.fluxcd.io/prune: disabled
-    lockwarden.dev/digest: f7b444a66d655471
+    lockwarden.dev/digest: ba26bea6be661c25
     meta.helm.sh/release-name: lockwarden
     meta.helm.sh/release-namespace: lockwarden-system
   labels:
@@ -435,7 +435,7 @@ spec:
                     - reason
                   x-kubernetes-list-type: map
                 staleRenewTime:
-                  description: How a new holder is handled whose renew time is more than its lease behind, or who keeps the last holder’s times (StaleRenewTime). Delay rejects it until two leases after the last renewal, and only warns on a free or new lock. Deny always rejects it, so the lock can stay without a leader, and its backup cannot be restored. Inherited if unset; the built-in default is Delay.
+                  description: How a new holder is handled whose renew time is more than its lease behind, or who keeps the last holder’s times (StaleRenewTime). Delay rejects a slow clock until two leases after the last renewal, and only warns of it on a free or new lock. Deny always rejects it, so the lock can stay without a leader, and its backup cannot be restored. Inherited if unset; the built-in default is Delay.
                   enum:
                     - Delay
                     - Deny
@@ -571,7 +571,7 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
     kustomize.toolkit.fluxcd.io/prune: disabled
-    lockwarden.dev/digest: f7b444a66d655471
+    lockwarden.dev/digest: ba26bea6be661c25
     meta.helm.sh/release-name: lockwarden
     meta.helm.sh/release-namespace: lockwarden-system
   labels:
@@ -860,7 +860,7 @@ spec:
                     - reason
                   x-kubernetes-list-type: map
                 staleRenewTime:
-                  description: How a new holder is handled whose renew time is more than its lease behind, or who keeps the last holder’s times (StaleRenewTime). Delay rejects it until two leases after the last renewal, and only warns on a free or new lock. Deny always rejects it, so the lock can stay without a leader, and its backup cannot be restored. Inherited if unset; the built-in default is Delay.
+                  description: How a new holder is handled whose renew time is more than its lease behind, or who keeps the last holder’s times (StaleRenewTime). Delay rejects a slow clock until two leases after the last renewal, and only warns of it on a free or new lock. Deny always rejects it, so the lock can stay without a leader, and its backup cannot be restored. Inherited if unset; the built-in default is Delay.
                   enum:
                     - Delay
                     - Deny
