@@ -73,7 +73,8 @@ describe(`after an upgrade from ${lastRelease.name}`, { tags: 'trial' }, () => {
     await lockwarden('status', '--wait', '--enforcing');
     await startForger(holder);
 
-    const log = await vi.waitUntil(() => cluster.log(lock.namespace, 'rogue').catch(() => ''), polling);
+    await cluster.kubectl('-n', lock.namespace, 'wait', '--for=condition=Ready', '--timeout=2m', 'pod/rogue');
+    const log = await vi.waitUntil(() => cluster.log(lock.namespace, 'rogue'), polling);
     const fake = Array.from({ length: 18 }, () => 200);
     expect(JSON.parse(log)).toEqual({ fake, take: 403, release: 403, recreate: 403 });
     expect(await holderAfterRenewal(cluster, lock)).toBe(holder);
