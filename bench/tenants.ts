@@ -163,8 +163,14 @@ function timeReview(store: PolicyStore, kind: string, spec: unknown): number {
     locksIn: () => times(100, () => lock),
     holdingOf: () => holding,
   });
-  const request = { kind: { kind }, namespace: 'team', name: 'new', object: { spec } } as AdmissionRequest;
-  return timed(() => reviewer.warningsFor(request));
+  const request = {
+    kind: { kind },
+    namespace: 'team',
+    name: 'new',
+    object: { spec },
+    oldObject: null,
+  } as AdmissionRequest;
+  return timed(() => reviewer.review(request));
 }
 
 function measurePolicies(kind: PolicyRef['kind'], specOf: (id: number) => object, floor?: object): object {

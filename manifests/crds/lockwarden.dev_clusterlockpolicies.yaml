@@ -63,6 +63,7 @@ spec:
               properties:
                 candidates:
                   description: Who may take the lock. Renewals by the current holder are not checked.
+                  nullable: true
                   properties:
                     holder:
                       default: Any
@@ -74,6 +75,7 @@ spec:
                         - Any
                         - PodName
                         - PodNamePrefix
+                      nullable: true
                       type: string
                     holderExpression:
                       description:
@@ -81,6 +83,7 @@ spec:
                         variables as `conditions`.
                       maxLength: 1024
                       minLength: 1
+                      nullable: true
                       type: string
                     serviceAccounts:
                       description:
@@ -92,8 +95,10 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 conditions:
                   description:
                     Additional conditions for writes that change the state of the lock, except renewals
@@ -123,13 +128,16 @@ spec:
                       - name
                       - expression
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                   maxItems: 16
+                  nullable: true
                   type: array
                   x-kubernetes-list-map-keys:
                     - name
                   x-kubernetes-list-type: map
                 deadHolder:
                   description: How to handle a Lease whose holder dies before it expires.
+                  nullable: true
                   properties:
                     action:
                       default: Wait
@@ -143,13 +151,16 @@ spec:
                         - Record
                         - Release
                         - ReleaseSilent
+                      nullable: true
                       type: string
                     container:
                       description: The container that runs the election. If unset, all containers of the pod must have ended.
                       maxLength: 63
+                      nullable: true
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 deletion:
                   description:
                     How the deletion of a live lock is handled. Tombstone allows it, and protects the name until the
@@ -157,6 +168,7 @@ spec:
                   enum:
                     - Tombstone
                     - Deny
+                  nullable: true
                   type: string
                 enforcement:
                   description:
@@ -167,11 +179,13 @@ spec:
                     - Deny
                     - Warn
                     - Audit
+                  nullable: true
                   type: string
                 exempt:
                   description:
                     Users and groups that get a warning instead of a rejection, for emergency access. Replaces both
                     inherited lists.
+                  nullable: true
                   properties:
                     groups:
                       description: Exact group names.
@@ -180,6 +194,7 @@ spec:
                         minLength: 1
                         type: string
                       maxItems: 64
+                      nullable: true
                       type: array
                     users:
                       description: Exact user names. That of a ServiceAccount is `system:serviceaccount:NAMESPACE:NAME`.
@@ -188,8 +203,10 @@ spec:
                         minLength: 1
                         type: string
                       maxItems: 64
+                      nullable: true
                       type: array
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 failurePolicy:
                   description:
                     How the API server handles writes to these locks, except renewals, while lockwarden does not
@@ -198,9 +215,11 @@ spec:
                   enum:
                     - Ignore
                     - Fail
+                  nullable: true
                   type: string
                 floor:
                   description: Minimum requirements that a LockPolicy cannot weaken.
+                  nullable: true
                   properties:
                     enforcement:
                       default: Audit
@@ -211,6 +230,7 @@ spec:
                         - Deny
                         - Warn
                         - Audit
+                      nullable: true
                       type: string
                     exemptions:
                       default: Forbidden
@@ -218,6 +238,7 @@ spec:
                       enum:
                         - Allowed
                         - Forbidden
+                      nullable: true
                       type: string
                     rules:
                       description: The weakest enforcement that a LockPolicy may set, per rule.
@@ -263,8 +284,10 @@ spec:
                           - reason
                           - enforcement
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                       x-kubernetes-list-map-keys:
                         - reason
@@ -274,33 +297,41 @@ spec:
                         'The longest tolerance that a LockPolicy may set. If unset, the floor keeps the tolerance of the
                         ClusterLockPolicies. Numbers with units: `500ms`, `15s`, `1m30s`.'
                       maxLength: 16
+                      nullable: true
                       pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                       type: string
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 inspectRenewals:
                   description:
                     Whether plain renewals are also reviewed, at the cost of one webhook call each. Inherited if
                     unset; the built-in default is false.
+                  nullable: true
                   type: boolean
                 leaseDuration:
                   description: Limits the duration when a lock is taken or its lease is lengthened (LeaseDurationOutOfBounds).
+                  nullable: true
                   properties:
                     max:
                       description: 'The longest allowed lease duration. Numbers with units: `500ms`, `15s`, `1m30s`.'
                       maxLength: 16
+                      nullable: true
                       pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                       type: string
                     min:
                       description: 'The shortest allowed lease duration. Numbers with units: `500ms`, `15s`, `1m30s`.'
                       maxLength: 16
+                      nullable: true
                       pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                       type: string
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                   x-kubernetes-validations:
                     - message: min must not be longer than max
                       rule: '!has(self.min) || !has(self.max) || duration(self.min) <= duration(self.max)'
                 match:
                   description: 'Selects locks in the cluster. Default: all.'
+                  nullable: true
                   properties:
                     excludeNames:
                       description: The lock names that this policy skips. Other policies and the defaults still apply.
@@ -312,6 +343,7 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                     excludeNamespaces:
                       description: The namespaces that this policy skips. Other policies and the defaults still apply.
@@ -323,6 +355,7 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                     kinds:
                       description: 'The kinds of lock to match. Default: all.'
@@ -334,6 +367,7 @@ spec:
                         type: string
                       maxItems: 3
                       minItems: 1
+                      nullable: true
                       type: array
                       x-kubernetes-list-type: set
                     names:
@@ -346,9 +380,11 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                     namespaceSelector:
                       description: Restricts the matched namespaces by label.
+                      nullable: true
                       properties:
                         matchExpressions:
                           description: Requirements that must all be met.
@@ -373,23 +409,29 @@ spec:
                                   maxLength: 63
                                   type: string
                                 maxItems: 64
+                                nullable: true
                                 type: array
                             required:
                               - key
                               - operator
                             type: object
+                            x-kubernetes-preserve-unknown-fields: true
                             x-kubernetes-validations:
                               - message: values go with In and NotIn, and only with those
                                 rule: (self.operator in ['In', 'NotIn']) == (has(self.values) && size(self.values) > 0)
                           maxItems: 64
+                          nullable: true
                           type: array
                         matchLabels:
                           additionalProperties:
                             maxLength: 63
+                            nullable: true
                             type: string
                           description: Labels that the namespace must have, with these values.
+                          nullable: true
                           type: object
                       type: object
+                      x-kubernetes-preserve-unknown-fields: true
                     namespaces:
                       description:
                         'The namespaces to match. Default: all. Namespaces that lockwarden skips by default, such as
@@ -402,8 +444,10 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 message:
                   description: Text that is added to each denial, such as whom to contact.
                   maxLength: 256
@@ -417,6 +461,7 @@ spec:
                   enum:
                     - Compatible
                     - Strict
+                  nullable: true
                   type: string
                 rules:
                   description: Enforcement per rule. Overrides `enforcement` and `profile`.
@@ -462,8 +507,10 @@ spec:
                       - reason
                       - enforcement
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                   maxItems: 64
                   minItems: 1
+                  nullable: true
                   type: array
                   x-kubernetes-list-map-keys:
                     - reason
@@ -478,18 +525,21 @@ spec:
                   enum:
                     - Delay
                     - Deny
+                  nullable: true
                   type: string
                 tolerance:
                   description:
                     'How long before it expires a lease may be taken over, at most 10s. Inherited if unset; the
                     built-in default is 1s. Numbers with units: `500ms`, `15s`, `1m30s`.'
                   maxLength: 16
+                  nullable: true
                   pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                   type: string
                   x-kubernetes-validations:
                     - message: at most 10s
                       rule: duration(self) <= duration('10s')
               type: object
+              x-kubernetes-preserve-unknown-fields: true
               x-kubernetes-validations:
                 - message: candidates.serviceAccounts of a ClusterLockPolicy need `namespace/name`
                   rule: "!has(self.candidates) || !has(self.candidates.serviceAccounts) ||
@@ -608,6 +658,7 @@ spec:
           required:
             - spec
           type: object
+          x-kubernetes-preserve-unknown-fields: true
       served: true
       storage: true
       subresources:

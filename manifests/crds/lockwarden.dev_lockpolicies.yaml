@@ -61,6 +61,7 @@ spec:
               properties:
                 candidates:
                   description: Who may take the lock. Renewals by the current holder are not checked.
+                  nullable: true
                   properties:
                     holder:
                       default: Any
@@ -72,6 +73,7 @@ spec:
                         - Any
                         - PodName
                         - PodNamePrefix
+                      nullable: true
                       type: string
                     holderExpression:
                       description:
@@ -79,6 +81,7 @@ spec:
                         variables as `conditions`.
                       maxLength: 1024
                       minLength: 1
+                      nullable: true
                       type: string
                     serviceAccounts:
                       description:
@@ -90,8 +93,10 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 conditions:
                   description:
                     Additional conditions for writes that change the state of the lock, except renewals
@@ -121,13 +126,16 @@ spec:
                       - name
                       - expression
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                   maxItems: 16
+                  nullable: true
                   type: array
                   x-kubernetes-list-map-keys:
                     - name
                   x-kubernetes-list-type: map
                 deadHolder:
                   description: How to handle a Lease whose holder dies before it expires.
+                  nullable: true
                   properties:
                     action:
                       default: Wait
@@ -141,13 +149,16 @@ spec:
                         - Record
                         - Release
                         - ReleaseSilent
+                      nullable: true
                       type: string
                     container:
                       description: The container that runs the election. If unset, all containers of the pod must have ended.
                       maxLength: 63
+                      nullable: true
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 deletion:
                   description:
                     How the deletion of a live lock is handled. Tombstone allows it, and protects the name until the
@@ -155,6 +166,7 @@ spec:
                   enum:
                     - Tombstone
                     - Deny
+                  nullable: true
                   type: string
                 enforcement:
                   description:
@@ -165,11 +177,13 @@ spec:
                     - Deny
                     - Warn
                     - Audit
+                  nullable: true
                   type: string
                 exempt:
                   description:
                     Users and groups that get a warning instead of a rejection, for emergency access. Replaces both
                     inherited lists.
+                  nullable: true
                   properties:
                     groups:
                       description: Exact group names.
@@ -178,6 +192,7 @@ spec:
                         minLength: 1
                         type: string
                       maxItems: 64
+                      nullable: true
                       type: array
                     users:
                       description: Exact user names. That of a ServiceAccount is `system:serviceaccount:NAMESPACE:NAME`.
@@ -186,8 +201,10 @@ spec:
                         minLength: 1
                         type: string
                       maxItems: 64
+                      nullable: true
                       type: array
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 failurePolicy:
                   description:
                     How the API server handles writes to these locks, except renewals, while lockwarden does not
@@ -196,31 +213,38 @@ spec:
                   enum:
                     - Ignore
                     - Fail
+                  nullable: true
                   type: string
                 inspectRenewals:
                   description:
                     Whether plain renewals are also reviewed, at the cost of one webhook call each. Inherited if
                     unset; the built-in default is false.
+                  nullable: true
                   type: boolean
                 leaseDuration:
                   description: Limits the duration when a lock is taken or its lease is lengthened (LeaseDurationOutOfBounds).
+                  nullable: true
                   properties:
                     max:
                       description: 'The longest allowed lease duration. Numbers with units: `500ms`, `15s`, `1m30s`.'
                       maxLength: 16
+                      nullable: true
                       pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                       type: string
                     min:
                       description: 'The shortest allowed lease duration. Numbers with units: `500ms`, `15s`, `1m30s`.'
                       maxLength: 16
+                      nullable: true
                       pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                       type: string
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                   x-kubernetes-validations:
                     - message: min must not be longer than max
                       rule: '!has(self.min) || !has(self.max) || duration(self.min) <= duration(self.max)'
                 match:
                   description: 'Selects locks in this namespace. Default: all.'
+                  nullable: true
                   properties:
                     excludeNames:
                       description: The lock names that this policy skips. Other policies and the defaults still apply.
@@ -232,6 +256,7 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                     kinds:
                       description: 'The kinds of lock to match. Default: all.'
@@ -243,6 +268,7 @@ spec:
                         type: string
                       maxItems: 3
                       minItems: 1
+                      nullable: true
                       type: array
                       x-kubernetes-list-type: set
                     names:
@@ -255,8 +281,10 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 message:
                   description: Text that is added to each denial, such as whom to contact.
                   maxLength: 256
@@ -270,6 +298,7 @@ spec:
                   enum:
                     - Compatible
                     - Strict
+                  nullable: true
                   type: string
                 rules:
                   description: Enforcement per rule. Overrides `enforcement` and `profile`.
@@ -315,8 +344,10 @@ spec:
                       - reason
                       - enforcement
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                   maxItems: 64
                   minItems: 1
+                  nullable: true
                   type: array
                   x-kubernetes-list-map-keys:
                     - reason
@@ -331,18 +362,21 @@ spec:
                   enum:
                     - Delay
                     - Deny
+                  nullable: true
                   type: string
                 tolerance:
                   description:
                     'How long before it expires a lease may be taken over, at most 10s. Inherited if unset; the
                     built-in default is 1s. Numbers with units: `500ms`, `15s`, `1m30s`.'
                   maxLength: 16
+                  nullable: true
                   pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                   type: string
                   x-kubernetes-validations:
                     - message: at most 10s
                       rule: duration(self) <= duration('10s')
               type: object
+              x-kubernetes-preserve-unknown-fields: true
             status:
               default:
                 observedGeneration: 0
@@ -451,6 +485,7 @@ spec:
           required:
             - spec
           type: object
+          x-kubernetes-preserve-unknown-fields: true
       served: true
       storage: true
       subresources:

@@ -1,4 +1,4 @@
-/** Says what was probably meant by a field that a policy or a fence does not have. */
+/** Says what was probably meant by a field that a policy or a fence does not have, or that has no value. */
 import type { JsonSchema } from '../text/input/json-schema.ts';
 import { nearestName } from '../text/input/nearest.ts';
 import type { FieldPath } from '../text/input/yaml.ts';
@@ -28,6 +28,18 @@ export function adviceOnField(path: FieldPath, schema: JsonSchema): string {
   const meant = nearestName(name, known) ?? (place && formatFieldPath([...place, name]));
   if (meant !== undefined) return `did you mean \`${meant}\`?`;
   return `it has ${known.map((each) => `\`${each}\``).join(', ')}`;
+}
+
+export const fillOrDelete = 'fill it in, or delete its line';
+
+/** Says how to mean everything if a blank field seems to narrow a policy. Deleting its line would widen the policy without saying so. */
+export function adviceOnBlank([, section, field]: FieldPath, kind: PolicyRef['kind']): string {
+  const narrows = [undefined, 'names', 'namespaces', 'namespaceSelector'].includes(
+    field as string | undefined,
+  );
+  if (section !== 'match' || !narrows) return fillOrDelete;
+  const list = kind === 'LockPolicy' || field === 'names' ? 'names' : 'namespaces';
+  return `fill it in; to mean all, write \`match.${list}: ['*']\`, or create a new policy without \`match\``;
 }
 
 export function schemaAt(schema: JsonSchema, path: FieldPath): JsonSchema | undefined {

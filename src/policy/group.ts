@@ -7,7 +7,14 @@
  * INVARIANT: the quota admits the oldest policies, whatever the order in which they arrive, so all replicas and CLI commands agree.
  */
 import { combineQuotaUsage, exceededQuota, noQuotaUsage, quotaUsageOf, type QuotaUsage } from './limits.ts';
-import { parsePolicy, type PolicyValidationError, type Policy, type UnvalidatedPolicy } from './policy.ts';
+import { faultsOfEdit } from './widening-edits.ts';
+import {
+  parsePolicy,
+  type ParsedPolicy,
+  type PolicyValidationError,
+  type Policy,
+  type UnvalidatedPolicy,
+} from './policy.ts';
 import type { PolicyRef } from './policy-ref.ts';
 
 export interface StoredPolicy {
@@ -62,7 +69,7 @@ export class PolicyGroup {
     entry.weight = quotaUsageOf(object.spec);
     this.#applyLimits(entry);
     if (entry.overLimit !== undefined) return entry;
-    const parsed = parsePolicy(object);
+    const parsed = parseVersion(object, lastValidSpecOf(object, entry.inForce));
     entry.faults = parsed.ok ? [] : parsed.faults;
     entry.inForce = parsed.ok ? parsed.policy : lastValidOf(object, entry.inForce);
     if (!parsed.ok && entry.inForce !== null) {
@@ -143,13 +150,31 @@ export function needsReload({ inForce, faults, overLimit }: StoredPolicy): boole
   return inForce === null && faults.length === 0 && overLimit === undefined;
 }
 
-/** The newer of the version in memory and the one in `status.lastValid`. */
-function lastValidOf(
-  { ref, generation, lastValid }: UnvalidatedPolicy,
-  inMemory: Policy | null,
-): Policy | null {
+/** Parses a version of a policy, and checks it against the last valid one. */
+function parseVersion(object: UnvalidatedPolicy, lastValidSpec: unknown): ParsedPolicy {
+  const { ref, generation } = object;
+  const slips = object.slipsAfter?.(lastValidSpec) ?? [];
+  if (slips.length > 0) return { ok: false, ref, generation, faults: slips };
+  const parsed = parsePolicy(object);
+  const faults = parsed.ok ? faultsOfEdit(lastValidSpec, parsed.policy.spec) : [];
+  return faults.length === 0 ? parsed : { ok: false, ref, generation, faults };
+}
+
+/** The version in `status.lastValid`, if it is newer than the one in memory. */
+function newerSavedOf({ generation, lastValid }: UnvalidatedPolicy, inMemory: Policy | null) {
   const isNewer = lastValid !== undefined && lastValid.generation > (inMemory?.generation ?? -Infinity);
-  if (!isNewer || lastValid.generation > generation) return inMemory;
-  const parsed = parsePolicy({ ref, ...lastValid });
+  return isNewer && lastValid.generation <= generation ? lastValid : null;
+}
+
+/** Like `lastValidOf`, but it compiles nothing, because it is needed for every valid policy too. Null if there is no such version. */
+function lastValidSpecOf(object: UnvalidatedPolicy, inMemory: Policy | null): unknown {
+  return (newerSavedOf(object, inMemory) ?? inMemory)?.spec ?? null;
+}
+
+/** The newer of the version in memory and the one in `status.lastValid`. */
+function lastValidOf(object: UnvalidatedPolicy, inMemory: Policy | null): Policy | null {
+  const saved = newerSavedOf(object, inMemory);
+  if (saved === null) return inMemory;
+  const parsed = parsePolicy({ ref: object.ref, ...saved });
   return parsed.ok ? parsed.policy : inMemory;
 }

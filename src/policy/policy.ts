@@ -31,8 +31,8 @@ export interface UnvalidatedPolicy {
   readonly ref: PolicyRef;
   readonly generation: number;
   readonly spec: unknown;
-  /** The fields that the API server has dropped. With any, `spec` is not what its author wrote, and so is invalid. */
-  readonly dropped?: readonly PolicyValidationError[];
+  /** Finds the unknown and blank fields of a stored object, given the `spec` of its last valid version, or null. Any makes it invalid. */
+  readonly slipsAfter?: (lastValidSpec: unknown) => readonly PolicyValidationError[];
   /** When the policy was created, in RFC 3339. If a namespace has too many policies, only the oldest are in force. */
   readonly createdAt?: string;
   /** The version in `status.lastValid`. It stays in force if the current `spec` is invalid. */
@@ -57,7 +57,7 @@ export interface PolicyValidationError {
   readonly isMisformed?: true;
 }
 
-type ParsedPolicy =
+export type ParsedPolicy =
   | { readonly ok: true; readonly policy: Policy }
   | {
       readonly ok: false;
@@ -70,7 +70,7 @@ type ParsedPolicy =
 export const faultsMax = 10;
 
 /** Validates and compiles a policy. Never throws: any input gives a policy or at least one error. */
-export function parsePolicy({ ref, generation, spec: input, dropped = [] }: UnvalidatedPolicy): ParsedPolicy {
+export function parsePolicy({ ref, generation, spec: input }: UnvalidatedPolicy): ParsedPolicy {
   const schema: z.ZodType<ClusterLockPolicySpec> =
     ref.kind === 'LockPolicy' ? lockPolicyDefinition.spec : clusterPolicyDefinition.spec;
   const { data: spec = {}, error } = schema.safeParse(input ?? {});
@@ -79,8 +79,6 @@ export function parsePolicy({ ref, generation, spec: input, dropped = [] }: Unva
     ...(code === 'invalid_format' && { isMisformed: true }),
   }));
   const { conditions = [], ...layer } = layerOf(spec, ref, faults);
-  // A dropped field comes first, because it may be the cause of the other errors.
-  faults.unshift(...dropped);
   if (faults.length > 0) return { ok: false, ref, generation, faults: faults.slice(0, faultsMax) };
   return {
     ok: true,

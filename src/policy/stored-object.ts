@@ -4,34 +4,26 @@
  */
 import type { LockPolicyObject } from './api.ts';
 import { isObject, parseJson } from '../core/locks/json.ts';
-import { droppedFromPolicy } from './dropped-fields.ts';
 import type { UnvalidatedPolicy } from './policy.ts';
 import type { PolicyRef } from './policy-ref.ts';
+import { checkedPolicyKinds, unknownPathsIn } from './slips.ts';
+import { storedSlipsOf } from './stored-slips.ts';
 
 export function readPolicyObject(ref: PolicyRef, object: LockPolicyObject): UnvalidatedPolicy {
-  const dropped = droppedFromPolicy(object, ref.kind);
-  const spec = savedSpecOf(object, { hasDroppedFields: dropped.length > 0 });
+  const kind = checkedPolicyKinds[ref.kind];
+  const saved = parseJson(object.status?.lastValid?.spec ?? '');
+  // The API server does not check an unknown field, so it may be nested too deeply to be measured.
+  const isUnchecked = unknownPathsIn(object, kind).length > 0;
+  // A later version may have saved a field that this one would ignore.
+  const isUsable = isObject(saved) && unknownPathsIn({ spec: saved }, kind).length === 0;
   return {
     ref,
     generation: generationOf(object),
-    spec: object.spec,
-    ...(dropped.length > 0 && { dropped }),
+    spec: isUnchecked ? {} : object.spec,
+    slipsAfter: (lastValidSpec) => storedSlipsOf(object, kind, lastValidSpec),
     createdAt: object.metadata?.creationTimestamp ?? '',
-    ...(isObject(spec) && { lastValid: { generation: lastValidGenerationOf(object), spec } }),
+    ...(isUsable && { lastValid: { generation: lastValidGenerationOf(object), spec: saved } }),
   };
-}
-
-/**
- * The spec to fall back on if the current one is invalid. Usually `status.lastValid` repeats the current generation, and is not needed.
- *
- * A dropped field is no part of the stored spec, so it can appear in a generation that is already in force: somebody has added only that
- * field, version 0.8.0 or earlier has accepted the policy, or the CRD of an earlier version lacks the field. That generation stays in force.
- */
-function savedSpecOf(object: LockPolicyObject, { hasDroppedFields }: { hasDroppedFields: boolean }): unknown {
-  const saved = object.status?.lastValid;
-  if (saved === undefined) return null;
-  if (saved.generation < generationOf(object)) return parseJson(saved.spec);
-  return hasDroppedFields && saved.generation === generationOf(object) ? object.spec : null;
 }
 
 export function generationOf({ metadata }: LockPolicyObject): number {

@@ -2,6 +2,7 @@
 import { LockwardenError, messageOf } from '../runtime/errors.ts';
 import { repeatUntilAborted } from '../runtime/ports.ts';
 import type { FailureListener, Guard, Hooks, Parts, Replica } from './feature.ts';
+import { noObjections } from './judge/handler.ts';
 import { featureFailedLogMessage } from './log/record.ts';
 import { keepConditions, type NextStatus } from './policies/policy-status.ts';
 import type { PickDependencies } from './replica/context.ts';
@@ -145,7 +146,8 @@ function guardHooks(hooks: Hooks, guard: Guard, onEnd: (error: unknown, signal: 
         reload: guard((certificate) => listener.reload(certificate)),
         withhold: guard(() => listener.withhold()),
       }),
-    warnOnPolicies: (warn) => hooks.warnOnPolicies(guard(warn, [])),
+    // A defect must not keep anybody from correcting a policy. Replicas still find an invalid one when it is stored.
+    reviewDeclarations: (review) => hooks.reviewDeclarations(guard(review, noObjections)),
     describePolicies: (conditions) =>
       hooks.describePolicies({
         count: guard(async (pacer) => conditions.count(pacer)),

@@ -1,7 +1,7 @@
 /**
  * What a feature gets from a replica. `features/all.ts` calls each feature's `plug-in.ts` before the replica starts.
  *
- * INVARIANT: no hook can change a verdict. Listeners hear of a decision after it has been answered, and policies are never rejected.
+ * INVARIANT: no hook can change the verdict on a lock. Listeners hear of a decision after it has been answered.
  * `feature-guard.ts` catches what a feature throws.
  */
 import type { ReloadableTlsServer } from '../certificates/serving-certificate.ts';
@@ -9,7 +9,7 @@ import type { PolicyStore } from '../policy/store.ts';
 import type { ApiServerProber } from './canary/prober.ts';
 import type { HolderPodResolver } from './facts/holders.ts';
 import type { HeartbeatRenewer } from './heartbeat/heartbeat.ts';
-import type { DecisionListener, PolicyWarnings } from './judge/handler.ts';
+import type { DecisionListener, DeclarationReviewer } from './judge/handler.ts';
 import type { LockMemories } from './judge/lock-memories.ts';
 import type { RecordListener } from './log/decision-reporter.ts';
 import type { RecentRejectionsStore } from './log/recent-rejections.ts';
@@ -53,8 +53,8 @@ export interface Hooks extends Pick<ReplicaComponents, 'add' | 'lead'> {
   failClosedFor(thefts: CertainTheftSource): void;
   /** Gives a listener the webhook's certificate. */
   serveTls(listener: ReloadableTlsServer): void;
-  /** Adds warnings for whoever writes a policy or a LockFence. */
-  warnOnPolicies(warn: PolicyWarnings): void;
+  /** Supplies the check of each policy or LockFence that is written. */
+  reviewDeclarations(review: DeclarationReviewer): void;
   /** Supplies the conditions for the statuses of policies. */
   describePolicies(conditions: PolicyConditions): void;
 }

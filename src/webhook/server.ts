@@ -11,7 +11,7 @@ import { guardReplica } from './feature-guard.ts';
 import type { Replica } from './feature.ts';
 import { HeartbeatRenewer } from './heartbeat/heartbeat.ts';
 import type { Readiness } from './https/readiness.ts';
-import type { DecisionListener, PolicyWarnings } from './judge/handler.ts';
+import { noObjections, type DecisionListener, type DeclarationReviewer } from './judge/handler.ts';
 import { pauseCheckMs } from './judge/pauses.ts';
 import { DecisionReporter, type RecordListener } from './log/decision-reporter.ts';
 import type { Log } from './log/logger.ts';
@@ -155,7 +155,7 @@ function addPorts(
   const { client, clock, logger, sleep, config, metrics, failures, memories } = context;
   const { controls, identity, isStandalone, load, readiness, serverTime } = context;
   const common = { client, clock, logger, sleep };
-  const warners: PolicyWarnings[] = [];
+  const reviewers: DeclarationReviewer[] = [];
   const health = platform.createHealthServer(readiness, metrics.registry);
   const webhook = createWebhookServer(
     { ...common, config, metrics, failures, memories, controls, identity, load, readiness },
@@ -166,7 +166,7 @@ function addPorts(
       callKey,
       catchUp,
       createListener: platform.createWebhookListener,
-      warn: (request) => warners.flatMap((warn) => warn(request)),
+      review: (request) => reviewers[0]?.(request) ?? noObjections,
     },
   );
   const listen = async (): Promise<void> => {
@@ -182,7 +182,7 @@ function addPorts(
     connectAtStartup({ ...common, config, identity, isStandalone, readiness, serverTime }, stopping);
   add('ports', { start: listen, stop: () => health.close() });
   add('client', { start: connect, stop: () => client.close() });
-  return { webhook, warnOnPolicies: (warn: PolicyWarnings) => void warners.push(warn) };
+  return { webhook, reviewDeclarations: (review: DeclarationReviewer) => void reviewers.push(review) };
 }
 
 /** Adds the parts by which the replicas work together: their election, their list and their certificates. */
@@ -371,7 +371,7 @@ export class Server<Features = unknown> {
     const watches = addWatches(context, components);
     const { reporter, ...reports } = addReports(context, components, watches);
     const known = { ...watches, ...addCallKey(context, components, reporter) };
-    const { webhook, warnOnPolicies } = addPorts(context, components, platform, known, reporter);
+    const { webhook, reviewDeclarations } = addPorts(context, components, platform, known, reporter);
     const peers = addPeers(context, components, platform, watches, webhook);
     const registration = addRegistration(context, components, known, peers);
     const service = addService(context, components, peers, registration, webhook);
@@ -380,7 +380,7 @@ export class Server<Features = unknown> {
     const parts = { ...watches, ...reports, ...peers, ...registration, ...service, ...checks };
     const onShown: Replica['onShown'] = (listener) => context.memories.onShown(listener);
     this.features = options.addFeatures(
-      guardReplica({ ...parts, context, add, lead, onShown, warnOnPolicies }),
+      guardReplica({ ...parts, context, add, lead, onShown, reviewDeclarations }),
     );
     this.#context = context;
     this.readiness = context.readiness;

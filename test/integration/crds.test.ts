@@ -203,14 +203,16 @@ describe('a policy', () => {
     expect(rejection).toContain(` ${field}: `);
   });
 
+  test.each<JsonObject>([
+    { enforcment: 'Deny', floor: {} },
+    { match: { matchLabels: { a: 'b' }, names: null } },
+    { match: null, enforcement: null, candidates: { holder: null }, leaseDuration: { max: null } },
+    { rules: [{ reason: 'TransitionsOdd', enforcement: 'Deny', when: 'always' }] },
+  ])('with the slips %j keeps them, for the webhook and the replicas to see', async (spec) =>
+    expect(await dryRun('LockPolicy', spec)).toMatchObject({ spec }),
+  );
+
   test.each<[string, JsonObject, string | RegExp]>([
-    ['an unknown field', { enforcment: 'Deny' }, 'unknown field "spec.enforcment"'],
-    ['a field of the other kind', { floor: {} }, 'unknown field "spec.floor"'],
-    [
-      'a selector of locks by labels',
-      { match: { matchLabels: { a: 'b' } } },
-      'unknown field "spec.match.matchLabels"',
-    ],
     ['an unknown value', { enforcement: 'Block' }, 'spec.enforcement: Unsupported value: "Block"'],
     ['an invalid duration', { tolerance: '1 s' }, 'spec.tolerance: Invalid value'],
     ['an invalid pattern', { match: { names: ['Orders'] } }, 'spec.match.names[0]: Invalid value'],
@@ -267,13 +269,7 @@ describe('every policy of policies/', () => {
 
 describe('lint', () => {
   /** The rules about what the API server checks, too. */
-  const shared: readonly LintRule[] = [
-    'InvalidObject',
-    'UnknownField',
-    'LabelSelection',
-    'InvalidValue',
-    'DuplicateEntry',
-  ];
+  const shared: readonly LintRule[] = ['InvalidObject', 'InvalidValue', 'DuplicateEntry'];
   const specs = [
     '{ tolerance: }',
     '{ candidates: { holder: } }',
@@ -366,7 +362,7 @@ describe('lint', () => {
     return findings.filter(({ severity }) => severity === 'error');
   }
 
-  /** Whether the API server must reject this, too. It does not compile expressions. */
+  /** Whether the API server must reject this, too. It does not compile expressions, and leaves unknown and blank fields to the webhook. */
   function isShared({ rule, message }: LintFinding): boolean {
     return shared.includes(rule) && !/expression`/i.test(message);
   }

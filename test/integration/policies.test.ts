@@ -5,7 +5,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 
 import { runExplainCommand } from '../../src/commands/explain/explain.ts';
-import { lastAppliedKey } from '../../src/core/last-applied.ts';
 import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { startTestCluster, type TestCluster } from './cases/support/test-cluster.ts';
 import { clientGo } from './cases/support/leases.ts';
@@ -139,45 +138,6 @@ it('the status dates a policy’s checks by its last edit that was not of a mess
   await remove(policy);
 });
 
-it('a misspelt field that the API server drops leaves the last valid version in force', async () => {
-  const policy = local('misspelt');
-  const batch = await held();
-  const other = await held();
-  // As Argo CD applies: without validation, and with the manifest in an annotation.
-  const sync = (match: object) => {
-    const spec = { match, enforcement: 'Audit' };
-    const annotations = { [lastAppliedKey]: JSON.stringify({ kind: policy.kind, spec }) };
-    const body = { metadata: { annotations }, spec: { match: { names: null, ...match } } };
-    const options = {
-      body,
-      query: { fieldValidation: 'Ignore' },
-      contentType: 'application/merge-patch+json',
-    };
-    return accepted(cluster.admin.send('PATCH', `${policy.collection}/${policy.name}`, options));
-  };
-  const ready = (wanted: string) =>
-    status(policy, ({ conditions }) => expect(conditions.get('Ready')).toBe(wanted));
-  const thefts = async () => [(await tryTheft(batch)).status, (await tryTheft(other)).status];
-  await put(policy, { match: { names: [batch.name] }, enforcement: 'Audit' });
-  await ready('True InForce');
-
-  const { warnings } = await sync({ name: [batch.name] });
-  expect(warnings.join()).toMatch(/spec\.match\.name: .*did you mean `names`/);
-  await ready('False LastGoodInForce');
-  await status(policy, ({ messages }) => expect(messages).toContain('spec.match.name:'));
-  expect(await thefts()).toEqual([200, 403]);
-
-  await sync({ names: [batch.name] });
-  await ready('True InForce');
-  // Neither of these changes the generation.
-  await sync({ names: [batch.name], kind: ['Lease'] });
-  await ready('False LastGoodInForce');
-  expect(await thefts()).toEqual([200, 403]);
-  await sync({ names: [batch.name] });
-  await ready('True InForce');
-  await remove(policy);
-});
-
 describe('enforcement', () => {
   it('Deny rejects, Warn warns, Audit records, and a change takes effect in time', async () => {
     const lock = await held();
@@ -291,32 +251,14 @@ describe('explain', () => {
   });
 });
 
-describe('a policy that turns invalid', () =>
-  it('keeps its last valid version in force, and reports the invalid field', async () => {
-    const lock = await held();
-    await put(local('team'), { enforcement: 'Warn' });
-    await vi.waitFor(async () => expect((await tryTheft(lock)).status).toBe(200), inForce);
-    const { warnings } = await put(local('team'), {
-      enforcement: 'Audit',
-      conditions: [{ name: 'wrong', expression: 'requester.role == "x"' }],
-    });
-    expect(warnings.join()).toContain('spec.conditions[0].expression: No such key: role');
-    await status(local('team'), ({ conditions, messages, observedGeneration }) => {
-      expect(Object.fromEntries(conditions)).toMatchObject({
-        Ready: 'False LastGoodInForce',
-        Invalid: 'True FieldInvalid',
-      });
-      expect(messages).toContain('spec.conditions[0].expression: No such key: role');
-      expect(observedGeneration).toBe(2);
-    });
-    expect((await tryTheft(lock)).warnings.join()).toContain('PrematureTakeover');
-    await put(local('team'), { enforcement: 'Deny' });
-    await status(local('team'), ({ conditions }) =>
-      expect(Object.fromEntries(conditions)).toMatchObject({ Ready: 'True InForce', Invalid: 'False Valid' }),
-    );
-    expect((await tryTheft(lock)).status).toBe(403);
-    await remove(local('team'));
-  }));
+it('an edit that would make a policy invalid is rejected, with the field', async () => {
+  await put(local('team'), { enforcement: 'Warn' });
+  const conditions = [{ name: 'wrong', expression: 'requester.role == "x"' }];
+  await expect(put(local('team'), { conditions })).rejects.toThrow(
+    'spec.conditions[0].expression: No such key: role',
+  );
+  await remove(local('team'));
+});
 
 describe('the status', () =>
   it('counts locks and rejections, and reports conflicting policies', async () => {

@@ -70,11 +70,13 @@ async function deploy(version: Version, { auditOnly }: Mode): Promise<void> {
   await expectGoodStatus(auditOnly ? [] : ['--enforcing']);
 }
 
-async function expectGoodStatus(flags: readonly string[]): Promise<void> {
-  const status = await runLockwarden(['status', '--wait', ...flags], {
-    KUBECONFIG: cluster.state.kubeconfig,
-  });
-  expect(status, status.stdout + status.stderr).toMatchObject({ code: 0 });
+async function lockwarden(...args: readonly string[]): Promise<void> {
+  const result = await runLockwarden(args, { KUBECONFIG: cluster.state.kubeconfig });
+  expect(result, result.stdout + result.stderr).toMatchObject({ code: 0 });
+}
+
+function expectGoodStatus(flags: readonly string[]): Promise<void> {
+  return lockwarden('status', '--wait', ...flags);
 }
 
 function valueOf(objects: string, path: string, ...flags: readonly string[]): Promise<string> {
@@ -113,6 +115,25 @@ function untilDegraded(application: string): Promise<string> {
     expect(textAt(status, 'health', 'status')).toBe('Degraded');
     return textAt(policy, 'health', 'message');
   }, syncing);
+}
+
+/** Waits until an application shows an error, in its conditions or as the result of its sync. */
+async function untilSyncSays(application: string, error: string | RegExp): Promise<void> {
+  await vi.waitFor(async () => {
+    const { conditions, operationState } = objectAt(await platform.application(application), 'status');
+    expect(JSON.stringify([conditions, operationState])).toMatch(error);
+  }, syncing);
+}
+
+/** Corrects the policy `batch`, sees it in force, and removes it. */
+async function correctAndRemove(application: string, write: typeof writePolicyFile): Promise<void> {
+  await write({ match: { namespaces: ['batch'] }, enforcement: 'Audit' });
+  await platform.commit();
+  await platform.untilHealthy(application);
+  await leaders.untilUnprotected('batch');
+  await write(null);
+  await platform.commit();
+  await leaders.untilProtected('batch');
 }
 
 async function removeAndExpectOnlyAnchor(): Promise<void> {
@@ -182,25 +203,38 @@ describe('under a parent application of Argo CD', { tags: 'trial' }, () => {
     });
   });
 
-  test.for([
-    { application: 'policies', write: writePolicyFile },
-    { application: 'lockwarden', write: writePolicyValue },
-  ])('a misspelt policy in $application is Degraded and changes nothing', async ({ application, write }) => {
+  test('a sync of a misspelt policy fails, and changes nothing', async () => {
     await leaders.underThefts('shop', async () => {
-      await write({ match: { namespace: ['batch'] }, enforcement: 'Audit' });
+      await writePolicyFile({ match: { namespace: ['batch'] }, enforcement: 'Audit' });
       await platform.commit();
-      expect(await untilDegraded(application)).toMatch(/\bnamespace\b.*\bnamespaces\b/);
+      await untilSyncSays('policies', 'did you mean `namespaces`');
       await leaders.untilProtected('batch');
-
-      await write({ match: { namespaces: ['batch'] }, enforcement: 'Audit' });
-      await platform.commit();
-      await platform.untilHealthy(application);
-      await leaders.untilUnprotected('batch');
-
-      await write(null);
-      await platform.commit();
-      await leaders.untilProtected('batch');
+      await correctAndRemove('policies', writePolicyFile);
     });
+  });
+
+  test('a misspelt policy in the chart’s values is refused, and changes nothing', async () => {
+    await leaders.underThefts('shop', async () => {
+      await writePolicyValue({ match: { namespace: ['batch'] }, enforcement: 'Audit' });
+      await platform.commit();
+      await untilSyncSays('lockwarden', /additional propert.*namespace/i);
+      await leaders.untilProtected('batch');
+      await correctAndRemove('lockwarden', writePolicyValue);
+    });
+  });
+
+  test.for([
+    { match: { namespace: ['batch'] }, field: 'spec.match.namespace: unknown field' },
+    { match: { namespaces: null }, field: 'spec.match.namespaces: it has no value' },
+  ])('a policy that is stored during a suspension is Degraded: $field', async ({ match, field }) => {
+    await lockwarden('suspend', '--reason=trial');
+    await writePolicyFile({ match, enforcement: 'Audit' });
+    await platform.commit();
+    expect(await untilDegraded('policies')).toContain(field);
+    await lockwarden('resume');
+    await leaders.untilProtected('shop');
+    await leaders.untilProtected('batch');
+    await correctAndRemove('policies', writePolicyFile);
   });
 
   test('a sync does not remove a label that was set by hand', async () => {

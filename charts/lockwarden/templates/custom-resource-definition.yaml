@@ -1,6 +1,6 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
 {{- $namespace := include "lockwarden.namespace" . }}
-{{- if $form := include "lockwarden.crdForm" (list . "clusterlockpolicies.lockwarden.dev" "ba26bea6be661c25") }}
+{{- if $form := include "lockwarden.crdForm" (list . "clusterlockpolicies.lockwarden.dev" "72ad2a641f93cbc3") }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -75,6 +75,7 @@ spec:
               properties:
                 candidates:
                   description: Who may take the lock. Renewals by the current holder are not checked.
+                  nullable: true
                   properties:
                     holder:
                       default: Any
@@ -83,11 +84,13 @@ spec:
                         - Any
                         - PodName
                         - PodNamePrefix
+                      nullable: true
                       type: string
                     holderExpression:
                       description: A CEL expression that must be true when the lock is taken (HolderMismatch). It has the same variables as `conditions`.
                       maxLength: 1024
                       minLength: 1
+                      nullable: true
                       type: string
                     serviceAccounts:
                       description: ServiceAccounts that may take the lock (CandidateNotAllowed), as `namespace/name`. A LockPolicy also accepts `name` for one in its own namespace.
@@ -97,8 +100,10 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 conditions:
                   description: Additional conditions for writes that change the state of the lock, except renewals (ConditionNotMet). The conditions of all matching policies apply.
                   items:
@@ -121,13 +126,16 @@ spec:
                       - name
                       - expression
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                   maxItems: 16
+                  nullable: true
                   type: array
                   x-kubernetes-list-map-keys:
                     - name
                   x-kubernetes-list-type: map
                 deadHolder:
                   description: How to handle a Lease whose holder dies before it expires.
+                  nullable: true
                   properties:
                     action:
                       default: Wait
@@ -137,18 +145,22 @@ spec:
                         - Record
                         - Release
                         - ReleaseSilent
+                      nullable: true
                       type: string
                     container:
                       description: The container that runs the election. If unset, all containers of the pod must have ended.
                       maxLength: 63
+                      nullable: true
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 deletion:
                   description: How the deletion of a live lock is handled. Tombstone allows it, and protects the name until the lease would have expired. Deny rejects it.
                   enum:
                     - Tombstone
                     - Deny
+                  nullable: true
                   type: string
                 enforcement:
                   description: "How violations are handled: Deny rejects them, Warn allows them with a warning to the client, and Audit only records them. This is an upper limit: rules that only warn in the profile still only warn under Deny. Inherited if unset; the built-in default is Deny."
@@ -156,9 +168,11 @@ spec:
                     - Deny
                     - Warn
                     - Audit
+                  nullable: true
                   type: string
                 exempt:
                   description: Users and groups that get a warning instead of a rejection, for emergency access. Replaces both inherited lists.
+                  nullable: true
                   properties:
                     groups:
                       description: Exact group names.
@@ -167,6 +181,7 @@ spec:
                         minLength: 1
                         type: string
                       maxItems: 64
+                      nullable: true
                       type: array
                     users:
                       description: Exact user names. That of a ServiceAccount is `system:serviceaccount:NAMESPACE:NAME`.
@@ -175,16 +190,20 @@ spec:
                         minLength: 1
                         type: string
                       maxItems: 64
+                      nullable: true
                       type: array
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 failurePolicy:
                   description: How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Ignore lets most pass, but usually no early takeover of a Lease. Fail applies to their whole namespace. Inherited if unset; the built-in default is Ignore.
                   enum:
                     - Ignore
                     - Fail
+                  nullable: true
                   type: string
                 floor:
                   description: Minimum requirements that a LockPolicy cannot weaken.
+                  nullable: true
                   properties:
                     enforcement:
                       default: Audit
@@ -193,6 +212,7 @@ spec:
                         - Deny
                         - Warn
                         - Audit
+                      nullable: true
                       type: string
                     exemptions:
                       default: Forbidden
@@ -200,6 +220,7 @@ spec:
                       enum:
                         - Allowed
                         - Forbidden
+                      nullable: true
                       type: string
                     rules:
                       description: The weakest enforcement that a LockPolicy may set, per rule.
@@ -245,8 +266,10 @@ spec:
                           - reason
                           - enforcement
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                       x-kubernetes-list-map-keys:
                         - reason
@@ -254,31 +277,39 @@ spec:
                     toleranceMax:
                       description: "The longest tolerance that a LockPolicy may set. If unset, the floor keeps the tolerance of the ClusterLockPolicies. Numbers with units: `500ms`, `15s`, `1m30s`."
                       maxLength: 16
+                      nullable: true
                       pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                       type: string
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 inspectRenewals:
                   description: Whether plain renewals are also reviewed, at the cost of one webhook call each. Inherited if unset; the built-in default is false.
+                  nullable: true
                   type: boolean
                 leaseDuration:
                   description: Limits the duration when a lock is taken or its lease is lengthened (LeaseDurationOutOfBounds).
+                  nullable: true
                   properties:
                     max:
                       description: "The longest allowed lease duration. Numbers with units: `500ms`, `15s`, `1m30s`."
                       maxLength: 16
+                      nullable: true
                       pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                       type: string
                     min:
                       description: "The shortest allowed lease duration. Numbers with units: `500ms`, `15s`, `1m30s`."
                       maxLength: 16
+                      nullable: true
                       pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                       type: string
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                   x-kubernetes-validations:
                     - message: min must not be longer than max
                       rule: "!has(self.min) || !has(self.max) || duration(self.min) <= duration(self.max)"
                 match:
                   description: "Selects locks in the cluster. Default: all."
+                  nullable: true
                   properties:
                     excludeNames:
                       description: The lock names that this policy skips. Other policies and the defaults still apply.
@@ -290,6 +321,7 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                     excludeNamespaces:
                       description: The namespaces that this policy skips. Other policies and the defaults still apply.
@@ -301,6 +333,7 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                     kinds:
                       description: "The kinds of lock to match. Default: all."
@@ -312,6 +345,7 @@ spec:
                         type: string
                       maxItems: 3
                       minItems: 1
+                      nullable: true
                       type: array
                       x-kubernetes-list-type: set
                     names:
@@ -324,9 +358,11 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                     namespaceSelector:
                       description: Restricts the matched namespaces by label.
+                      nullable: true
                       properties:
                         matchExpressions:
                           description: Requirements that must all be met.
@@ -351,23 +387,29 @@ spec:
                                   maxLength: 63
                                   type: string
                                 maxItems: 64
+                                nullable: true
                                 type: array
                             required:
                               - key
                               - operator
                             type: object
+                            x-kubernetes-preserve-unknown-fields: true
                             x-kubernetes-validations:
                               - message: values go with In and NotIn, and only with those
                                 rule: (self.operator in ['In', 'NotIn']) == (has(self.values) && size(self.values) > 0)
                           maxItems: 64
+                          nullable: true
                           type: array
                         matchLabels:
                           additionalProperties:
                             maxLength: 63
+                            nullable: true
                             type: string
                           description: Labels that the namespace must have, with these values.
+                          nullable: true
                           type: object
                       type: object
+                      x-kubernetes-preserve-unknown-fields: true
                     namespaces:
                       description: "The namespaces to match. Default: all. Namespaces that lockwarden skips by default, such as kube-system and kube-public, match only by their full name."
                       items:
@@ -378,8 +420,10 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 message:
                   description: Text that is added to each denial, such as whom to contact.
                   maxLength: 256
@@ -390,6 +434,7 @@ spec:
                   enum:
                     - Compatible
                     - Strict
+                  nullable: true
                   type: string
                 rules:
                   description: Enforcement per rule. Overrides `enforcement` and `profile`.
@@ -435,8 +480,10 @@ spec:
                       - reason
                       - enforcement
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                   maxItems: 64
                   minItems: 1
+                  nullable: true
                   type: array
                   x-kubernetes-list-map-keys:
                     - reason
@@ -446,16 +493,19 @@ spec:
                   enum:
                     - Delay
                     - Deny
+                  nullable: true
                   type: string
                 tolerance:
                   description: "How long before it expires a lease may be taken over, at most 10s. Inherited if unset; the built-in default is 1s. Numbers with units: `500ms`, `15s`, `1m30s`."
                   maxLength: 16
+                  nullable: true
                   pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                   type: string
                   x-kubernetes-validations:
                     - message: at most 10s
                       rule: duration(self) <= duration('10s')
               type: object
+              x-kubernetes-preserve-unknown-fields: true
               x-kubernetes-validations:
                 - message: candidates.serviceAccounts of a ClusterLockPolicy need `namespace/name`
                   rule: "!has(self.candidates) || !has(self.candidates.serviceAccounts) || self.candidates.serviceAccounts.all(account, account.contains('/'))"
@@ -566,13 +616,14 @@ spec:
           required:
             - spec
           type: object
+          x-kubernetes-preserve-unknown-fields: true
       served: true
       storage: true
       subresources:
         status: {}
 {{- end }}
 {{- end }}
-{{- if $form := include "lockwarden.crdForm" (list . "lockpolicies.lockwarden.dev" "ba26bea6be661c25") }}
+{{- if $form := include "lockwarden.crdForm" (list . "lockpolicies.lockwarden.dev" "72ad2a641f93cbc3") }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -647,6 +698,7 @@ spec:
               properties:
                 candidates:
                   description: Who may take the lock. Renewals by the current holder are not checked.
+                  nullable: true
                   properties:
                     holder:
                       default: Any
@@ -655,11 +707,13 @@ spec:
                         - Any
                         - PodName
                         - PodNamePrefix
+                      nullable: true
                       type: string
                     holderExpression:
                       description: A CEL expression that must be true when the lock is taken (HolderMismatch). It has the same variables as `conditions`.
                       maxLength: 1024
                       minLength: 1
+                      nullable: true
                       type: string
                     serviceAccounts:
                       description: ServiceAccounts that may take the lock (CandidateNotAllowed), as `namespace/name`. A LockPolicy also accepts `name` for one in its own namespace.
@@ -669,8 +723,10 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 conditions:
                   description: Additional conditions for writes that change the state of the lock, except renewals (ConditionNotMet). The conditions of all matching policies apply.
                   items:
@@ -693,13 +749,16 @@ spec:
                       - name
                       - expression
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                   maxItems: 16
+                  nullable: true
                   type: array
                   x-kubernetes-list-map-keys:
                     - name
                   x-kubernetes-list-type: map
                 deadHolder:
                   description: How to handle a Lease whose holder dies before it expires.
+                  nullable: true
                   properties:
                     action:
                       default: Wait
@@ -709,18 +768,22 @@ spec:
                         - Record
                         - Release
                         - ReleaseSilent
+                      nullable: true
                       type: string
                     container:
                       description: The container that runs the election. If unset, all containers of the pod must have ended.
                       maxLength: 63
+                      nullable: true
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 deletion:
                   description: How the deletion of a live lock is handled. Tombstone allows it, and protects the name until the lease would have expired. Deny rejects it.
                   enum:
                     - Tombstone
                     - Deny
+                  nullable: true
                   type: string
                 enforcement:
                   description: "How violations are handled: Deny rejects them, Warn allows them with a warning to the client, and Audit only records them. This is an upper limit: rules that only warn in the profile still only warn under Deny. Inherited if unset; the built-in default is Deny."
@@ -728,9 +791,11 @@ spec:
                     - Deny
                     - Warn
                     - Audit
+                  nullable: true
                   type: string
                 exempt:
                   description: Users and groups that get a warning instead of a rejection, for emergency access. Replaces both inherited lists.
+                  nullable: true
                   properties:
                     groups:
                       description: Exact group names.
@@ -739,6 +804,7 @@ spec:
                         minLength: 1
                         type: string
                       maxItems: 64
+                      nullable: true
                       type: array
                     users:
                       description: Exact user names. That of a ServiceAccount is `system:serviceaccount:NAMESPACE:NAME`.
@@ -747,36 +813,45 @@ spec:
                         minLength: 1
                         type: string
                       maxItems: 64
+                      nullable: true
                       type: array
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 failurePolicy:
                   description: How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Ignore lets most pass, but usually no early takeover of a Lease. Fail applies to their whole namespace. Inherited if unset; the built-in default is Ignore.
                   enum:
                     - Ignore
                     - Fail
+                  nullable: true
                   type: string
                 inspectRenewals:
                   description: Whether plain renewals are also reviewed, at the cost of one webhook call each. Inherited if unset; the built-in default is false.
+                  nullable: true
                   type: boolean
                 leaseDuration:
                   description: Limits the duration when a lock is taken or its lease is lengthened (LeaseDurationOutOfBounds).
+                  nullable: true
                   properties:
                     max:
                       description: "The longest allowed lease duration. Numbers with units: `500ms`, `15s`, `1m30s`."
                       maxLength: 16
+                      nullable: true
                       pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                       type: string
                     min:
                       description: "The shortest allowed lease duration. Numbers with units: `500ms`, `15s`, `1m30s`."
                       maxLength: 16
+                      nullable: true
                       pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                       type: string
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                   x-kubernetes-validations:
                     - message: min must not be longer than max
                       rule: "!has(self.min) || !has(self.max) || duration(self.min) <= duration(self.max)"
                 match:
                   description: "Selects locks in this namespace. Default: all."
+                  nullable: true
                   properties:
                     excludeNames:
                       description: The lock names that this policy skips. Other policies and the defaults still apply.
@@ -788,6 +863,7 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                     kinds:
                       description: "The kinds of lock to match. Default: all."
@@ -799,6 +875,7 @@ spec:
                         type: string
                       maxItems: 3
                       minItems: 1
+                      nullable: true
                       type: array
                       x-kubernetes-list-type: set
                     names:
@@ -811,8 +888,10 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 message:
                   description: Text that is added to each denial, such as whom to contact.
                   maxLength: 256
@@ -823,6 +902,7 @@ spec:
                   enum:
                     - Compatible
                     - Strict
+                  nullable: true
                   type: string
                 rules:
                   description: Enforcement per rule. Overrides `enforcement` and `profile`.
@@ -868,8 +948,10 @@ spec:
                       - reason
                       - enforcement
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                   maxItems: 64
                   minItems: 1
+                  nullable: true
                   type: array
                   x-kubernetes-list-map-keys:
                     - reason
@@ -879,16 +961,19 @@ spec:
                   enum:
                     - Delay
                     - Deny
+                  nullable: true
                   type: string
                 tolerance:
                   description: "How long before it expires a lease may be taken over, at most 10s. Inherited if unset; the built-in default is 1s. Numbers with units: `500ms`, `15s`, `1m30s`."
                   maxLength: 16
+                  nullable: true
                   pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                   type: string
                   x-kubernetes-validations:
                     - message: at most 10s
                       rule: duration(self) <= duration('10s')
               type: object
+              x-kubernetes-preserve-unknown-fields: true
             status:
               default:
                 observedGeneration: 0
@@ -994,6 +1079,7 @@ spec:
           required:
             - spec
           type: object
+          x-kubernetes-preserve-unknown-fields: true
       served: true
       storage: true
       subresources:
@@ -1066,17 +1152,20 @@ spec:
                     workload:
                       description: "The Deployment, StatefulSet or DaemonSet that runs the candidates. Default: the name of the ServiceAccount."
                       maxLength: 253
+                      nullable: true
                       pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                       type: string
                   required:
                     - serviceAccount
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 enforcement:
                   description: "How a candidate’s write is handled while another one leads: Deny rejects it, Warn allows it with a warning to the client, and Audit only records it in the audit log. Default: Deny."
                   enum:
                     - Deny
                     - Warn
                     - Audit
+                  nullable: true
                   type: string
                 lock:
                   description: The name of the election’s Lease, in the namespace of the fence.
@@ -1095,6 +1184,7 @@ spec:
                           type: string
                         maxItems: 32
                         minItems: 1
+                        nullable: true
                         type: array
                       namespaces:
                         description: "Protects only objects in these namespaces. Default: no restriction."
@@ -1104,12 +1194,15 @@ spec:
                           type: string
                         maxItems: 32
                         minItems: 1
+                        nullable: true
                         type: array
                       objects:
                         additionalProperties:
+                          nullable: true
                           pattern: ^([A-Za-z0-9]([-\w.]{0,61}[A-Za-z0-9])?)?$
                           type: string
                         description: Protects only objects that have all of these labels.
+                        nullable: true
                         type: object
                       resources:
                         description: Plural resource names, such as `deployments`, or `*` for all resources of these groups. Subresources are included. Leases and Events are never protected.
@@ -1123,6 +1216,7 @@ spec:
                     required:
                       - resources
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                   maxItems: 32
                   minItems: 1
                   type: array
@@ -1131,6 +1225,7 @@ spec:
                 - candidates
                 - writes
               type: object
+              x-kubernetes-preserve-unknown-fields: true
             status:
               default:
                 observedGeneration: 0
@@ -1204,6 +1299,7 @@ spec:
           required:
             - spec
           type: object
+          x-kubernetes-preserve-unknown-fields: true
       served: true
       storage: true
       subresources:

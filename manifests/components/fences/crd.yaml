@@ -66,11 +66,13 @@ spec:
                         'The Deployment, StatefulSet or DaemonSet that runs the candidates. Default: the name of the
                         ServiceAccount.'
                       maxLength: 253
+                      nullable: true
                       pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                       type: string
                   required:
                     - serviceAccount
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 enforcement:
                   description:
                     'How a candidate’s write is handled while another one leads: Deny rejects it, Warn allows it with
@@ -79,6 +81,7 @@ spec:
                     - Deny
                     - Warn
                     - Audit
+                  nullable: true
                   type: string
                 lock:
                   description: The name of the election’s Lease, in the namespace of the fence.
@@ -97,6 +100,7 @@ spec:
                           type: string
                         maxItems: 32
                         minItems: 1
+                        nullable: true
                         type: array
                       namespaces:
                         description: 'Protects only objects in these namespaces. Default: no restriction.'
@@ -106,12 +110,15 @@ spec:
                           type: string
                         maxItems: 32
                         minItems: 1
+                        nullable: true
                         type: array
                       objects:
                         additionalProperties:
+                          nullable: true
                           pattern: ^([A-Za-z0-9]([-\w.]{0,61}[A-Za-z0-9])?)?$
                           type: string
                         description: Protects only objects that have all of these labels.
+                        nullable: true
                         type: object
                       resources:
                         description:
@@ -127,6 +134,7 @@ spec:
                     required:
                       - resources
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                   maxItems: 32
                   minItems: 1
                   type: array
@@ -135,6 +143,7 @@ spec:
                 - candidates
                 - writes
               type: object
+              x-kubernetes-preserve-unknown-fields: true
             status:
               default:
                 observedGeneration: 0
@@ -211,6 +220,7 @@ spec:
           required:
             - spec
           type: object
+          x-kubernetes-preserve-unknown-fields: true
       served: true
       storage: true
       subresources:

@@ -1,14 +1,13 @@
 /** Lints the fences in manifest files for mistakes, conflicts with each other, and slowing down the same writes. Pure. */
+import { blankField } from '../lint/fields.ts';
+import { checkedFenceKind } from './slips.ts';
 import { manifestsIn, valueAtFieldPath, type Manifest, type SourceFile } from '../../text/input/manifests.ts';
 import type { FieldFault } from '../../text/input/yaml.ts';
 import { duplicateRemark, locateRemarks, type LintFinding, type LintRemark } from '../lint/finding.ts';
-import { lintDroppedInExport } from '../lint/dropped-in-export.ts';
-import { droppedFromFence } from './dropped.ts';
 import { jsonValueAt, textAt } from '../../core/locks/json.ts';
 import { formatFieldPath } from '../../policy/policy.ts';
 import { lintApiGroups } from './api-groups.ts';
 import { describeFence, fenceWorkloadOf, type LockFence } from './api.ts';
-import { blankFenceRemark } from './blank.ts';
 import { findFenceGaps } from './gaps.ts';
 import { bindingsPerWriteMax, FenceQuota, quotaExemptionLabel } from './limits.ts';
 import { fencesConflict, fencesOverlap } from './overlaps.ts';
@@ -51,7 +50,6 @@ export function lintFenceManifests(manifests: readonly Manifest[]): FenceLintRes
       faults.push(
         ...locateRemarks(manifest, [...lintSingleFence(fence), ...hostNameRemarks(fence, hostNameFields)]),
       );
-      faults.push(...locateRemarks(manifest, lintDroppedInExport(droppedFromFence(manifest.value))));
       conflicts.push(...locateRemarks(manifest, [...overlapping, ...limits]));
     }
   }
@@ -159,15 +157,14 @@ function limitRemark({ namespace }: LockFence, limit: string): LintRemark {
   };
 }
 
-/** Names the field of a fault. An optional field without a value is an error only in a file, so the remark says what a cluster does. */
 function faultRemark({ path, message }: FieldFault, { value }: Manifest): LintRemark {
-  const ofBlank = valueAtFieldPath(value, path) === null ? blankFenceRemark(path) : null;
-  const general = {
+  if (valueAtFieldPath(value, path) === null) return blankField(path, checkedFenceKind);
+  return {
+    rule: 'InvalidFence',
     path,
     message: `\`${formatFieldPath(path)}\`: ${message}`,
     suggestion: 'correct it before you apply the fence',
   };
-  return { ...(ofBlank ?? general), rule: 'InvalidFence' };
 }
 
 function* overlapRemarks(fence: LockFence, all: readonly LockFence[]): Generator<LintRemark> {

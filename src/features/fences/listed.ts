@@ -7,6 +7,7 @@ import { listPages } from '../../kube-client/list.ts';
 import type { WatchedObject } from '../../kube-client/resource.ts';
 import { parseJson } from '../../core/locks/json.ts';
 import { apiVersion } from '../../policy/api.ts';
+import { storedSlipsOf } from '../../policy/stored-slips.ts';
 import {
   lockFenceKind,
   lockFenceResource,
@@ -21,8 +22,8 @@ import {
   tooManyBindingsMessage,
   tooManyNamesMessage,
 } from './limits.ts';
-import { droppedFromFence } from './dropped.ts';
 import { parseFence } from './parse.ts';
+import { checkedFenceKind } from './slips.ts';
 import { notReadyCondition, overQuotaCondition, unwrittenReasons, type ReadyCondition } from './status.ts';
 
 export interface ListedFence {
@@ -83,13 +84,13 @@ export async function listFences(
 
 /** Chooses the version to enforce: the current one, or the last valid one if that is invalid. */
 function versionOf(watched: WatchedObject<LockFenceObject>, isLimited: boolean): Version {
-  const dropped = droppedFromFence(watched.object).map(({ field, why }) => `${field}: ${why}`);
+  const lastValid = lastValidOf(watched.object);
+  const slips = storedSlipsOf(watched.object, checkedFenceKind, lastValid?.spec ?? null);
   const current =
-    dropped.length > 0
-      ? notReadyCondition('Invalid', dropped.join('; '))
+    slips.length > 0
+      ? notReadyCondition('Invalid', slips.map(({ field, why }) => `${field}: ${why}`).join('; '))
       : contentOf(watched, watched.object.spec, isLimited);
   if ('lock' in current || current.reason !== 'Invalid') return { content: current };
-  const lastValid = lastValidOf(watched.object);
   if (lastValid === null) return { content: current };
   const content = contentOf(watched, lastValid.spec, isLimited);
   if (!('lock' in content)) return { content: current };

@@ -5,10 +5,8 @@ import type { YamlFault, FieldFault } from '../../text/input/yaml.ts';
 import { unknownFieldErrors } from '../../text/input/unknown-fields.ts';
 import { isValidName } from '../../policy/names.ts';
 import { apiVersion } from '../../policy/api.ts';
-import { jsonSchemaOfKind } from '../../policy/json-schema.ts';
 import { lockFenceKind, type LockFence } from './api.ts';
-
-const schema = jsonSchemaOfKind(lockFenceKind);
+import { checkedFenceKind } from './slips.ts';
 
 type ParsedFence = { readonly fence: LockFence } | { readonly faults: readonly FieldFault[] };
 
@@ -33,8 +31,7 @@ export function fencesAmong(manifests: readonly Manifest[]): readonly FenceInFil
 export function parseFence(value: unknown): ParsedFence {
   const name = textAt(value, 'metadata', 'name');
   const namespace = textAt(value, 'metadata', 'namespace');
-  // Unknown fields are errors: the API server would silently drop them, and they may have been meant to narrow the fence.
-  const faults: FieldFault[] = [...unknownFieldErrors(value, schema)];
+  const faults: FieldFault[] = [...unknownFieldErrors(value, checkedFenceKind.schema)];
   if (textAt(value, 'apiVersion') !== apiVersion)
     faults.push({ path: ['apiVersion'], message: `the version must be \`${apiVersion}\`` });
   // The name is as restricted as a namespace's, because both become part of the names of the admission policy and its bindings.

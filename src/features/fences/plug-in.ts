@@ -5,11 +5,12 @@ import { FenceLeaseReader } from './fence-leases.ts';
 import { quotaExemptionLabel } from './limits.ts';
 import { FenceReconciler } from './reconciler.ts';
 import { reviewFence } from './review.ts';
+import { checkedFenceKind } from './slips.ts';
 
-/** Plugs fences into a replica: always the warnings for whoever writes one, and the reconciler if fences are turned on. */
+/** Plugs fences into a replica: always the check of each one that is written, and the reconciler if fences are turned on. */
 export function addFences({ context, store, lead }: Replica, lint: PolicyChecker): void {
   const { config, controls, ownNamespace } = context;
-  lint.reviewer.otherKinds.set(lockFenceKind.kind, reviewFence);
+  lint.reviewer.kinds.set(lockFenceKind.kind, { fields: checkedFenceKind, review: reviewFence });
   if (!config.fences) return;
   const leases = new FenceLeaseReader(context, (namespace) => lint.locksIn(namespace));
   lead(

@@ -1,4 +1,4 @@
-/** Lints a policy manifest for fields and values that the API server or lockwarden would reject or drop. */
+/** Lints a policy manifest for fields and values that the API server or lockwarden would reject. */
 import { quoteValue, valueAtFieldPath, type Manifest } from '../../text/input/manifests.ts';
 import { unknownFields } from '../../text/input/unknown-fields.ts';
 import type { FieldPath } from '../../text/input/yaml.ts';
@@ -6,12 +6,13 @@ import type { JsonSchema } from '../../text/input/json-schema.ts';
 import { adviceOnPolicyField, policySchemas, schemaAt } from '../../policy/field-advice.ts';
 import { formatFieldPath, type PolicyValidationError } from '../../policy/policy.ts';
 import { labelKeyRegex, labelValueRegex } from '../../policy/selector.ts';
+import { blankPathsIn, checkedPolicyKinds, type CheckedKind } from '../../policy/slips.ts';
 import { spellingAdvice, quotedList, type LintRemark } from './finding.ts';
 
 type Kind = keyof typeof policySchemas;
 
 /**
- * Lints a manifest's metadata, its unknown fields, its duplicate entries and its invalid values.
+ * Lints a manifest's metadata, its unknown and blank fields, its duplicate entries and its invalid values.
  * @param faults what `parsePolicy` has found
  */
 export function* lintFields(
@@ -21,6 +22,8 @@ export function* lintFields(
 ): Generator<LintRemark> {
   yield* metadataRemarks(value, kind);
   for (const { path } of unknownFields(value, policySchemas[kind])) yield unknownField(path, kind);
+  for (const path of blankPathsIn(value, checkedPolicyKinds[kind]))
+    yield blankField(path, checkedPolicyKinds[kind]);
   yield* duplicates(value, policySchemas[kind], []);
   for (const fault of faults) yield faultRemark(fault, value, kind);
 }
@@ -88,6 +91,11 @@ function unknownField(path: FieldPath, kind: Kind): LintRemark {
     message: `${where} has no field \`${name}\``,
     suggestion: adviceOnPolicyField(path, kind),
   };
+}
+
+export function blankField(path: FieldPath, kind: CheckedKind): LintRemark {
+  const message = `\`${formatFieldPath(path)}\` has no value`;
+  return { rule: 'BlankField', path, message, suggestion: kind.adviceOnBlank(path) };
 }
 
 /** Finds duplicates in lists that the API server treats as sets or keyed maps. */

@@ -12,6 +12,8 @@ export const lintRules = {
   /** An invalid `apiVersion`, kind, name or namespace, or no `spec`. */
   InvalidObject: 'error',
   UnknownField: 'error',
+  /** A field has no value, as a template leaves it. */
+  BlankField: 'error',
   /** Many clients drop labels when they renew, so locks cannot be selected by them. */
   LabelSelection: 'error',
   InvalidValue: 'error',
@@ -45,8 +47,6 @@ export const lintRules = {
   /** So many fences cover the same resources that writes to them become slow. */
   CostlyFences: 'warning',
   NoPolicy: 'warning',
-  /** An export's last applied manifest has a field that the API server had dropped. */
-  DroppedField: 'warning',
   BelowFloor: 'warning',
   /** `exempt`, `leaseDuration` or `candidates` drops the inherited parts that it does not repeat. */
   DropsInherited: 'warning',
@@ -57,8 +57,6 @@ export const lintRules = {
   ExcludesNothing: 'warning',
   /** A policy's `match` or a fence's `objects` is present but empty, so it selects everything. */
   EmptyMatch: 'warning',
-  /** A field has no value, so the API server removes it. */
-  BlankField: 'warning',
   /** A name pattern such as `orders.*` seems to be meant as a regular expression. */
   RegularExpression: 'warning',
   /** A selector has a key or value that no label can have, such as `prod-*`. */

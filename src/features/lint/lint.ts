@@ -9,12 +9,11 @@ import { textAt } from '../../core/locks/json.ts';
 import { combineQuotaUsage, exceededQuota, noQuotaUsage, quotaUsageOf } from '../../policy/limits.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import { namespaceNameLabel, type Labels } from '../../policy/selector.ts';
-import { droppedFromPolicy } from '../../policy/dropped-fields.ts';
 import { PolicyStore } from '../../policy/store.ts';
-import { lintBlanks } from './blank-fields.ts';
+import { checkedPolicyKinds, slipsIn } from '../../policy/slips.ts';
+import { lintEmptyMatch } from './empty-match.ts';
 import { lintAgainstFiles } from './combinations.ts';
 import { lintConflicts } from './conflicts.ts';
-import { lintDroppedInExport } from './dropped-in-export.ts';
 import {
   duplicateRemark,
   lintFindingAt,
@@ -207,8 +206,9 @@ function addPolicy(
   contents.policies.set(describePolicy(policy.ref), policy);
   if (earlier !== undefined) report([duplicateRemark(describePolicy(policy.ref), earlier.manifest)]);
   report(lintDroppedNamespace(policy, ownNamespace));
-  report(lintDroppedInExport(droppedFromPolicy(manifest.value, policy.ref.kind)));
-  report(lintBlanks(policy, manifest.value));
+  // Without its blank or unknown fields a `match` may seem empty, and those have their own errors.
+  if (slipsIn(manifest.value, checkedPolicyKinds[policy.ref.kind]).length === 0)
+    report(lintEmptyMatch(policy));
   report(lintRegularExpressions(policy));
   lintSinglePolicy(policy, ownNamespace).forEach(report);
 }

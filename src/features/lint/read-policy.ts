@@ -2,6 +2,7 @@
 import { quoteValue, valueAtFieldPath, type Manifest } from '../../text/input/manifests.ts';
 import type { FieldPath } from '../../text/input/yaml.ts';
 import { apiGroup, apiVersion } from '../../policy/api.ts';
+import { withoutNulls } from '../../policy/removed-blanks.ts';
 import { parsePolicy, type Policy } from '../../policy/policy.ts';
 import type { PolicyRef } from '../../policy/policy-ref.ts';
 import { lintFields } from './fields.ts';
@@ -53,17 +54,6 @@ export function* lintDroppedNamespace(
     message: `a ClusterLockPolicy has no namespace, so this one holds in the whole cluster, and not only in ${quoteValue(namespace)}`,
     suggestion: 'name the namespace in `spec.match.namespaces`; if you mean the whole cluster, remove it',
   };
-}
-
-/**
- * Removes null fields recursively, as the API server does.
- * SOURCE: https://kubernetes.io/docs/tasks/extend-kubernetes/custom-resources/custom-resource-definitions/#defaulting-and-nullable
- */
-function withoutNulls(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(withoutNulls);
-  if (typeof value !== 'object' || value === null) return value;
-  const fields = Object.entries(value).filter(([, child]) => child !== null);
-  return Object.fromEntries(fields.map(([name, child]) => [name, withoutNulls(child)]));
 }
 
 function isKind(kind: unknown): kind is PolicyRef['kind'] {

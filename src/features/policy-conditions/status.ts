@@ -115,9 +115,7 @@ function ready(policy: StoredPolicy): Condition {
     ];
   if (faults.length === 0) return ['True', 'InForce', 'the policy is in force'];
   if (inForce === null) return ['False', 'Invalid', 'the policy has no say until it is corrected'];
-  // Only a dropped field can make the generation that is in force invalid.
-  const how = inForce.generation === policy.generation ? ', without what was dropped,' : '';
-  const message = `generation ${inForce.generation} stays in force${how} until the policy is corrected`;
+  const message = `generation ${inForce.generation} stays in force until the policy is corrected`;
   return ['False', 'LastGoodInForce', message];
 }
 

@@ -72,6 +72,7 @@ describe.each(kinds)('the schema of $kind', (policyKind) => {
     const allowed = new Set([
       ...['description', 'type', 'format', 'enum', 'default', 'pattern', 'required', 'properties', 'items'],
       ...['minimum', 'minLength', 'maxLength', 'minItems', 'maxItems', 'additionalProperties'],
+      ...['nullable', 'x-kubernetes-preserve-unknown-fields'],
       ...['x-kubernetes-list-type', 'x-kubernetes-list-map-keys', 'x-kubernetes-validations'],
     ]);
     for (const [path, schema] of schemas) {

@@ -72,8 +72,14 @@ function warningsAtApply(spec: object, holder: Client, written: Partial<LockReco
     holdingOf: () => holding,
     hasAccount: () => true,
   });
-  const request = { kind: { kind: 'LockPolicy' }, namespace: 'team', name: 'p', object: { spec } };
-  return linter.warningsFor(request as AdmissionRequest);
+  const request = {
+    kind: { kind: 'LockPolicy' },
+    namespace: 'team',
+    name: 'p',
+    object: { spec },
+    oldObject: null,
+  };
+  return linter.review(request as AdmissionRequest).warnings;
 }
 
 async function mayEnforce(installation: Installation): Promise<MayEnforceReport> {

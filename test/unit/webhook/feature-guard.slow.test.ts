@@ -47,7 +47,7 @@ describe('a feature that fails', () => {
     onUnregister: [(replica, fail) => replica.onUnregister(fail)],
     failClosedFor: [(replica) => replica.failClosedFor(throws)],
     serveTls: [(replica, reload) => replica.serveTls({ reload, withhold: nothing })],
-    warnOnPolicies: [(replica) => replica.warnOnPolicies(throws)],
+    reviewDeclarations: [(replica) => replica.reviewDeclarations(throws)],
     describePolicies: [(replica, fail) => replica.describePolicies({ count: fail, of: fail })],
     guard: [({ guard, context }, fail) => context.sync.done.then(guard((): void => fail()))],
     onFeatureFailure: [(replica, fail) => replica.onFeatureFailure(fail)],
@@ -69,7 +69,6 @@ describe('a feature that fails', () => {
         const sound = replica.named('sound');
         sound.onDecision(heard);
         sound.onShown(({ name }) => name === lock.name && shown());
-        sound.warnOnPolicies(() => ['still here']);
       },
     );
     expect(cluster.objects.has(configuration)).toBe(true);
@@ -77,7 +76,7 @@ describe('a feature that fails', () => {
     await review(theft, { isLate: true });
     const creation = { operation: 'CREATE', name: 'new', oldObject: null, object: leaseHeldBy('b', 'new') };
     expect(await review(creation)).toMatchObject({ allowed: true });
-    expect(await review({ kind: policyKind })).toMatchObject({ allowed: true, warnings: ['still here'] });
+    expect(await review({ kind: policyKind })).toMatchObject({ allowed: true });
     await pass(6);
     cluster.put('leases', leaseHeldBy('c'));
     await settle();

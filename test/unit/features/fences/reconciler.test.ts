@@ -122,7 +122,7 @@ it('keeps the last good state of an invalid fence, and says what is wrong', asyn
   expect(paths.every((each) => cluster.objects.has(each))).toBe(true);
 });
 
-describe('a fence with a field that the API server has dropped', () => {
+describe('a fence that is stored with an unknown field', () => {
   const { name, namespace, ...spec } = fence;
   const widened = { ...spec, writes: [{ resources: ['secrets'] }] };
   const misspelt = { ...spec, writes: [{ resources: ['secrets'], namespace: ['team'] }] };
@@ -130,21 +130,23 @@ describe('a fence with a field that the API server has dropped', () => {
   const statusNow = () => objectAt(cluster.objects.get(path), 'status');
   const readyNow = () => JSON.stringify(conditionsOf(cluster.objects.get(path)));
 
-  function apply(generation: number, stored: object, written: object, status: unknown = statusNow()): void {
-    const annotations = { [lastAppliedKey]: JSON.stringify({ spec: written }) };
+  function apply(generation: number, stored: object, written = stored, status: unknown = statusNow()): void {
+    const annotations = {
+      [lastAppliedKey]: JSON.stringify({ kind: 'LockFence', metadata: { name, namespace }, spec: written }),
+    };
     const metadata = { name, namespace, generation, resourceVersion: '1', annotations };
-    cluster.objects.set(path, { metadata, spec: stored, status });
+    cluster.objects.set(path, { kind: 'LockFence', metadata, spec: stored, status });
   }
 
   it('keeps its last valid version, and names the field, until it is corrected', async () => {
     const before = admissionSpecs();
-    apply(2, widened, misspelt);
+    apply(2, misspelt);
     await pass();
     expect(admissionSpecs()).toEqual(before);
     expect(readyNow()).toMatch(
       /"False","reason":"Invalid".*spec.writes\[0].namespace: .*`namespaces`.*generation 1/,
     );
-    apply(2, widened, widened);
+    apply(3, widened);
     await pass();
     expect(admissionSpecs()).not.toEqual(before);
     expect(readyNow()).toContain('InForce');
@@ -152,7 +154,7 @@ describe('a fence with a field that the API server has dropped', () => {
 
   it('has no effect if it is new', async () => {
     for (const each of paths) cluster.objects.delete(each);
-    apply(1, widened, misspelt, {});
+    apply(1, misspelt, misspelt, {});
     await pass();
     expect(readyNow()).toContain('"Invalid"');
     expect(paths.filter((each) => cluster.objects.has(each))).toEqual([]);
@@ -160,7 +162,7 @@ describe('a fence with a field that the API server has dropped', () => {
 
   it('still stops rejecting when lockwarden is turned off, and begins again', async () => {
     const before = admissionSpecs();
-    apply(2, widened, misspelt);
+    apply(2, misspelt);
     stop = 'TurnedOff';
     await pass();
     expect(JSON.stringify(admissionSpecs())).not.toContain('"Deny"');
@@ -170,13 +172,22 @@ describe('a fence with a field that the API server has dropped', () => {
     expect(admissionSpecs()).toEqual(before);
   });
 
-  it('stays in force, and is still repaired, if an earlier release has accepted it', async () => {
+  it('is treated like one whose blank field kubectl has removed', async () => {
     const before = admissionSpecs();
-    apply(1, spec, { ...spec, enforcment: 'Warn' }, { ...statusNow(), lastValid: undefined });
+    apply(2, widened, { ...spec, writes: [{ resources: ['secrets'], namespaces: null }] });
     await pass();
-    expect(readyNow()).toMatch(/"Invalid".*spec.enforcment/);
-    for (const each of paths) cluster.objects.delete(each);
     await pass();
+    expect(readyNow()).toMatch(/"Invalid".*spec.writes\[0].namespaces: it has no value/);
+    expect(admissionSpecs()).toEqual(before);
+  });
+
+  it('stays invalid if the CRD of 0.9.0 has dropped the field', async () => {
+    const before = admissionSpecs();
+    const conditions = [{ type: 'Ready', status: 'False', reason: 'Invalid' }];
+    apply(2, widened, misspelt, { ...statusNow(), observedGeneration: 2, conditions });
+    await pass();
+    await pass();
+    expect(readyNow()).toMatch(/"Invalid".*spec.writes\[0].namespace: the API server has dropped/);
     expect(admissionSpecs()).toEqual(before);
   });
 });

@@ -90,23 +90,10 @@ it.each([
 
 describe('a `match`', () => {
   it.each([
-    '',
-    '{}',
-    '{ namespaces: }',
-    '{ excludeNamespaces: }',
-    '{ names: , kinds: }',
-    '{ namespaceSelector: {} }',
-    '{ namespaceSelector: { matchLabels: {}, matchExpressions: [] } }',
-    '{ namespaceSelector: { matchLabels: { team: } } }',
-  ])('`%s` selects the whole cluster', (match) =>
-    expect(said(clusterPolicy(`match: ${match}`))).toMatch(/^EmptyMatch: .*the whole cluster;.*$/),
-  );
-
-  it.each([
-    ['{ namespaces: , kinds: [Lease] }', 'every namespace'],
+    ['{}', 'all locks of the whole cluster'],
+    ['{ namespaceSelector: {} }', 'every namespace'],
     ['{ namespaceSelector: {}, names: [a] }', 'every namespace'],
-    ['{ namespaces: [a], names: }', 'locks of every name'],
-    ['{ namespaces: [a], kinds: }', 'locks of every kind'],
+    ['{ namespaceSelector: { matchLabels: {}, matchExpressions: [] } }', 'every namespace'],
   ])('%s covers %s', (match, covered) =>
     expect(said(clusterPolicy(`match: ${match}`))).toContain(`is empty, so the policy covers ${covered};`),
   );
@@ -114,9 +101,8 @@ describe('a `match`', () => {
   it.each([
     '{ namespaces: ["*"] }',
     '{ excludeNamespaces: [a] }',
-    '{ namespaces: [a], excludeNames: }',
     '{ namespaces: [a], namespaceSelector: {} }',
-    '{ namespaces: , namespaceSelector: { matchLabels: { a: "" } } }',
+    '{ namespaceSelector: { matchLabels: { a: "" } } }',
   ])('%s says what it selects', (match) => expect(said(clusterPolicy(`match: ${match}`))).toBe(''));
 });
 

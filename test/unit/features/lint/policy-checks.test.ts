@@ -23,6 +23,7 @@ import { untilListed } from '../../../support/webhook/replica-context.ts';
 import { context, server, time, renewFixture } from '../../webhook/fixture.ts';
 import { patience } from '../../../support/patience.ts';
 import { reviewFence } from '../../../../src/features/fences/review.ts';
+import { checkedFenceKind } from '../../../../src/features/fences/slips.ts';
 import { record as recordOf, stored, t0 } from '../../../support/locks.ts';
 import { PolicyDescriber } from '../../../../src/features/policy-conditions/conditions.ts';
 
@@ -54,7 +55,7 @@ beforeEach(() => {
   holders = new HolderPodResolver(context);
   accounts = new ServiceAccountWatch(context);
   checks = new PolicyChecker({ ...context, store: policies.store, holders, accounts });
-  checks.reviewer.otherKinds.set('LockFence', reviewFence);
+  checks.reviewer.kinds.set('LockFence', { fields: checkedFenceKind, review: reviewFence });
   context.memories.stored(lock, state, time.monotonicMs(), 'watch');
 });
 
@@ -64,8 +65,9 @@ function judgeAcquisition(): void {
 }
 
 function apply(spec: object, kind = 'LockPolicy', namespace = 'team'): string {
-  const request = { kind: { kind }, namespace, name: 'p', object: { spec } };
-  return checks.reviewer.warningsFor(request as AdmissionRequest).join('\n');
+  const request = { kind: { kind }, namespace, name: 'p', object: { spec }, oldObject: null };
+  const { errors, warnings } = checks.reviewer.review(request as AdmissionRequest);
+  return [...errors, ...warnings].join('\n');
 }
 
 async function conditionOf(spec: object, type = 'LocksOut'): Promise<string> {
@@ -241,23 +243,8 @@ describe('what lint finds', () => {
 
   it('an empty `match` is said at apply, and is no problem in the status', async () => {
     expect(apply({ match: {} })).toMatch(/^spec.match: .*all locks of its namespace .*\[EmptyMatch]$/);
-    expect(apply({ match: { namespaceSelector: {} } }, 'ClusterLockPolicy', '')).toContain('whole cluster');
+    expect(apply({ match: { namespaceSelector: {} } }, 'ClusterLockPolicy', '')).toContain('every namespace');
     expect((await conditionOf({ match: {} }, 'HasWarnings')).trim()).toBe('');
-  });
-
-  it.each<[string, object, number]>([
-    ['{"spec":{"match":null}}', {}, 1],
-    ['{"spec":{"match":{"names":null}}}', { match: {} }, 1],
-    ['{"spec":{"match":{"names":null,"kinds":["Lease"]}}}', { match: { kinds: ['Lease'] } }, 1],
-    ['{"spec":{"match":{"names":null}}}', { match: { names: ['patched'] } }, 0],
-    ['{"spec":{"match":{"names":["removed"]}}}', {}, 0],
-    ['no JSON', {}, 0],
-  ])('a field without a value is found in what was applied: %s, now %j', (applied, spec, count) => {
-    const annotations = { 'kubectl.kubernetes.io/last-applied-configuration': applied };
-    const object = { metadata: { annotations }, spec };
-    const request = { kind: { kind: 'LockPolicy' }, namespace: 'team', name: 'p', object };
-    const warnings = checks.reviewer.warningsFor(request as AdmissionRequest);
-    expect(warnings.filter((each) => each.endsWith('[EmptyMatch]'))).toHaveLength(count);
   });
 
   it('a fence’s empty `objects` is said at apply', () => {

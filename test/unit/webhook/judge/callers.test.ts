@@ -24,7 +24,7 @@ async function startWatched() {
   const onDecision = vi.fn();
   const replica = await start((each) => {
     each.onDecision(onDecision);
-    each.warnOnPolicies(() => ['lease/apps/controller is held by `a`']);
+    each.reviewDeclarations(() => ({ errors: [], warnings: ['lease/apps/controller is held by `a`'] }));
   });
   const { memories, metrics, reachability } = replica.context;
   const traces = [

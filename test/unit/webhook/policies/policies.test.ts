@@ -114,33 +114,18 @@ test('a replica that starts after an invalid edit takes the last valid version f
   await vi.waitFor(() => expect(takeover()).toBe('Deny'), patience);
 });
 
-test('a dropped field is noticed when it comes and goes, although the generation stays', async () => {
+test('deleting a blank field that kubectl had removed is noticed, although the generation stays', async () => {
   const spec = { enforcement: 'Audit' };
   const appliedWith = (fields: object) => {
-    const annotations = { [lastAppliedKey]: JSON.stringify({ spec: { ...spec, ...fields } }) };
-    return { metadata: { ...metadataOf('p'), annotations }, spec };
+    const manifest = { metadata: metadataOf('p'), spec: { ...spec, ...fields } };
+    return {
+      metadata: { ...metadataOf('p'), annotations: { [lastAppliedKey]: JSON.stringify(manifest) } },
+      spec,
+    };
   };
-  const { policies, watch, takeover } = await startWith(appliedWith({}));
-  const invalidFields = () => [...policies.store.policies][0]?.faults.map(({ field }) => field);
-  watch.event('MODIFIED', appliedWith({ tolerence: '1s' }));
-  await vi.waitFor(() => expect(invalidFields()).toEqual(['spec.tolerence']), patience);
-  expect(takeover()).toBe('Audit');
+  const { watch, takeover } = await startWith(appliedWith({ match: null }));
+  expect(takeover()).toBe('Deny');
   watch.event('MODIFIED', appliedWith({}));
-  await vi.waitFor(() => expect(invalidFields()).toEqual([]), patience);
-});
-
-test('a replica adopts a version with a dropped field once an earlier release, which leads, has accepted it', async () => {
-  const { policies, watch, takeover } = await startWith({
-    metadata: metadataOf('p'),
-    spec: { enforcement: 'Warn' },
-  });
-  const spec = { enforcement: 'Audit' };
-  const annotations = { [lastAppliedKey]: JSON.stringify({ spec: { ...spec, tolerence: '1s' } }) };
-  const edited = { metadata: { ...metadataOf('p', 2), annotations }, spec };
-  watch.event('MODIFIED', { ...edited, status: saved(1, 'Warn') });
-  await vi.waitFor(() => expect([...policies.store.policies][0]?.generation).toBe(2), patience);
-  expect(takeover()).toBe('Warn');
-  watch.event('MODIFIED', { ...edited, status: saved(2, 'Audit') });
   await vi.waitFor(() => expect(takeover()).toBe('Audit'), patience);
 });
 

@@ -7,7 +7,7 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
     kustomize.toolkit.fluxcd.io/prune: disabled
-    lockwarden.dev/digest: ba26bea6be661c25
+    lockwarden.dev/digest: 72ad2a641f93cbc3
     meta.helm.sh/release-name: lockwarden
     meta.helm.sh/release-namespace: lockwarden-system
   labels:
@@ -68,6 +68,7 @@ spec:
               properties:
                 candidates:
                   description: Who may take the lock. Renewals by the current holder are not checked.
+                  nullable: true
                   properties:
                     holder:
                       default: Any
@@ -76,11 +77,13 @@ spec:
                         - Any
                         - PodName
                         - PodNamePrefix
+                      nullable: true
                       type: string
                     holderExpression:
                       description: A CEL expression that must be true when the lock is taken (HolderMismatch). It has the same variables as `conditions`.
                       maxLength: 1024
                       minLength: 1
+                      nullable: true
                       type: string
                     serviceAccounts:
                       description: ServiceAccounts that may take the lock (CandidateNotAllowed), as `namespace/name`. A LockPolicy also accepts `name` for one in its own namespace.
@@ -90,8 +93,10 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 conditions:
                   description: Additional conditions for writes that change the state of the lock, except renewals (ConditionNotMet). The conditions of all matching policies apply.
                   items:
@@ -114,13 +119,16 @@ spec:
                       - name
                       - expression
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                   maxItems: 16
+                  nullable: true
                   type: array
                   x-kubernetes-list-map-keys:
                     - name
                   x-kubernetes-list-type: map
                 deadHolder:
                   description: How to handle a Lease whose holder dies before it expires.
+                  nullable: true
                   properties:
                     action:
                       default: Wait
@@ -130,18 +138,22 @@ spec:
                         - Record
                         - Release
                         - ReleaseSilent
+                      nullable: true
                       type: string
                     container:
                       description: The container that runs the election. If unset, all containers of the pod must have ended.
                       maxLength: 63
+                      nullable: true
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 deletion:
                   description: How the deletion of a live lock is handled. Tombstone allows it, and protects the name until the lease would have expired. Deny rejects it.
                   enum:
                     - Tombstone
                     - Deny
+                  nullable: true
                   type: string
                 enforcement:
                   description: "How violations are handled: Deny rejects them, Warn allows them with a warning to the client, and Audit only records them. This is an upper limit: rules that only warn in the profile still only warn under Deny. Inherited if unset; the built-in default is Deny."
@@ -149,9 +161,11 @@ spec:
                     - Deny
                     - Warn
                     - Audit
+                  nullable: true
                   type: string
                 exempt:
                   description: Users and groups that get a warning instead of a rejection, for emergency access. Replaces both inherited lists.
+                  nullable: true
                   properties:
                     groups:
                       description: Exact group names.
@@ -160,6 +174,7 @@ spec:
                         minLength: 1
                         type: string
                       maxItems: 64
+                      nullable: true
                       type: array
                     users:
                       description: Exact user names. That of a ServiceAccount is `system:serviceaccount:NAMESPACE:NAME`.
@@ -168,16 +183,20 @@ spec:
                         minLength: 1
                         type: string
                       maxItems: 64
+                      nullable: true
                       type: array
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 failurePolicy:
                   description: How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Ignore lets most pass, but usually no early takeover of a Lease. Fail applies to their whole namespace. Inherited if unset; the built-in default is Ignore.
                   enum:
                     - Ignore
                     - Fail
+                  nullable: true
                   type: string
                 floor:
                   description: Minimum requirements that a LockPolicy cannot weaken.
+                  nullable: true
                   properties:
                     enforcement:
                       default: Audit
@@ -186,6 +205,7 @@ spec:
                         - Deny
                         - Warn
                         - Audit
+                      nullable: true
                       type: string
                     exemptions:
                       default: Forbidden
@@ -193,6 +213,7 @@ spec:
                       enum:
                         - Allowed
                         - Forbidden
+                      nullable: true
                       type: string
                     rules:
                       description: The weakest enforcement that a LockPolicy may set, per rule.
@@ -238,8 +259,10 @@ spec:
                           - reason
                           - enforcement
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                       x-kubernetes-list-map-keys:
                         - reason
@@ -247,31 +270,39 @@ spec:
                     toleranceMax:
                       description: "The longest tolerance that a LockPolicy may set. If unset, the floor keeps the tolerance of the ClusterLockPolicies. Numbers with units: `500ms`, `15s`, `1m30s`."
                       maxLength: 16
+                      nullable: true
                       pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                       type: string
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 inspectRenewals:
                   description: Whether plain renewals are also reviewed, at the cost of one webhook call each. Inherited if unset; the built-in default is false.
+                  nullable: true
                   type: boolean
                 leaseDuration:
                   description: Limits the duration when a lock is taken or its lease is lengthened (LeaseDurationOutOfBounds).
+                  nullable: true
                   properties:
                     max:
                       description: "The longest allowed lease duration. Numbers with units: `500ms`, `15s`, `1m30s`."
                       maxLength: 16
+                      nullable: true
                       pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                       type: string
                     min:
                       description: "The shortest allowed lease duration. Numbers with units: `500ms`, `15s`, `1m30s`."
                       maxLength: 16
+                      nullable: true
                       pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                       type: string
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                   x-kubernetes-validations:
                     - message: min must not be longer than max
                       rule: "!has(self.min) || !has(self.max) || duration(self.min) <= duration(self.max)"
                 match:
                   description: "Selects locks in the cluster. Default: all."
+                  nullable: true
                   properties:
                     excludeNames:
                       description: The lock names that this policy skips. Other policies and the defaults still apply.
@@ -283,6 +314,7 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                     excludeNamespaces:
                       description: The namespaces that this policy skips. Other policies and the defaults still apply.
@@ -294,6 +326,7 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                     kinds:
                       description: "The kinds of lock to match. Default: all."
@@ -305,6 +338,7 @@ spec:
                         type: string
                       maxItems: 3
                       minItems: 1
+                      nullable: true
                       type: array
                       x-kubernetes-list-type: set
                     names:
@@ -317,9 +351,11 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                     namespaceSelector:
                       description: Restricts the matched namespaces by label.
+                      nullable: true
                       properties:
                         matchExpressions:
                           description: Requirements that must all be met.
@@ -344,23 +380,29 @@ spec:
                                   maxLength: 63
                                   type: string
                                 maxItems: 64
+                                nullable: true
                                 type: array
                             required:
                               - key
                               - operator
                             type: object
+                            x-kubernetes-preserve-unknown-fields: true
                             x-kubernetes-validations:
                               - message: values go with In and NotIn, and only with those
                                 rule: (self.operator in ['In', 'NotIn']) == (has(self.values) && size(self.values) > 0)
                           maxItems: 64
+                          nullable: true
                           type: array
                         matchLabels:
                           additionalProperties:
                             maxLength: 63
+                            nullable: true
                             type: string
                           description: Labels that the namespace must have, with these values.
+                          nullable: true
                           type: object
                       type: object
+                      x-kubernetes-preserve-unknown-fields: true
                     namespaces:
                       description: "The namespaces to match. Default: all. Namespaces that lockwarden skips by default, such as kube-system and kube-public, match only by their full name."
                       items:
@@ -371,8 +413,10 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 message:
                   description: Text that is added to each denial, such as whom to contact.
                   maxLength: 256
@@ -383,6 +427,7 @@ spec:
                   enum:
                     - Compatible
                     - Strict
+                  nullable: true
                   type: string
                 rules:
                   description: Enforcement per rule. Overrides `enforcement` and `profile`.
@@ -428,8 +473,10 @@ spec:
                       - reason
                       - enforcement
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                   maxItems: 64
                   minItems: 1
+                  nullable: true
                   type: array
                   x-kubernetes-list-map-keys:
                     - reason
@@ -439,16 +486,19 @@ spec:
                   enum:
                     - Delay
                     - Deny
+                  nullable: true
                   type: string
                 tolerance:
                   description: "How long before it expires a lease may be taken over, at most 10s. Inherited if unset; the built-in default is 1s. Numbers with units: `500ms`, `15s`, `1m30s`."
                   maxLength: 16
+                  nullable: true
                   pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                   type: string
                   x-kubernetes-validations:
                     - message: at most 10s
                       rule: duration(self) <= duration('10s')
               type: object
+              x-kubernetes-preserve-unknown-fields: true
               x-kubernetes-validations:
                 - message: candidates.serviceAccounts of a ClusterLockPolicy need `namespace/name`
                   rule: "!has(self.candidates) || !has(self.candidates.serviceAccounts) || self.candidates.serviceAccounts.all(account, account.contains('/'))"
@@ -559,6 +609,7 @@ spec:
           required:
             - spec
           type: object
+          x-kubernetes-preserve-unknown-fields: true
       served: true
       storage: true
       subresources:
@@ -571,7 +622,7 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
     kustomize.toolkit.fluxcd.io/prune: disabled
-    lockwarden.dev/digest: ba26bea6be661c25
+    lockwarden.dev/digest: 72ad2a641f93cbc3
     meta.helm.sh/release-name: lockwarden
     meta.helm.sh/release-namespace: lockwarden-system
   labels:
@@ -632,6 +683,7 @@ spec:
               properties:
                 candidates:
                   description: Who may take the lock. Renewals by the current holder are not checked.
+                  nullable: true
                   properties:
                     holder:
                       default: Any
@@ -640,11 +692,13 @@ spec:
                         - Any
                         - PodName
                         - PodNamePrefix
+                      nullable: true
                       type: string
                     holderExpression:
                       description: A CEL expression that must be true when the lock is taken (HolderMismatch). It has the same variables as `conditions`.
                       maxLength: 1024
                       minLength: 1
+                      nullable: true
                       type: string
                     serviceAccounts:
                       description: ServiceAccounts that may take the lock (CandidateNotAllowed), as `namespace/name`. A LockPolicy also accepts `name` for one in its own namespace.
@@ -654,8 +708,10 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 conditions:
                   description: Additional conditions for writes that change the state of the lock, except renewals (ConditionNotMet). The conditions of all matching policies apply.
                   items:
@@ -678,13 +734,16 @@ spec:
                       - name
                       - expression
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                   maxItems: 16
+                  nullable: true
                   type: array
                   x-kubernetes-list-map-keys:
                     - name
                   x-kubernetes-list-type: map
                 deadHolder:
                   description: How to handle a Lease whose holder dies before it expires.
+                  nullable: true
                   properties:
                     action:
                       default: Wait
@@ -694,18 +753,22 @@ spec:
                         - Record
                         - Release
                         - ReleaseSilent
+                      nullable: true
                       type: string
                     container:
                       description: The container that runs the election. If unset, all containers of the pod must have ended.
                       maxLength: 63
+                      nullable: true
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 deletion:
                   description: How the deletion of a live lock is handled. Tombstone allows it, and protects the name until the lease would have expired. Deny rejects it.
                   enum:
                     - Tombstone
                     - Deny
+                  nullable: true
                   type: string
                 enforcement:
                   description: "How violations are handled: Deny rejects them, Warn allows them with a warning to the client, and Audit only records them. This is an upper limit: rules that only warn in the profile still only warn under Deny. Inherited if unset; the built-in default is Deny."
@@ -713,9 +776,11 @@ spec:
                     - Deny
                     - Warn
                     - Audit
+                  nullable: true
                   type: string
                 exempt:
                   description: Users and groups that get a warning instead of a rejection, for emergency access. Replaces both inherited lists.
+                  nullable: true
                   properties:
                     groups:
                       description: Exact group names.
@@ -724,6 +789,7 @@ spec:
                         minLength: 1
                         type: string
                       maxItems: 64
+                      nullable: true
                       type: array
                     users:
                       description: Exact user names. That of a ServiceAccount is `system:serviceaccount:NAMESPACE:NAME`.
@@ -732,36 +798,45 @@ spec:
                         minLength: 1
                         type: string
                       maxItems: 64
+                      nullable: true
                       type: array
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 failurePolicy:
                   description: How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Ignore lets most pass, but usually no early takeover of a Lease. Fail applies to their whole namespace. Inherited if unset; the built-in default is Ignore.
                   enum:
                     - Ignore
                     - Fail
+                  nullable: true
                   type: string
                 inspectRenewals:
                   description: Whether plain renewals are also reviewed, at the cost of one webhook call each. Inherited if unset; the built-in default is false.
+                  nullable: true
                   type: boolean
                 leaseDuration:
                   description: Limits the duration when a lock is taken or its lease is lengthened (LeaseDurationOutOfBounds).
+                  nullable: true
                   properties:
                     max:
                       description: "The longest allowed lease duration. Numbers with units: `500ms`, `15s`, `1m30s`."
                       maxLength: 16
+                      nullable: true
                       pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                       type: string
                     min:
                       description: "The shortest allowed lease duration. Numbers with units: `500ms`, `15s`, `1m30s`."
                       maxLength: 16
+                      nullable: true
                       pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                       type: string
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                   x-kubernetes-validations:
                     - message: min must not be longer than max
                       rule: "!has(self.min) || !has(self.max) || duration(self.min) <= duration(self.max)"
                 match:
                   description: "Selects locks in this namespace. Default: all."
+                  nullable: true
                   properties:
                     excludeNames:
                       description: The lock names that this policy skips. Other policies and the defaults still apply.
@@ -773,6 +848,7 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                     kinds:
                       description: "The kinds of lock to match. Default: all."
@@ -784,6 +860,7 @@ spec:
                         type: string
                       maxItems: 3
                       minItems: 1
+                      nullable: true
                       type: array
                       x-kubernetes-list-type: set
                     names:
@@ -796,8 +873,10 @@ spec:
                         type: string
                       maxItems: 64
                       minItems: 1
+                      nullable: true
                       type: array
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                 message:
                   description: Text that is added to each denial, such as whom to contact.
                   maxLength: 256
@@ -808,6 +887,7 @@ spec:
                   enum:
                     - Compatible
                     - Strict
+                  nullable: true
                   type: string
                 rules:
                   description: Enforcement per rule. Overrides `enforcement` and `profile`.
@@ -853,8 +933,10 @@ spec:
                       - reason
                       - enforcement
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                   maxItems: 64
                   minItems: 1
+                  nullable: true
                   type: array
                   x-kubernetes-list-map-keys:
                     - reason
@@ -864,16 +946,19 @@ spec:
                   enum:
                     - Delay
                     - Deny
+                  nullable: true
                   type: string
                 tolerance:
                   description: "How long before it expires a lease may be taken over, at most 10s. Inherited if unset; the built-in default is 1s. Numbers with units: `500ms`, `15s`, `1m30s`."
                   maxLength: 16
+                  nullable: true
                   pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                   type: string
                   x-kubernetes-validations:
                     - message: at most 10s
                       rule: duration(self) <= duration('10s')
               type: object
+              x-kubernetes-preserve-unknown-fields: true
             status:
               default:
                 observedGeneration: 0
@@ -979,6 +1064,7 @@ spec:
           required:
             - spec
           type: object
+          x-kubernetes-preserve-unknown-fields: true
       served: true
       storage: true
       subresources:

@@ -1,8 +1,8 @@
-# Settings without a value. The API server drops them, so the policy is valid.
+# Settings without a value.
 apiVersion: lockwarden.dev/v1alpha1
 kind: ClusterLockPolicy
 metadata: { name: blank }
 spec:
-  tolerance: # ! BlankField `tolerance` has no value
-  candidates: { holder: ~ } # ! BlankField `candidates.holder` has no value
-  enforcement: # ! BlankField the inherited value or the default holds
+  tolerance: # ! BlankField `spec.tolerance` has no value
+  candidates: { holder: ~ } # ! BlankField `spec.candidates.holder` has no value
+  enforcement: # ! BlankField fill it in, or delete its line

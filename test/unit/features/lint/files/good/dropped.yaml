@@ -1,4 +1,4 @@
-# What the API server drops: fields without a value, and the namespace of a ClusterLockPolicy.
+# What the API server drops: metadata without a value, and the namespace of a ClusterLockPolicy.
 apiVersion: lockwarden.dev/v1alpha1
 kind: ClusterLockPolicy
 metadata:
@@ -7,7 +7,7 @@ metadata:
   labels: { empty }
   annotations:
 spec:
-  match: { names: [orders], excludeNames }
+  match: { names: [orders] }
 ---
 apiVersion: lockwarden.dev/v1alpha1
 kind: LockPolicy

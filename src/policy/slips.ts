@@ -1,0 +1,108 @@
+/**
+ * Finds the *slips* in a policy or a fence: fields that it does not have, and fields without a value. Either would silently make it say
+ * something else than its author wrote. The CRDs keep both, so they show in the object, whichever tool has written it.
+ */
+import { isObject, jsonValueAt } from '../core/locks/json.ts';
+import type { JsonSchema } from '../text/input/json-schema.ts';
+import { unknownFields } from '../text/input/unknown-fields.ts';
+import type { FieldPath } from '../text/input/yaml.ts';
+import { adviceOnBlank, adviceOnPolicyField, policySchemas } from './field-advice.ts';
+import { faultsMax, formatFieldPath, type PolicyValidationError } from './policy.ts';
+import type { PolicyRef } from './policy-ref.ts';
+
+/** What the search for slips needs to know of a kind. */
+export interface CheckedKind {
+  readonly schema: JsonSchema;
+  /** The fields of `spec` that a blank value would widen, or make stricter. */
+  readonly scopeFields: readonly string[];
+  readonly adviceOnUnknown: (path: FieldPath) => string;
+  readonly adviceOnBlank: (path: FieldPath) => string;
+}
+
+function checkedPolicyKind(kind: PolicyRef['kind']): CheckedKind {
+  return {
+    schema: policySchemas[kind],
+    scopeFields: ['match'],
+    adviceOnUnknown: (path) => adviceOnPolicyField(path, kind),
+    adviceOnBlank: (path) => adviceOnBlank(path, kind),
+  };
+}
+
+export const checkedPolicyKinds = {
+  LockPolicy: checkedPolicyKind('LockPolicy'),
+  ClusterLockPolicy: checkedPolicyKind('ClusterLockPolicy'),
+};
+
+/** The one field that may be blank. A message changes no verdict, so the API server removes it then. */
+export const optionalTextField = 'message';
+
+/** LIMIT: no real field has a longer name, and the search for a similar name takes time for each character. */
+const nameLengthMax = 64;
+
+/** Returns an error for each of the first few slips in an object. Never throws. */
+export function slipsIn(object: unknown, kind: CheckedKind): readonly PolicyValidationError[] {
+  const unknown = unknownPathsIn(object, kind).map((path) =>
+    slipAt(path, `unknown field (${kind.adviceOnUnknown(path)})`),
+  );
+  const blank = blankPathsIn(object, kind).map((path) => blankSlipAt(path, kind));
+  return [...unknown, ...blank].slice(0, faultsMax);
+}
+
+export function blankSlipAt(path: FieldPath, kind: CheckedKind): PolicyValidationError {
+  return slipAt(path, `it has no value (${kind.adviceOnBlank(path)})`);
+}
+
+export function slipAt(path: FieldPath, why: string): PolicyValidationError {
+  return { path, field: escaped(formatFieldPath(path)), why };
+}
+
+/** The first few unknown fields. The API server itself decides what `metadata` and `status` may have. */
+export function unknownPathsIn(object: unknown, { schema }: CheckedKind): readonly FieldPath[] {
+  const written = isObject(object) ? { ...object, metadata: null, status: null } : null;
+  return firstFew(unknownFields(written, schema)).map(({ path }) => path.map(shortened));
+}
+
+/** The first few known fields of `spec` that have no value. */
+export function blankPathsIn(object: unknown, { schema }: CheckedKind): readonly FieldPath[] {
+  const paths = blanksIn(jsonValueAt(object, 'spec'), schema.properties?.['spec'] ?? {}, ['spec']);
+  return firstFew(paths).map((path) => path.map(shortened));
+}
+
+/** Stops the search early, because an object can have thousands of slips. */
+function firstFew<Item>(items: Iterable<Item>): readonly Item[] {
+  const found: Item[] = [];
+  for (const item of items) if (found.push(item) === faultsMax) break;
+  return found;
+}
+
+/** It follows the schema, and so ends even in a value that is nested without limit. */
+function* blanksIn(value: unknown, schema: JsonSchema, path: FieldPath): Generator<FieldPath> {
+  if (Array.isArray(value) && schema.items !== undefined)
+    for (const [index, item] of value.entries()) yield* blanksIn(item, schema.items, [...path, index]);
+  if (!isObject(value)) return;
+  for (const [name, child] of Object.entries(value)) {
+    const inner = schemaOfField(schema, name);
+    const mayBeBlank = name === optionalTextField && schema.properties !== undefined;
+    if (inner === undefined || mayBeBlank) continue;
+    if (child === null) yield [...path, name];
+    else yield* blanksIn(child, inner, [...path, name]);
+  }
+}
+
+/** The schema of a field of an object, or of a key of a map. Undefined for an unknown field. */
+function schemaOfField(
+  { properties = {}, additionalProperties }: JsonSchema,
+  name: string,
+): JsonSchema | undefined {
+  if (Object.hasOwn(properties, name)) return properties[name];
+  return typeof additionalProperties === 'object' ? additionalProperties : undefined;
+}
+
+function shortened(step: FieldPath[number]): FieldPath[number] {
+  return typeof step === 'string' ? step.slice(0, nameLengthMax) : step;
+}
+
+/** Escapes all but printable ASCII, so that an invisible or look-alike character shows. */
+function escaped(field: string): string {
+  return field.replaceAll(/[^ -~]/gu, (character) => `\\u{${(character.codePointAt(0) ?? 0).toString(16)}}`);
+}
