@@ -120,8 +120,18 @@ export class CliCommand extends Command {
   override parseOptions(args: string[]): ParseOptionsResult {
     const commands = this.commands.map((each) => each.name());
     const parsed = super.parseOptions(this.#withoutEqualsSigns(moveCommandFirst(args, commands)));
+    this.#rejectOpposites(args);
     const { filename = [] } = this.opts<{ readonly filename?: readonly string[] }>();
     return { ...parsed, operands: [...parsed.operands, ...filename] };
+  }
+
+  /** Fails for a flag together with its `--no-` form. Commander would silently take the last. */
+  #rejectOpposites(args: readonly string[]): void {
+    for (const { long = '' } of this.options.filter(({ negate }) => negate)) {
+      const opposite = long.replace('--no-', '--');
+      if (args.includes(long) && args.includes(opposite))
+        this.error(`error: option '${opposite}' cannot be used with option '${long}'`);
+    }
   }
 
   /** Rewrites `-o=json` to `-o json`, as kubectl reads it. Commander would take `=json` as the value. */

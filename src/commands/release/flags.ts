@@ -31,7 +31,7 @@ export function addReleaseCommand(program: CliCommand): void {
     .option('--dry-run', 'have the API server and lockwarden check the write, and store nothing', false)
     // A separate flag: if `--dry-run` took an optional value, `--dry-run lease/NAME` would consume the lock.
     .addOption(new Option('--dry-run=server', 'the same, as kubectl spells it').implies({ dryRun: true }))
-    .addOption(new Option('--dry-run=none', 'no dry run, as kubectl spells it'))
+    .addOption(new Option('--dry-run=none', 'no dry run, as kubectl spells it').conflicts('dryRun'))
     .outputFlag('text', 'json', 'yaml')
     .lockwardenNamespaceFlag()
     .addHelpText('after', releaseHelp)

@@ -150,6 +150,21 @@ describe('flags for the cluster may come before the command', () => {
     expect((await parse('--context', 'C', 'lint', 'a.yaml')).text).toContain("unknown option '--context'"));
 });
 
+describe('flags that contradict each other', () => {
+  it.each([
+    ['install', '--audit-only', '--no-audit-only'],
+    ['release lease/a --reason R', '--dry-run', '--dry-run=none'],
+    ['release lease/a --reason R', '--dry-run=server', '--dry-run=none'],
+  ])('are refused in either order: %s %s %s', async (command, one, other) => {
+    const parseWith = (...flags: string[]) => parse(...command.split(' '), ...flags);
+    for (const { given, text } of [await parseWith(one, other), await parseWith(other, one)]) {
+      expect(given).toBeNull();
+      expect(text).toContain('cannot be used with');
+    }
+    for (const flag of [one, other]) expect((await parseWith(flag, flag)).given).not.toBeNull();
+  });
+});
+
 describe('wrong usage', () =>
   it.each([
     ['nonsense', '`lockwarden --help`'],
