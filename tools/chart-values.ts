@@ -114,6 +114,7 @@ ${found}`,
   replacing(
     /^ {10}env:\n/m,
     (found) => `{{- include "lockwarden.checkMode" . }}
+{{- include "lockwarden.checkSettings" . }}
 {{- if and .Values.auditOnly (not (include "lockwarden.ownsNamespace" .)) }}
             - --enforcement=Audit
 {{- end }}
@@ -134,8 +135,8 @@ ${found}{{- range $name, $value := .Values.env }}
         - {{ ternary (dict "name" .) . (kindIs "string" .) | toJson }}
 {{- end }}
 {{- end }}
-{{- with pick .Values "tolerations" }}
-      {{- toYaml . | nindent 6 }}
+{{- with .Values.tolerations }}
+      tolerations: {{- toYaml . | nindent 8 }}
 {{- end }}
 ${found}`,
   ),

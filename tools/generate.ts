@@ -18,6 +18,7 @@ import { anchorObjects } from '../src/webhook/registration/anchors.ts';
 import { defaultAdmissionObjects, shippedStandInObjects } from './admission.ts';
 import { explained } from './admission/explain.ts';
 import { sentences } from './admission/sentences.ts';
+import { valuesSchema } from './chart-schema.ts';
 import { formatJson, formatYaml } from './format.ts';
 import { dashboard } from './monitoring/dashboard.ts';
 import { prometheusRule } from './monitoring/prometheus-rule.ts';
@@ -70,14 +71,12 @@ ${stringify({ apiVersion, kind: ref.kind, metadata: { name: ref.name }, spec })}
 export async function generated(): Promise<ReadonlyMap<string, string>> {
   const files = new Map<string, string>();
   files.set('manifests/components/fences/crd.yaml', await crdManifest(buildCrd(lockFenceKind, fenceColumns)));
-  for (const policyKind of [lockPolicyDefinition, clusterPolicyDefinition]) {
-    const schema = await formatJson(editorSchemaOf(policyKind));
-    files.set(
-      `manifests/crds/${apiGroup}_${policyKind.plural}.yaml`,
-      await crdManifest(buildCrd(policyKind)),
-    );
-    files.set(`manifests/schemas/${policyKind.kind.toLowerCase()}.json`, schema);
-  }
+  const policyKinds = [lockPolicyDefinition, clusterPolicyDefinition];
+  for (const kind of policyKinds)
+    files.set(`manifests/crds/${apiGroup}_${kind.plural}.yaml`, await crdManifest(buildCrd(kind)));
+  for (const kind of [...policyKinds, lockFenceKind])
+    files.set(`manifests/schemas/${kind.kind.toLowerCase()}.json`, await formatJson(editorSchemaOf(kind)));
+  files.set('charts/lockwarden/values.schema.json', await formatJson(valuesSchema));
   files.set('manifests/base/stand-in.yaml', await admissionManifest(standInHeader, shippedStandInObjects));
   files.set(
     'manifests/reference/admission.yaml',

@@ -3,18 +3,30 @@ import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { objectAt } from '../../src/core/locks/json.ts';
 import { helm } from '../../tools/helm.ts';
-import { root } from '../project/style/tree.ts';
+import { objectsIn } from '../../tools/render.ts';
+import { files, read, root } from '../project/style/tree.ts';
 
 const chart = join(root, 'charts/lockwarden');
 const image = { repository: 'own.example/lockwarden' };
 /** LIMIT: Helm is built once, which takes some minutes on a busy machine. */
 const timeout = 900_000;
 
+function settingsOf(values: object): readonly string[] {
+  return Object.entries(values).map(([key, value]) => `--set-json=${key}=${JSON.stringify(value)}`);
+}
+
 /** The notes of a dry run. The chart creates its namespace only for a release in `default`. */
 async function notesOf(folder: string, values: object, ...flags: readonly string[]): Promise<string> {
-  const settings = Object.entries(values).map(([key, value]) => `--set-json=${key}=${JSON.stringify(value)}`);
-  const text = await helm('install', 'lockwarden', folder, '--dry-run=client', ...settings, ...flags);
+  const text = await helm(
+    'install',
+    'lockwarden',
+    folder,
+    '--dry-run=client',
+    ...settingsOf(values),
+    ...flags,
+  );
   return text.slice(text.indexOf('\nNOTES:\n'));
 }
 
@@ -34,6 +46,85 @@ describe('the value policies', { timeout }, () => {
     const policies = [policy('a'), policy('a', 'team'), policy('a', 'lab')];
     expect(await install({ policies })).not.toContain('WARNING');
   });
+});
+
+describe('the spec of a policy', { timeout }, () => {
+  const policies = (spec: object, namespace?: string) => ({ policies: [{ name: 'a', namespace, spec }] });
+
+  it.each([
+    [{ enforcment: 'Audit' }, 'enforcment'],
+    [{ match: { namespace: ['team'] } }, /spec.match.*namespace/],
+    [{ rules: [{ reason: 'PrematureTakeover', enforcement: 'Warn', mesage: 'x' }] }, 'mesage'],
+    [{ enforcement: 'audit' }, /spec.enforcement/],
+    [{ match: null }, /spec.match/],
+    [{ match: { namespaces: null } }, /spec.match.namespaces/],
+    [{ match: { namespaceSelector: { matchLabels: { team: null } } } }, /matchLabels.team/],
+  ])('may not be %j', (spec, field) => expect(install(policies(spec))).rejects.toThrow(field));
+
+  it('has the fields of its kind', async () => {
+    const spec = { match: { namespaces: ['team'] }, floor: { enforcement: 'Deny' } };
+    await install(policies(spec));
+    await expect(install(policies(spec, 'team'))).rejects.toThrow('floor');
+  });
+
+  it('may be that of any bundled policy, and may have a blank message', async () => {
+    const bundled = files('policies/*/policy.yaml').flatMap((path) => objectsIn(read(path)));
+    const entries = bundled.map((each, index) => ({
+      name: `policy-${index}`,
+      namespace: objectAt(each, 'metadata')['namespace'],
+      spec: { ...objectAt(each, 'spec'), message: null },
+    }));
+    expect(await install({ policies: entries })).toContain('lockwarden enforces');
+  });
+});
+
+describe('a setting that other objects rely on', { timeout }, () => {
+  it.each([
+    [{ env: { LOCKWARDEN_PORT: 10_250 } }, 'LOCKWARDEN_PORT=10250 in env'],
+    [{ gke: true, env: { LOCKWARDEN_PORT: '9443' } }, 'LOCKWARDEN_PORT=9443 in env'],
+    [{ extraArgs: ['--port', '10250'] }, '--port=10250 in extraArgs'],
+    [{ env: { LOCKWARDEN_HEALTH_PORT: 0 } }, 'LOCKWARDEN_HEALTH_PORT=0 in env'],
+    [{ extraArgs: ['-n', 'team'] }, '--namespace=team in extraArgs'],
+    [{ extraArgs: ['--replica-name=one'] }, '--replica-name=one in extraArgs'],
+    [{ readApi: true, extraArgs: ['--read-port=9000'] }, '--read-port=9000 in extraArgs'],
+    [{ certManager: true, extraArgs: ['--tls-secret=own'] }, '--tls-secret=own in extraArgs'],
+    [{ fences: true, extraArgs: ['--fences=false'] }, '--fences=false in extraArgs'],
+    [{ leasesOnly: true, env: { LOCKWARDEN_LEASES_ONLY: false } }, 'LOCKWARDEN_LEASES_ONLY=false in env'],
+    [
+      { gardener: true, extraArgs: ['--canary-fails-open', 'false'] },
+      '--canary-fails-open=false in extraArgs',
+    ],
+  ])('may not be %j', (values, entry) => expect(install(values)).rejects.toThrow(`${entry} contradicts`));
+
+  it.each([
+    { port: 10_250, env: { LOCKWARDEN_PORT: 10_250 } },
+    { hostNetwork: true, extraArgs: ['--health-port', '18080', '--namespace=platform'] },
+    { fences: true, extraArgs: ['--fences', '--tls-secret=own', '--leases-only'] },
+  ])('may be %j', async (values) => expect(await install(values)).toContain('lockwarden enforces'));
+});
+
+describe('the memory limit', { timeout }, () => {
+  const limited = (memory: unknown) => install({ resources: { limits: { memory } } });
+
+  it.each(['128Mi', '255Mi', '0.2Gi', '200M', '512m', 512])('may not be %j', (memory) =>
+    expect(limited(memory)).rejects.toThrow(`memory is ${memory}, and a replica needs at least 256Mi`),
+  );
+
+  it.each(['256Mi', '0.25Gi', '1G', '1e9', 2 ** 30, null])('may be %j', async (memory) =>
+    expect(await limited(memory)).toContain('lockwarden enforces'),
+  );
+});
+
+describe('a list or map without entries', { timeout }, () => {
+  const render = (values: object) => helm('template', chart, ...settingsOf({ image, ...values }));
+  const blank = (...names: string[]) => Object.fromEntries(names.map((name) => [name, null]));
+
+  it.each([
+    blank('tolerations', 'nodeSelector', 'imagePullSecrets', 'serviceMonitor', 'affinity', 'env', 'policies'),
+    { serviceMonitor: blank('labels'), resources: blank('claims'), global: blank('imagePullSecrets') },
+  ])('counts as not set: %j', async (values) =>
+    expect(objectsIn(await render(values))).toMatchObject(objectsIn(await render({}))),
+  );
 });
 
 describe('the mode', { timeout }, () => {

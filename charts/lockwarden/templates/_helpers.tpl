@@ -146,6 +146,10 @@ spec: {{- toYaml $entry.spec | nindent 2 }}
 {{- end -}}
 {{- end -}}
 
+{{- define "lockwarden.healthPort" -}}
+{{- ternary 18080 8080 (not (empty .Values.hostNetwork)) -}}
+{{- end -}}
+
 {{- /* The webhook's port in the pod. */ -}}
 {{- define "lockwarden.port" -}}
 {{- $default := ternary 10250 9443 (not (empty (or .Values.gke .Values.autopilot))) -}}
@@ -153,7 +157,7 @@ spec: {{- toYaml $entry.spec | nindent 2 }}
 {{- if and .Values.hostNetwork (eq $port 10250) -}}
 {{- fail "with hostNetwork, port 10250 is the kubelet's: choose another port" -}}
 {{- end -}}
-{{- if or (eq $port (ternary 18080 8080 (not (empty .Values.hostNetwork)))) (and .Values.readApi (eq $port 9444)) -}}
+{{- if or (eq $port (int (include "lockwarden.healthPort" .))) (and .Values.readApi (eq $port 9444)) -}}
 {{- fail (printf "lockwarden already uses port %d for metrics or the read API: choose another port" $port) -}}
 {{- end -}}
 {{- $port -}}
@@ -167,10 +171,22 @@ true
 {{- end -}}
 {{- end -}}
 
+{{- /* The number of bytes in a quantity of Kubernetes, rounded down. Zero if it is not one. */ -}}
+{{- define "lockwarden.bytes" -}}
+{{- $unit := regexFind "[A-Za-z]*$" (toString .) -}}
+{{- $factors := dict "" 1 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 -}}
+{{- mulf (trimSuffix $unit (toString .)) (get $factors $unit) | int64 -}}
+{{- end -}}
+
 {{- /* The value in YAML. `autopilot` raises the default request for CPU, and keeps any other. */ -}}
 {{- define "lockwarden.resources" -}}
 {{- $resources := deepCopy (.Values.resources | default dict) -}}
-{{- if and .Values.autopilot (eq (dig "requests" "cpu" "100m" $resources | toString) "100m") -}}
+{{- with ($resources.limits).memory -}}
+{{- if lt (int64 (include "lockwarden.bytes" .)) (int64 (include "lockwarden.bytes" "256Mi")) -}}
+{{- fail (printf "resources.limits.memory is %v, and a replica needs at least 256Mi: raise it, or leave it out for 512Mi" .) -}}
+{{- end -}}
+{{- end -}}
+{{- if and .Values.autopilot (eq (($resources.requests).cpu | default "100m" | toString) "100m") -}}
 {{- $resources = mergeOverwrite $resources (dict "requests" (dict "cpu" "500m")) -}}
 {{- end -}}
 {{- toYaml $resources -}}
@@ -205,21 +221,6 @@ ruleSelector: {{ ($only.spec.ruleSelector).matchLabels | toJson }}
 {{- /* A value as quoted text. Helm reads the numbers of a values file as floats, and `quote` alone makes 1e+06 of 1000000. */ -}}
 {{- define "lockwarden.text" -}}
 {{- ternary (toJson .) . (kindIs "float64" .) | quote -}}
-{{- end -}}
-
-{{- /*
-Not empty unless a flag that is on by default is false. As in the program, the last flag wins over earlier ones and over the variable. The
-argument is (list $ FLAG).
-*/ -}}
-{{- define "lockwarden.isOn" -}}
-{{- $values := (first .).Values -}}
-{{- $setting := toString (get ($values.env | default dict) (print "LOCKWARDEN_" (last . | replace "-" "_" | upper))) -}}
-{{- range regexFindAll (printf "--%s([= ]false)?" (last .)) (join " " $values.extraArgs) -1 -}}
-{{- $setting = . -}}
-{{- end -}}
-{{- if not (hasSuffix "false" $setting) -}}
-true
-{{- end -}}
 {{- end -}}
 
 {{- /* `--stand-in=false` does not count: the leader must then empty the stand-in, which would otherwise stay awake for ever. */ -}}

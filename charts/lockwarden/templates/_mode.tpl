@@ -1,22 +1,7 @@
-{{- /* The value of --enforcement in `extraArgs`. As in the program, the last one wins. Empty if there is none. */ -}}
-{{- define "lockwarden.enforcementArgument" -}}
-{{- $value := "" -}}
-{{- range regexFindAll "--enforcement[= ][^ ]+" (join " " .Values.extraArgs) -1 -}}
-{{- $value = regexReplaceAll "^--enforcement." . "" -}}
-{{- end -}}
-{{- $value -}}
-{{- end -}}
-
-{{- /* The enforcement that `extraArgs` gives, or else `env`. Empty if neither does. */ -}}
-{{- define "lockwarden.givenEnforcement" -}}
-{{- include "lockwarden.enforcementArgument" . | default (.Values.env).LOCKWARDEN_ENFORCEMENT | default "" -}}
-{{- end -}}
-
 {{- /* Fails if the values ask both to reject and not to. Which of them would win depends on who has created the namespace. */ -}}
 {{- define "lockwarden.checkMode" -}}
-{{- if and .Values.auditOnly (eq (include "lockwarden.givenEnforcement" .) "Deny") -}}
-{{- $place := ternary "LOCKWARDEN_ENFORCEMENT=Deny in env" "--enforcement=Deny in extraArgs" (empty (include "lockwarden.enforcementArgument" .)) -}}
-{{- fail (printf "auditOnly contradicts %s: remove that entry, and choose the mode with auditOnly alone" $place) -}}
+{{- if and .Values.auditOnly (eq (include "lockwarden.setting" (list . "enforcement")) "Deny") -}}
+{{- fail (printf "auditOnly contradicts %s: remove that entry, and choose the mode with auditOnly alone" (include "lockwarden.entry" (list . "enforcement"))) -}}
 {{- end -}}
 {{- end -}}
 
@@ -26,11 +11,11 @@ chart's, it becomes a flag, which wins only over `env`.
 */ -}}
 {{- define "lockwarden.enforcement" -}}
 {{- if not .Values.auditOnly -}}
-{{- include "lockwarden.givenEnforcement" . | default "Deny" -}}
+{{- include "lockwarden.setting" (list . "enforcement") | default "Deny" -}}
 {{- else if include "lockwarden.ownsNamespace" . -}}
 Audit
 {{- else -}}
-{{- include "lockwarden.enforcementArgument" . | default "Audit" -}}
+{{- include "lockwarden.argument" (list . "enforcement") | default "Audit" -}}
 {{- end -}}
 {{- end -}}
 

@@ -37,6 +37,7 @@ describe('the generated output', () => {
       ...files('docs/{reference/commands.md,reference/fields.md,reference/test-format.md,*.schema.json}'),
       ...files('manifests/{base,components/*}/{stand-in,anchor,crd}.yaml'),
       'manifests/components/add-ons/policy.yaml',
+      'charts/lockwarden/values.schema.json',
       ...files('manifests/{crds,schemas,reference}/*'),
     ].filter((path) => !path.endsWith('/kustomization.yaml'));
     expect(theirs.sort()).toEqual([...texts.keys()].sort());

@@ -1,0 +1,96 @@
+/** The JSON Schema of the chart's values. Helm checks the values against it before it renders anything. */
+import {
+  clusterPolicyDefinition,
+  lockPolicyDefinition,
+  type CustomKindDefinition,
+} from '../src/policy/api.ts';
+import { editorSchemaOf, rewrite } from '../src/policy/json-schema.ts';
+import type { JsonSchema } from '../src/text/input/json-schema.ts';
+
+const flag = { type: 'boolean' };
+const text = { type: 'string' };
+const object = { type: 'object' };
+const scalar = { type: ['string', 'number', 'boolean'] };
+const matching = (pattern: string) => ({ ...text, pattern });
+
+// A list or map may be null, because `tolerations:` without entries is. Helm drops a null only if values.yaml has a default for it.
+const listOf = (items: object) => ({ type: ['array', 'null'], items });
+const mapOf = (values: object | boolean) => ({ type: ['object', 'null'], additionalProperties: values });
+const fields = (properties: object) => ({ ...mapOf(false), properties });
+
+const labelled = fields({ enabled: flag, labels: mapOf(scalar) });
+
+/** The `spec` of a kind, without unknown or blank fields. Only a `message` may be blank, as in the CRD. */
+function specOf(kind: CustomKindDefinition): JsonSchema {
+  return rewrite(editorSchemaOf(kind).properties?.['spec'] ?? {}, (schema) => {
+    const { message, ...others } = schema.properties ?? {};
+    if (message === undefined || schema.required?.includes('message') === true) return schema;
+    return { ...schema, properties: { ...others, message: { anyOf: [message, { type: 'null' }] } } };
+  });
+}
+
+const policy = {
+  ...fields({ name: { ...text, minLength: 1 }, namespace: text, spec: object }),
+  type: 'object',
+  required: ['name', 'spec'],
+  if: { required: ['namespace'] },
+  then: { properties: { spec: specOf(lockPolicyDefinition) } },
+  else: { properties: { spec: specOf(clusterPolicyDefinition) } },
+};
+
+export const valuesSchema = {
+  $schema: 'http://json-schema.org/draft-07/schema#',
+  $comment: 'Generated from tools/chart-schema.ts by `npm run generate`. Do not edit.',
+  type: 'object',
+  additionalProperties: false,
+  properties: {
+    image: fields({
+      repository: matching('^((.*/)?[^/:]+)?$'),
+      tag: matching('^[^:@]*(@sha256:[0-9a-f]{64})?$'),
+      digest: matching('^(sha256:[0-9a-f]{64})?$'),
+      pullPolicy: { enum: ['Always', 'IfNotPresent', 'Never'] },
+    }),
+    env: { ...mapOf(scalar), propertyNames: { pattern: '^[A-Z][A-Z0-9_]*$' } },
+    imagePullSecrets: listOf(object),
+    nodeSelector: mapOf(text),
+    tolerations: listOf(object),
+    auditOnly: flag,
+    addOns: flag,
+    ha: flag,
+    hostNetwork: flag,
+    port: { type: ['integer', 'null'], minimum: 1024, maximum: 65_535 },
+    flowControl: { type: ['boolean', 'null'] },
+    gke: flag,
+    autopilot: flag,
+    gardener: flag,
+    openshift: flag,
+    certManager: flag,
+    clientCa: flag,
+    failover: flag,
+    fences: flag,
+    leasesOnly: flag,
+    readApi: flag,
+    serviceMonitor: { anyOf: [flag, labelled] },
+    mutatingAnchor: flag,
+    global: { ...mapOf(true), properties: { imageRegistry: { type: ['string', 'null'] } } },
+    namespaceOverride: matching('^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)?$'),
+    replicaCount: { type: ['integer', 'null'], minimum: 0 },
+    resources: fields({ requests: mapOf(true), limits: mapOf(true), claims: listOf({}) }),
+    priorityClassName: text,
+    podAnnotations: mapOf(scalar),
+    podLabels: mapOf(scalar),
+    affinity: mapOf(true),
+    topologySpreadConstraints: listOf(object),
+    extraArgs: listOf(text),
+    policies: listOf(policy),
+    crds: fields({ enabled: flag, global: mapOf(true) }),
+    networkPolicy: fields({
+      enabled: flag,
+      apiServerPorts: { ...listOf({ type: 'integer', minimum: 1, maximum: 65_535 }), minItems: 1 },
+      webhookFrom: listOf(object),
+    }),
+    prometheusRule: labelled,
+    dashboard: labelled,
+    enabled: { ...flag, description: 'For the condition of a parent chart.' },
+  },
+};
