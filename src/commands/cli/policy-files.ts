@@ -3,6 +3,7 @@ import { glob, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { usageError } from '../../runtime/errors.ts';
 import { readText, type StandardInput } from '../../text/input/files.ts';
+import { distinctFiles } from '../../text/input/folders.ts';
 import { readManifests, type SourceFile } from '../../text/input/manifests.ts';
 import { textAt } from '../../core/locks/json.ts';
 
@@ -26,7 +27,7 @@ export async function readPolicyFiles(paths: readonly string[], stdin: StandardI
     if (stats?.isDirectory() === true) files.push(...(await filesIn(path, stdin)));
     else files.push({ name: path === '-' ? '<standard input>' : path, text: await readText(path, stdin) });
   }
-  return [...new Map(files.map((file) => [file.name, file])).values()];
+  return distinctFiles(files, ({ name }) => name);
 }
 
 const kindPattern = /^(?:Namespace|(?:Cluster)?Lock(?:Policy|Fence))$/i;

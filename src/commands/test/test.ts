@@ -4,6 +4,7 @@ import { addAbortSignal } from 'node:stream';
 import { systemClock, type Clock } from '../../runtime/clock.ts';
 import { LockwardenError, messageOf, misusedFlagError, usageError } from '../../runtime/errors.ts';
 import { readText } from '../../text/input/files.ts';
+import { distinctFiles } from '../../text/input/folders.ts';
 import { kubeconfigOf, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { findSuites } from './find.ts';
 import { LiveSuiteRunner } from './live/run.ts';
@@ -144,7 +145,8 @@ async function readSuites(
   const warn = (message: string): unknown => io.stderr.write(`lockwarden: ${printable(message)}\n`);
   const valid: Suite[] = [];
   const invalid: SuiteResult[] = [];
-  for (const path of new Set(paths.flatMap((each) => findSuites(each, warn)))) {
+  const found = paths.flatMap((each) => findSuites(each, warn));
+  for (const path of distinctFiles(found, String)) {
     const text = await readText(path, () => io.stdin).catch((error: unknown) => {
       if (!cluster || !(error instanceof LockwardenError)) throw error;
       warn(error.message);

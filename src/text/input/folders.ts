@@ -29,6 +29,22 @@ function leadsToFolder(link: string): boolean {
   }
 }
 
+/** Drops each item that names the same file as an earlier one, however its path is spelt. */
+export function distinctFiles<T>(items: readonly T[], pathOf: (item: T) => string): T[] {
+  return [...Map.groupBy(items, (item) => realPathOf(pathOf(item))).values()].flatMap((same) =>
+    same.slice(0, 1),
+  );
+}
+
+function realPathOf(path: string): string {
+  try {
+    return realpathSync(path);
+  } catch {
+    // Standard input and pipes have no path.
+    return path;
+  }
+}
+
 /** Whether `kubectl apply -f FOLDER` reads a file of this name. */
 export function isManifestPath(path: string): boolean {
   return /\.(?:ya?ml|json)$/i.test(path);

@@ -1,4 +1,7 @@
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, relative } from 'node:path';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { anchorName, anchorObjects, fenceAnchorName } from '../../../../src/webhook/registration/anchors.ts';
 import { isSuspendedCel } from '../../../../src/webhook/registration/suspension.ts';
@@ -41,6 +44,21 @@ describe('lockwarden fence', () => {
     const io = testIo({ input: file('operator') });
     await runFenceCommand({ files: ['-'], output: 'yaml' }, io);
     expect(io.errors).toMatch(/has expired.*still rejects deletions.*`lockwarden release`/);
+  });
+
+  it('reads a file once, however it is named, but refuses a copy of it', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'fence-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const path = join(folder, 'f.yaml');
+    writeFileSync(path, file('operator'));
+    symlinkSync(path, join(folder, 'link.yaml'));
+    const files = [path, `${folder}/./f.yaml`, relative('.', path), folder];
+    const io = testIo();
+    await runFenceCommand({ files, output: 'yaml' }, io);
+    expect(io.text).toBe(await run(file('operator')));
+
+    writeFileSync(join(folder, 'copy.yaml'), file('operator'));
+    await expect(runFenceCommand({ files, output: 'yaml' }, io)).rejects.toThrow('copy.yaml');
   });
 
   it('finds fences in a List, such as kubectl prints', async () => {
