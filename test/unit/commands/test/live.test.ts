@@ -92,6 +92,8 @@ function serve(objects: Record<string, JsonObject> = {}): readonly Asked[] {
     const { pathname } = request.url;
     if (request.method !== 'GET') writes.push(request);
     if (request.method !== 'GET' || pathname in objects) request.reply(ok, objects[pathname] ?? {});
+    else if (pathname.endsWith('/lockpolicies'))
+      request.reply(ok, { metadata: { resourceVersion: '1' }, items: [] });
     else if (pathname.includes('lockwarden'))
       request.reply(ok, { status: { conditions: [{ type: 'Ready', status: 'True' }] } });
     else request.reply(missing, failure(missing, 'NotFound'));
