@@ -1,8 +1,11 @@
 /** Follows the steps in the README of each bundled policy, on an installation that is audit-only. */
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 
 import { Namespace } from '../support/kube-client/cluster.ts';
-import { files, read } from '../project/style/tree.ts';
+import { files, read, saveFilesOnPage } from '../project/style/tree.ts';
 import { Installation, patience } from './support/installation.ts';
 
 let installation: Installation;
@@ -44,3 +47,11 @@ const others = files('policies/*/README.md')
   .filter((folder) => !inOrder.includes(folder));
 
 test.each(others)('the commands of %s succeed', follow);
+
+test('kubectl can apply each bundled folder, and the files of each guide to tests as a folder', async () => {
+  const saved = mkdtempSync(join(tmpdir(), 'layout-'));
+  onTestFinished(() => rmSync(saved, { recursive: true }));
+  for (const page of ['README.md', 'docs/policy-tests.md']) saveFilesOnPage(page, saved);
+  const folders = [saved, ...[...inOrder, ...others].map((name) => `policies/${name}`)];
+  await installation.shell(`kubectl apply --dry-run=server -f ${folders.join()}`);
+});

@@ -126,13 +126,13 @@ async function names(path: string): Promise<readonly string[]> {
   return listAt(body, 'items').map((item) => textAt(objectAt(item, 'metadata'), 'name'));
 }
 
-const shipped = files('policies/*/*.locktest.yaml').map((path) => `${root}/${path}`);
+const shipped = files('policies/*/tests/*.locktest.yaml').map((path) => `${root}/${path}`);
 
 describe('the shipped suites', () => {
   it('cover every shipped policy', () => {
     const folders = files('policies/*/policy.yaml').map((path) => path.split('/')[1] ?? '');
     expect(folders.length).toBeGreaterThan(5);
-    for (const folder of folders) expect(files(`policies/${folder}/suite.locktest.yaml`)).toHaveLength(1);
+    for (const folder of folders) expect(files(`policies/${folder}/tests/*.locktest.yaml`)).toHaveLength(1);
   });
 
   // It takes three minutes. CI runs one of these suites in kind.
@@ -191,6 +191,32 @@ describe('a suite on a cluster', () => {
       },
       { got: null },
     ]);
+  });
+
+  it.each([
+    { covered: 'lock', code: 1, cause: expect.stringContaining('LockPolicy `platform`') as string },
+    { covered: 'another', code: 0, cause: undefined },
+  ])('exits with $code if an engine generates a policy for $covered', async ({ covered, code, cause }) => {
+    const old = await names('/api/v1/namespaces');
+    const own = policyText('{ tolerance: 1s }').replace('ClusterLockPolicy', 'LockPolicy');
+    const test = 'tests: [{ name: free, steps: [{ actor: a, action: acquire, expect: allow }] }]';
+    const running = onCluster(await suite('generated', own + test));
+    const isNew = (name: string): boolean => !old.includes(name);
+    const stage = await vi.waitUntil(async () => (await names('/api/v1/namespaces')).find(isNew), eventually);
+    const path = `/apis/lockwarden.dev/v1alpha1/namespaces/${stage}/lockpolicies`;
+    const spec = { match: { names: [covered] }, leaseDuration: { max: '60s' } };
+    const body = {
+      apiVersion: 'lockwarden.dev/v1alpha1',
+      kind: 'LockPolicy',
+      metadata: { name: 'platform' },
+      spec,
+    };
+    await admin.request({ method: 'POST', path, body });
+    onTestFinished(async () => {
+      await admin.request({ method: 'DELETE', path });
+    });
+    const result = await running;
+    expect([result.code, result.report.suites[0]?.tests[0]?.cause]).toEqual([code, cause]);
   });
 
   it('ends at the first suite behind a proxy that accepts only its own tokens', async () => {

@@ -1,5 +1,5 @@
 /** The four uses with the packed command in an empty folder, beside a client-go election. The commands are those of the example workflow. */
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
@@ -9,7 +9,7 @@ import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { root, run } from '../../tools/kind/engine.ts';
 import { stateFolder } from '../../tools/kind/state.ts';
 import { Applier } from '../integration/support/manifests.ts';
-import { filesOnPage, read } from '../project/style/tree.ts';
+import { saveFilesOnPage, read } from '../project/style/tree.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates, currentHolder } from './support/electors.ts';
 import { provideBase } from './support/node-image.ts';
@@ -20,8 +20,6 @@ const steps = listAt(parse(read('docs/examples/policy-tests.yaml')), 'jobs', 'te
 const [getCommand = '', createCluster, install = '', testPolicies = ''] = steps
   .map((step) => textAt(step, 'run'))
   .filter((line) => line !== '');
-/** The policy and the suite of the README. */
-const examples = filesOnPage('README.md');
 const readmeLine = (pattern: RegExp): string => pattern.exec(read('README.md'))?.[0] ?? 'false';
 const theft = `kubectl -n ${namespace} patch lease ${lock} --type=merge -p '{"spec":{"holderIdentity":"thief"}}'`;
 
@@ -45,12 +43,9 @@ async function termNow(): Promise<object> {
 beforeAll(async () => {
   cluster = await KindCluster.open();
   folder = await mkdtemp(join(tmpdir(), 'lockwarden-team-'));
-  await mkdir(join(folder, 'team/policies'), { recursive: true });
-  for (const { name, text } of examples)
-    await writeFile(
-      join(folder, 'team/policies', name),
-      text.replace('namespace: default', `namespace: ${namespace}`),
-    );
+  saveFilesOnPage('README.md', join(folder, 'team/policies'), (text) =>
+    text.replace('namespace: default', `namespace: ${namespace}`),
+  );
   env = { ...process.env, ...cluster.state.env, npm_config_prefix: folder };
   await run('npm', ['pack', '--silent', '--pack-destination', folder, root], env);
   const packed = (await readdir(folder)).find((name) => name.endsWith('.tgz')) ?? '';
@@ -85,9 +80,7 @@ describe('the packed command', () => {
   });
 
   test('enforces a team’s policy, and shows the theft in `review`', async () => {
-    await shell(
-      'kubectl apply -f policies/orders.yaml && kubectl -n shop wait --for=condition=Ready lockpolicy/orders',
-    );
+    await shell('kubectl apply -f policies && kubectl -n shop wait --for=condition=Ready lockpolicy/orders');
     const long = {
       apiVersion: 'coordination.k8s.io/v1',
       kind: 'Lease',

@@ -8,7 +8,7 @@ import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { root } from '../../tools/kind/engine.ts';
 import { stateFolder } from '../../tools/kind/state.ts';
 import { Applier } from '../integration/support/manifests.ts';
-import { filesOnPage, read } from '../project/style/tree.ts';
+import { saveFilesOnPage, read } from '../project/style/tree.ts';
 import { KindCluster, ownNamespace, replicaSelector } from './support/cluster.ts';
 import { injector, injectorName, startProxy, type CompanyProxy } from './support/company.ts';
 import { candidates, currentHolder } from './support/electors.ts';
@@ -62,8 +62,9 @@ describe('in a company', { tags: 'trial' }, () => {
     const direct: NodeJS.ProcessEnv = { ...process.env, ...cluster.state.env };
     env = { ...direct, KUBECONFIG: join(folder, 'kubeconfig'), PATH: `${folder}:${direct['PATH'] ?? ''}` };
     await symlink(join(root, 'bin/lockwarden.js'), join(folder, 'lockwarden'));
-    for (const { name, text } of filesOnPage('README.md'))
-      await writeFile(join(folder, name), text.replace('namespace: default', `namespace: ${namespace}`));
+    saveFilesOnPage('README.md', folder, (text) =>
+      text.replace('namespace: default', `namespace: ${namespace}`),
+    );
     await provideBase(cluster, direct);
 
     // The candidates do not decline injection, so they start first.

@@ -18,7 +18,7 @@ import { Applier, kubeconfigOfServiceAccount } from '../integration/support/mani
 import { ReplicaSet } from '../integration/support/replica-set.ts';
 import { clientFor } from '../integration/support/requests.ts';
 import { runLockwarden } from '../integration/support/serve-process.ts';
-import { filesOnPage, read } from '../project/style/tree.ts';
+import { filesOnPage, saveFilesOnPage, read } from '../project/style/tree.ts';
 import { failureOf, microTime, Namespace } from '../support/kube-client/cluster.ts';
 
 /** LIMIT: what takes seconds on an idle machine takes ten times that on a busy one. */
@@ -39,7 +39,7 @@ let count = 0;
 
 beforeAll(async () => {
   folder = started.adopt(mkdtempSync(join(tmpdir(), 'smoke-')), (path) => rmSync(path, { recursive: true }));
-  for (const { name, text } of filesOnPage('README.md')) writeFileSync(join(folder, name), text);
+  saveFilesOnPage('README.md', folder);
   const plane = started.adopt(await startControlPlane({ binaries }), (each) => each.stop());
   kubeconfig = plane.kubeconfig;
   client = started.adopt(clientFor(kubeconfig), (each) => each.close());
@@ -127,7 +127,7 @@ test('a policy test passes, offline and with real writes', async () => {
   for (const flags of [[], ['--cluster', `--kubeconfig=${kubeconfig}`]]) {
     const { code, stdout, stderr } = await runLockwarden([
       'test',
-      join(folder, 'orders.locktest.yaml'),
+      join(folder, 'tests/orders.locktest.yaml'),
       ...flags,
     ]);
     expect(stdout, stderr).toContain('1 passed');

@@ -30,7 +30,7 @@ interface Policy {
 function suiteFor(policies: string): string {
   const tests = parseAllDocuments(policies).map((document) => testOf(document.toJS() as Policy));
   const lock = { start: { holder: 'leader' } };
-  return formatAsYaml({ apiVersion, kind: 'LockTest', policies: [policyFileName], lock, tests });
+  return formatAsYaml({ apiVersion, kind: 'LockTest', policies: [`../${policyFileName}`], lock, tests });
 }
 
 function testOf({ metadata, spec }: Policy): object {

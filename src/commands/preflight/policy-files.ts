@@ -26,9 +26,9 @@ export async function writePolicyFiles(report: PreflightReport): Promise<string>
   if (recommended === null)
     return `${report.conclusion.sentence}\n\nThere is no policy to recommend, so nothing was written.\n`;
   const { policies, suite } = recommended;
-  await mkdir(folder);
+  await mkdir(join(folder, 'tests'), { recursive: true });
   await writeFile(join(folder, policyFileName), policies);
-  await writeFile(join(folder, 'suite.locktest.yaml'), suite);
+  await writeFile(join(folder, 'tests', `${folder}.locktest.yaml`), suite);
   const lines = [
     `The recommended policies are in ${folder}. They change only the locks that they name.`,
     report.suggestedPolicies !== '' &&

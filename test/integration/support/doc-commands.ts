@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers';
 import { expect } from 'vitest';
 import { quoteForShell } from '../../../src/text/print/shell.ts';
 import { isInstalled } from '../../../tools/run.ts';
-import { filesOnPage, read } from '../../project/style/tree.ts';
+import { saveFilesOnPage, read } from '../../project/style/tree.ts';
 import { ownProgram } from './serve-process.ts';
 
 /**
@@ -37,7 +37,7 @@ export async function runPageCommands(
           ? commands
           : `${shell} ${options} -c ${quoteForShell(commands)}`,
       );
-    for (const file of filesOnPage(path)) await writeFile(join(folder, file.name), file.text);
+    saveFilesOnPage(path, folder);
     const blocks = [...read(path).matchAll(/^```sh\n(.*?)^```\n(?:\n^```\n(.*?)^```\n)?/gms)].filter(
       ([, commands = '']) => skipped?.test(commands) !== true,
     );

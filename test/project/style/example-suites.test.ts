@@ -24,13 +24,15 @@ function examplesIn(path: string): readonly Example[] {
     ...page.matchAll(/^```yaml(?:\n# (?<name>\S+))?\n(?<text>.*?)^```$/gmsu),
     ...page.matchAll(/^echo '(?<text>[^']*)' > (?<name>\S+)$/gmu),
   ].map(({ groups }) => ({ name: groups?.['name'], text: groups?.['text'] ?? '' }));
-  const readFile = (name: string): string => blocks.find((block) => block.name === name)?.text ?? '';
-  return blocks.flatMap(({ text }) => (text.includes('kind: LockTest') ? { path, text, readFile } : []));
+  const textOf = (name: string): string => blocks.find((block) => block.name === name)?.text ?? '';
+  return blocks
+    .filter(({ text }) => text.includes('kind: LockTest'))
+    .map(({ name = '', text }) => ({ path, text, readFile: (other) => textOf(join(dirname(name), other)) }));
 }
 
 const pages = ['README.md', ...files('{docs,policies}/**/*.md')];
 const inPages = pages.flatMap(examplesIn);
-const inFiles = files('{policies/*,test/kind}/*.locktest.yaml').map((path): Example => ({
+const inFiles = files('{policies/*/tests,test/kind}/*.locktest.yaml').map((path): Example => ({
   path,
   text: read(path),
   readFile: (name) => read(join(dirname(path), name)),

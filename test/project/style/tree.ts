@@ -1,5 +1,5 @@
 /** The project's own files and what they import, read as text. */
-import { globSync, readFileSync } from 'node:fs';
+import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, matchesGlob, normalize } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -46,4 +46,12 @@ export function imports(path: string): string[] {
 export function filesOnPage(page: string): readonly { readonly name: string; readonly text: string }[] {
   const blocks = read(page).matchAll(/^```yaml\n(# (\S+)\n.*?)^```/gmsu);
   return [...blocks].map(([, text = '', name = '']) => ({ name, text }));
+}
+
+/** Saves the files of a page below a folder, as its reader does. */
+export function saveFilesOnPage(page: string, folder: string, edit = (text: string): string => text): void {
+  for (const { name, text } of filesOnPage(page)) {
+    mkdirSync(dirname(join(folder, name)), { recursive: true });
+    writeFileSync(join(folder, name), edit(text));
+  }
 }

@@ -128,7 +128,7 @@ tests: [{ name: t, steps: [${step}] }]
     ]);
   });
 
-  it.each(files('policies/*/*.locktest.yaml'))('does not warn of %s', (path) =>
+  it.each(files('policies/*/tests/*.locktest.yaml'))('does not warn of %s', (path) =>
     expect(readSuite(path, read(path))).toMatchObject({ faults: [], warnings: [] }),
   );
 });

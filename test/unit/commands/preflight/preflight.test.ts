@@ -107,7 +107,7 @@ describe('lockwarden preflight --audit-log', () => {
         namespaces: ['el-go-lease-453f'],
         names: ['lock'],
       });
-    expect(await readFile(join(written, 'suite.locktest.yaml'), 'utf8')).toContain(expected);
+    expect(await readFile(join(written, `tests/${written}.locktest.yaml`), 'utf8')).toContain(expected);
     // Rejects where a test fails.
     await promisify(execFile)(process.execPath, [join(root, 'bin/lockwarden.js'), 'test', written]);
     await expect(run({ auditLog, output: 'policies' })).rejects.toThrow('exists: delete or rename it');

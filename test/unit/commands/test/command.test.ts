@@ -8,7 +8,7 @@ import { runTestCommand, type TestCommandOptions } from '../../../../src/command
 import { LiveSuiteRunner } from '../../../../src/commands/test/live/run.ts';
 import { monotonicMs } from '../../../../src/core/time/time.ts';
 import { configFor } from '../../../support/kube-client/fake-api-server.ts';
-import { filesOnPage, read, root } from '../../../project/style/tree.ts';
+import { saveFilesOnPage, read, root } from '../../../project/style/tree.ts';
 import {
   clock,
   folder,
@@ -57,14 +57,9 @@ async function run(
   return output;
 }
 
-/** Writes each YAML block of a page to the file that its first line names. */
-function putFilesOf(page: string, edit = (text: string): string => text): void {
-  for (const { name, text } of filesOnPage(page)) put(name, edit(text));
-}
-
 describe('lockwarden test', () => {
   it('passes the example of the README', async () => {
-    putFilesOf('README.md');
+    saveFilesOnPage('README.md', folder);
     const { code, stdout } = await run({});
     expect([code, stdout.split('\n')[0]]).toEqual([0, '1 passed in 0 ms']);
   });
@@ -75,7 +70,7 @@ describe('lockwarden test', () => {
   ])('prints what docs/policy-tests.md shows for a test that has $result', async ({ result, max, code }) => {
     const page = read('docs/policy-tests.md');
     expect(page).toContain(`\`max: ${max}\``);
-    putFilesOf('docs/policy-tests.md', (text) => text.replace('max: 60s', `max: ${max}`));
+    saveFilesOnPage('docs/policy-tests.md', folder, (text) => text.replace('max: 60s', `max: ${max}`));
     const ran = await run({});
     const [, shown] = new RegExp(`^\`{3}\\n(1 ${result}.*?)^\`{3}`, 'ms').exec(page) ?? [];
     expect(ran.stdout.replaceAll(`${folder}/`, '')).toBe(shown?.replace(/\d+ ms/, '0 ms'));
@@ -86,6 +81,12 @@ describe('lockwarden test', () => {
     const { code, stderr } = await run({ paths: ['-'] }, { stdin: 'kind: LockPolicy\nspec: {}\n' });
     expect([code, stderr.match(/:\d+:\d+/g)?.length]).toEqual([2, 1]);
     expect(stderr).toContain('this is a policy and not a LockTest');
+  });
+
+  it('runs a suite once, however often and in whichever way it is named', async () => {
+    const file = put('orders.locktest.yaml', good);
+    const { stdout } = await run({ paths: [file, `${folder}/./orders.locktest.yaml`, folder] });
+    expect(stdout).toMatch(/^2 passed/);
   });
 
   it('runs every suite below a folder, and succeeds if all pass', async () => {

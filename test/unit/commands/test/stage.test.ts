@@ -24,7 +24,7 @@ async function expectSameOnStage(suite: Suite): Promise<void> {
     expect(await whyStageDiffers(test, suite, staged(suite, test)), test.name).toBeNull();
 }
 
-it.each([...files('policies/*/*.locktest.yaml'), 'test/kind/dead-holders.locktest.yaml'])(
+it.each([...files('policies/*/tests/*.locktest.yaml'), 'test/kind/dead-holders.locktest.yaml'])(
   '%s passes on its stages',
   (path) => expectSameOnStage(readSuite(`${root}/${path}`, read(path)).suite!),
 );

@@ -1,9 +1,9 @@
-# yaml-language-server: $schema=../../manifests/schemas/locktest.json
+# yaml-language-server: $schema=../../../manifests/schemas/locktest.json
 apiVersion: lockwarden.dev/v1alpha1
 kind: LockTest
 # Each of these LockPolicies asks for more than the floor allows.
 policies:
-  - policy.yaml
+  - ../policy.yaml
   - apiVersion: lockwarden.dev/v1alpha1
     kind: LockPolicy
     metadata: { name: silent, namespace: silent-team }

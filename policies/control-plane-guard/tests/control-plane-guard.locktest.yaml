@@ -1,7 +1,7 @@
-# yaml-language-server: $schema=../../manifests/schemas/locktest.json
+# yaml-language-server: $schema=../../../manifests/schemas/locktest.json
 apiVersion: lockwarden.dev/v1alpha1
 kind: LockTest
-policies: [policy.yaml]
+policies: [../policy.yaml]
 
 lock: { namespace: kube-system, name: kube-scheduler, start: { holder: leader } }
 

@@ -1,8 +1,8 @@
-# yaml-language-server: $schema=../../manifests/schemas/locktest.json
+# yaml-language-server: $schema=../../../manifests/schemas/locktest.json
 apiVersion: lockwarden.dev/v1alpha1
 kind: LockTest
 policies:
-  - policy.yaml
+  - ../policy.yaml
   # This namespace already enforces the rules.
   - apiVersion: lockwarden.dev/v1alpha1
     kind: LockPolicy
