@@ -5,6 +5,7 @@ import {
   type CustomKindDefinition,
 } from '../src/policy/api.ts';
 import { editorSchemaOf, rewrite } from '../src/policy/json-schema.ts';
+import { optionalTextField } from '../src/policy/slips.ts';
 import type { JsonSchema } from '../src/text/input/json-schema.ts';
 
 const flag = { type: 'boolean' };
@@ -23,9 +24,11 @@ const labelled = fields({ enabled: flag, labels: mapOf(scalar) });
 /** The `spec` of a kind, without unknown or blank fields. Only a `message` may be blank, as in the CRD. */
 function specOf(kind: CustomKindDefinition): JsonSchema {
   return rewrite(editorSchemaOf(kind).properties?.['spec'] ?? {}, (schema) => {
-    const { message, ...others } = schema.properties ?? {};
-    if (message === undefined || schema.required?.includes('message') === true) return schema;
-    return { ...schema, properties: { ...others, message: { anyOf: [message, { type: 'null' }] } } };
+    const { properties = {}, required = [] } = schema;
+    const message = properties[optionalTextField];
+    if (message === undefined || required.includes(optionalTextField)) return schema;
+    const orBlank = { anyOf: [message, { type: 'null' }] };
+    return { ...schema, properties: { ...properties, [optionalTextField]: orBlank } };
   });
 }
 
