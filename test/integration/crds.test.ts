@@ -206,7 +206,7 @@ describe('a policy', () => {
   test.each<JsonObject>([
     { enforcment: 'Deny', floor: {} },
     { match: { matchLabels: { a: 'b' }, names: null } },
-    { match: null, enforcement: null, candidates: { holder: null }, leaseDuration: { max: null } },
+    { match: null, candidates: { serviceAccounts: null }, leaseDuration: { max: null } },
     { rules: [{ reason: 'TransitionsOdd', enforcement: 'Deny', when: 'always' }] },
   ])('with the slips %j keeps them, for the webhook and the replicas to see', async (spec) =>
     expect(await dryRun('LockPolicy', spec)).toMatchObject({ spec }),
@@ -214,6 +214,7 @@ describe('a policy', () => {
 
   test.each<[string, JsonObject, string | RegExp]>([
     ['an unknown value', { enforcement: 'Block' }, 'spec.enforcement: Unsupported value: "Block"'],
+    ['a choice without a value', { enforcement: null }, 'spec.enforcement: Unsupported value: null'],
     ['an invalid duration', { tolerance: '1 s' }, 'spec.tolerance: Invalid value'],
     ['an invalid pattern', { match: { names: ['Orders'] } }, 'spec.match.names[0]: Invalid value'],
     ['a list that is too long', { match: { names: Array(65).fill('a') } }, 'spec.match.names: Too many'],

@@ -66,7 +66,7 @@ async function passesIn(name: string): Promise<readonly string[]> {
       path: `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases/${name}`,
       query: { dryRun: 'All' },
       contentType: 'application/merge-patch+json',
-      body: { spec: { holderIdentity: '' } },
+      body: { spec: { holderIdentity: 'thief', renewTime: microTime() } },
     });
     if ((await failureOf(theft)) === null) passing.push(namespace);
   }
