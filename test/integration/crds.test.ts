@@ -214,7 +214,7 @@ describe('a policy', () => {
 
   test.each<[string, JsonObject, string | RegExp]>([
     ['an unknown value', { enforcement: 'Block' }, 'spec.enforcement: Unsupported value: "Block"'],
-    ['a choice without a value', { enforcement: null }, 'spec.enforcement: Unsupported value: null'],
+    ['a choice without a value', { enforcement: null }, /spec\.enforcement: Unsupported value: "?null/],
     ['an invalid duration', { tolerance: '1 s' }, 'spec.tolerance: Invalid value'],
     ['an invalid pattern', { match: { names: ['Orders'] } }, 'spec.match.names[0]: Invalid value'],
     ['a list that is too long', { match: { names: Array(65).fill('a') } }, 'spec.match.names: Too many'],
