@@ -115,9 +115,9 @@ export function kubeErrorFromStatus(
   const { reason, message: serverMessage } = stringFieldsOf(body, ['reason', 'message']);
   const missing = status === 403 ? parseForbidden(serverMessage, impersonated) : null;
   const kind = kindOf(status, reason);
-  const secret = /^secrets "([-a-z\d.]{1,253})" is forbidden/.exec(serverMessage)?.[1];
+  const name = /^\w+ "([-a-z\d.]{1,253})" is forbidden/.exec(serverMessage)?.[1];
   const message =
-    missing === null ? sentenceOf(kind, status, serverMessage) : describeMissingPermission(missing, secret);
+    missing === null ? sentenceOf(kind, status, serverMessage) : describeMissingPermission(missing, name);
   return new KubeError(kind, message, { status, reason, missing, retryAfterMs, warnings });
 }
 
@@ -224,18 +224,24 @@ function sentenceOf(kind: KubeErrorKind, status: number, serverMessage: string):
 export const grantAdvice = 'grant it the verb';
 
 /**
- * Says which permission is missing, and what to grant. `secret` names the requested Secret, if any, so that the advice does not open all
- * Secrets of the namespace.
+ * Says which permission is missing, and what to grant. `name` is that of the requested object, if any.
  */
-export function describeMissingPermission(missing: MissingPermission, secret?: string): string {
-  const { user, verb, resource, apiGroup, namespace } = missing;
+export function describeMissingPermission(missing: MissingPermission, name?: string): string {
+  const { user, verb, resource, namespace } = missing;
   const where = namespace === null ? 'in the whole cluster' : `in the namespace \`${namespace}\``;
+  return `\`${user}\` may not ${verb} ${resource} ${where}; ${adviceFor(missing, name)}`;
+}
+
+/** INVARIANT: the advice never opens the key in the webhook configuration, nor other Secrets or ConfigMaps than the one that is read. */
+function adviceFor({ verb, resource, apiGroup }: MissingPermission, name?: string): string {
+  if (resource === 'validatingwebhookconfigurations' && ['get', 'list', 'watch'].includes(verb))
+    return 'ask an administrator, because lockwarden’s has a secret key';
+  const isPrivate = resource === 'secrets' || (resource === 'configmaps' && verb === 'get');
   const group = apiGroup === '' ? 'the core API group' : `the API group \`${apiGroup}\``;
-  const rejection = `\`${user}\` may not ${verb} ${resource} ${where}`;
-  if (secret === undefined) return `${rejection}; ${grantAdvice} \`${verb}\` on \`${resource}\` of ${group}`;
+  if (name === undefined || !isPrivate) return `${grantAdvice} \`${verb}\` on \`${resource}\` of ${group}`;
   // lockwarden lists a single Secret only to start a watch.
   const verbs = verb === 'list' ? '`list` and `watch`' : `\`${verb}\``;
-  return `${rejection}; grant it ${verbs} on \`secrets\` with \`resourceNames: [${secret}]\``;
+  return `grant it ${verbs} on \`${resource}\` with \`resourceNames: [${name}]\``;
 }
 
 // SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/endpoints/handlers/responsewriters/errors.go (forbiddenMessage)

@@ -218,7 +218,6 @@ test('a reader needs only the ConfigMap with the CA, and not the webhook configu
   const roleRef = { kind: 'Role', name: metadata.name };
   const applier = new Applier(client);
   await applier.apply({ ...rbac, kind: 'Role', rules });
-  await applier.apply({ ...rbac, kind: 'RoleBinding', roleRef, subjects: [{ kind: 'User', name: 'alex' }] });
   const config = parse(await readFile(controlPlane.kubeconfig, 'utf8')) as { users: { user: object }[] };
   for (const { user } of config.users) Object.assign(user, { as: 'alex' });
   const kubeconfig = join(folder, 'alex');
@@ -231,8 +230,14 @@ test('a reader needs only the ConfigMap with the CA, and not the webhook configu
     `--token-file=${tokenFile}`,
     `--server=https://127.0.0.1:${readPort}`,
   ];
+  const review = () => runLockwarden(['review', '--live', '-n', team.name, ...flags]);
+  expect((await review()).stderr).toContain(
+    '`get` on `configmaps` with `resourceNames: [lockwarden-ca]`, or give --ca-file',
+  );
+
+  await applier.apply({ ...rbac, kind: 'RoleBinding', roleRef, subjects: [{ kind: 'User', name: 'alex' }] });
   await vi.waitFor(async () => {
-    const read = await runLockwarden(['review', '--live', '-n', team.name, ...flags]);
+    const read = await review();
     expect(read, read.stderr).toMatchObject({ code: 0 });
     expect(read.stdout).toContain('PrematureTakeover');
   }, 60_000);

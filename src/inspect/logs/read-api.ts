@@ -1,6 +1,6 @@
 /** Reads recent rejections from the read API of the replicas. All are asked, because each knows only its own. */
 import { readFile } from 'node:fs/promises';
-import { KubeError, nullOnErrorKind, redactUrlCredentials } from '../../kube-client/errors.ts';
+import { isKubeError, KubeError, nullOnErrorKind, redactUrlCredentials } from '../../kube-client/errors.ts';
 import { contextNamespace } from '../../kube-client/login/kubeconfig.ts';
 import type { Pod } from '../../kube-client/objects.ts';
 import { openPortForward } from '../../kube-client/port-forward.ts';
@@ -179,11 +179,16 @@ async function readTrust(session: LogSession): Promise<Trust> {
 
 async function readPublishedTrust({ client, options }: LogSession): Promise<Trust> {
   const place = { ...configMaps, namespace: options.lockwardenNamespace, name: caConfigMapName };
-  const { 'ca.crt': ca, host } = (await get(client, place))?.data ?? {};
+  const { 'ca.crt': ca, host } = (await get(client, place).catch(rethrowWithCaFile))?.data ?? {};
   if (ca !== undefined) return { ca, host };
   const advice = 'ask an administrator to add the component read-api, or give --ca-file';
   const what = `the ConfigMap \`${caConfigMapName}\` is missing in \`${place.namespace}\``;
   throw new LockwardenError('CertificateInvalid', `${what}: ${advice}`);
+}
+
+function rethrowWithCaFile(error: unknown): never {
+  if (!isKubeError(error, 'forbidden')) throw error;
+  throw new LockwardenError('PermissionMissing', `${error.message}, or give --ca-file`, { cause: error });
 }
 
 async function readRegistration({ client }: LogSession): Promise<Trust> {

@@ -128,6 +128,13 @@ test.each([
   );
 });
 
+test.each(['get', 'list', 'watch'])('nobody is advised to grant %s on the object with the key', (verb) => {
+  const message = `User "u" cannot ${verb} resource "validatingwebhookconfigurations" in API group "admissionregistration.k8s.io"`;
+  expect(kubeErrorFromStatus(403, failure(403, 'Forbidden', message)).message).toBe(
+    `\`u\` may not ${verb} validatingwebhookconfigurations in the whole cluster; ask an administrator, because lockwarden’s has a secret key`,
+  );
+});
+
 test('only a command advises checking the kubeconfig, because a replica’s pod has none', () => {
   const error = kubeErrorFromStatus(401, failure(401, 'Unauthorized', 'Unauthorized'));
   expect(error.message).toBe('the API server does not accept the credentials: Unauthorized');
