@@ -48,6 +48,7 @@ rules:
     resources: [clusterlockpolicies, lockfences, lockpolicies]
     verbs: [list]
   # The validating webhook configurations are left out, because lockwarden's has the key by which it recognises API servers.
+  # The commands read a copy without the key, in the ConfigMap `lockwarden-webhook`.
   - apiGroups: [admissionregistration.k8s.io]
     resources:
       - mutatingwebhookconfigurations

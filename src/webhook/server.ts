@@ -21,6 +21,7 @@ import { Metrics } from './metrics/metrics.ts';
 import { PolicyWatch } from './policies/policies.ts';
 import { PolicyStatusWriter } from './policies/policy-status.ts';
 import { TestedLocks } from './policies/tested-locks.ts';
+import { webhookCopyOf } from './registration/webhook-copy.ts';
 import { CallKey } from './replica/call-key.ts';
 import { ReplicaComponents } from './replica/components.ts';
 import type { ServeConfig } from './replica/config.ts';
@@ -28,9 +29,11 @@ import { connectAtStartup } from './replica/connect.ts';
 import { createReplicaDependencies, type ReplicaDependencies } from './replica/context.ts';
 import { DesiredWebhook, type CertainTheftSource } from './replica/desired-webhook.ts';
 import { createEventRecorder } from './replica/events.ts';
+import { LeaderConfigMap } from './replica/leader-config-map.ts';
 import { Leadership } from './replica/leadership.ts';
 import { LockWatches } from './replica/lock-watch.ts';
 import { MissedKeyCheck } from './replica/missed-key.ts';
+import { webhookCopyConfigMapName } from './replica/names.ts';
 import { createNodeJsPlatform, type Platform, type WebhookListener } from './replica/platform.ts';
 import { ReplicaCertificates } from './replica/replica-certificates.ts';
 import { ReplicaRoster } from './replica/roster.ts';
@@ -260,6 +263,24 @@ function addRegistration(
   return { heartbeat, webhookWatch, webhookWriter: lead(webhookWriter), failClosedFor };
 }
 
+/** Publishes the webhook configuration for users who may not read it: the leader writes a copy, and each replica reports its version. */
+function addWebhookCopy(
+  context: ReplicaDependencies,
+  { lead }: ReplicaComponents,
+  { webhookWatch }: Keys,
+  { roster }: Peers,
+): void {
+  if (context.isStandalone) return;
+  let data: ReturnType<typeof webhookCopyOf> | null = null;
+  const copy = lead(new LeaderConfigMap(context, { name: webhookCopyConfigMapName, data: () => data }));
+  webhookWatch.on('change', () => {
+    const { configuration } = webhookWatch;
+    data = configuration && webhookCopyOf(configuration);
+    copy.wake();
+    roster.reportWebhook(configuration?.metadata?.resourceVersion ?? null);
+  });
+}
+
 /** Joins the election and starts the heartbeat, and leaves in good order. */
 function addService(
   { logger, sleep, config, isStandalone }: ReplicaDependencies,
@@ -374,6 +395,7 @@ export class Server<Features = unknown> {
     const { webhook, reviewDeclarations } = addPorts(context, components, platform, known, reporter);
     const peers = addPeers(context, components, platform, watches, webhook);
     const registration = addRegistration(context, components, known, peers);
+    addWebhookCopy(context, components, known, peers);
     const service = addService(context, components, peers, registration, webhook);
     const checks = addChecks(context, components, watches, peers, registration);
     const { add, lead } = components;

@@ -1,11 +1,17 @@
-/** The roles of manifests/examples/on-call.yaml are enough to suspend and resume, for a user who has nothing more. */
+/** The roles of manifests/examples/on-call.yaml are enough to suspend, resume and see the protection, for a user who has nothing more. */
 import { readFile, writeFile } from 'node:fs/promises';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { parse, stringify } from 'yaml';
 
+import { get, getOrThrow, remove } from '../../src/kube-client/requests.ts';
+import { configMaps } from '../../src/kube-client/resources.ts';
+import {
+  storedCallKeyOf,
+  webhookConfigurationPlace,
+} from '../../src/webhook/registration/webhook-configuration.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { read } from '../project/style/tree.ts';
-import { Installation } from './support/installation.ts';
+import { Installation, patience } from './support/installation.ts';
 import { Applier } from './support/manifests.ts';
 import { runLockwarden } from './support/serve-process.ts';
 
@@ -44,8 +50,8 @@ test(
     const resumed = await runAs('on-call', 'resume');
     expect(resumed).toMatchObject({ code: 0 });
     expect(resumed.stdout).toContain('The suspension has ended.');
+    expect(resumed.stdout).toContain('Partly protected: 1 lock can be stolen.');
     expect(await installation.steal('default', lock)).toContain('denied the request');
-    expect(await runAs('on-call', 'status')).toMatchObject({ code: 0 });
 
     const asGroup = 'kubectl --as=alex --as-group=on-call get validatingwebhookconfiguration';
     for (const name of ['lockwarden', ''])
@@ -55,5 +61,53 @@ test(
     const duringOutage = await runAs('on-call', 'suspend', '--reason=outage');
     expect(duringOutage, duringOutage.stdout).toMatchObject({ code: 0 });
     expect(await installation.steal('default', await installation.hold('default'))).toBeNull();
+  },
+);
+
+test(
+  'the group on-call sees the same protection as an administrator, but no key',
+  { timeout: 200_000 },
+  async () => {
+    await using installation = await Installation.start();
+    const { client, controlPlane } = installation.cluster;
+    for (const object of objectsIn(read('manifests/examples/on-call.yaml')))
+      await new Applier(client).apply(object);
+    const lock = await installation.hold('default');
+    const env = { KUBECONFIG: await kubeconfigOfGroup(controlPlane.kubeconfig, 'on-call') };
+    const run = (...args: readonly string[]) => runLockwarden(args, env);
+
+    const healthy = await run('status', '--wait', '--enforcing', '--timeout=1m');
+    expect(healthy, healthy.stdout).toMatchObject({ code: 0 });
+    // The holder has no pod, so an administrator is told the same.
+    for (const args of [['status'], ['locks', '-A'], ['explain', `lease/default/${lock}`]])
+      expect((await run(...args)).stdout).toMatch(/partly protected/i);
+    for (const args of [
+      ['status', '-o', 'json'],
+      ['certs', 'status'],
+      ['explain', `lease/default/${lock}`],
+    ])
+      expect(JSON.stringify(await run(...args))).not.toContain('on `validatingwebhookconfigurations`');
+
+    const key = storedCallKeyOf(await get(client, webhookConfigurationPlace));
+    const place = { ...configMaps, namespace: 'lockwarden-system', name: 'lockwarden-webhook' };
+    expect(key).toHaveLength(32);
+    expect(JSON.stringify(await getOrThrow(client, place))).not.toContain(key);
+
+    await installation.shell('kubectl label namespace lockwarden-system lockwarden.dev/enforcement=Audit');
+    await vi.waitFor(
+      async () => expect((await run('status')).stdout).toContain('the default is audit'),
+      patience,
+    );
+
+    await remove(client, webhookConfigurationPlace);
+    await installation.replicas.replicas[0]!.process.untilLine('lockwarden turned off');
+    const off = await run('status', '-o', 'json');
+    expect(off.code).toBe(1);
+    expect(JSON.parse(off.stdout)).toMatchObject({
+      state: 'TurnedOff',
+      called: false,
+      apiServers: null,
+      lastProof: null,
+    });
   },
 );

@@ -112,8 +112,8 @@ function whileDownIn(
   const target = theftTargetIn(snapshot, lock);
   if (target.memory.stored?.state.reading.kind === 'none' || context.policies.store.excludesKind(lock))
     return { whileDown: 'Nothing', gapWhileDown: protection?.gaps[0] ?? null };
-  if (own.doubt?.kind === 'Denied' || own.doubt?.kind === 'ReadFailed' || own.state === 'Elsewhere')
-    return { whileDown: 'Unknown' };
+  const isUnread = ['Denied', 'ReadFailed', 'CopyBehind'].some((kind) => kind === own.doubt?.kind);
+  if (isUnread || own.state === 'Elsewhere') return { whileDown: 'Unknown' };
   const settings = context.policies.store.effectiveFor(lock)?.settings ?? null;
   const { by, gap, checksReleases = false } = protectionWhileDown(own.installation, target, settings);
   if (by !== 'Closed' && context.durationless.has(describeLock(lock)))

@@ -20,7 +20,7 @@ import {
   type ClusterAssessment,
   type ProtectionVerdict,
 } from '../../inspect/cluster/assessment.ts';
-import { readDeniedMessage } from '../../inspect/cluster/causes.ts';
+import { readDeniedMessage } from '../../inspect/cluster/doubt-words.ts';
 import { kubeconfigOf } from '../../inspect/cluster/connect.ts';
 import { unreadDataLines, type UnreadData } from '../../inspect/cluster/limits.ts';
 import type { LockedOutLock } from '../../inspect/cluster/lockouts.ts';

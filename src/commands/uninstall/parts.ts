@@ -18,6 +18,7 @@ import { suspensionName } from '../../webhook/registration/suspension.ts';
 import { webhookConfigurationName } from '../../webhook/registration/webhook-configuration.ts';
 import {
   bypassesConfigMapName,
+  webhookCopyConfigMapName,
   caConfigMapName,
   lockoutsConfigMapName,
   ownElectionLeaseName,
@@ -130,6 +131,7 @@ const namespaced = [
       lockoutsConfigMapName,
       bypassesConfigMapName,
       caConfigMapName,
+      webhookCopyConfigMapName,
     ),
     named('lockwarden-dashboard', ...factShardNames),
     isReleaseStop,

@@ -1,13 +1,14 @@
 import { annotationLockKinds, type LockRef } from '../../core/lock.ts';
 import type { Replica } from '../../webhook/feature.ts';
 import { lockDisplayStateOf } from '../../webhook/judge/lock-view.ts';
-import { CaPublisher } from './ca-publisher.ts';
+import { LeaderConfigMap } from '../../webhook/replica/leader-config-map.ts';
 import { ReadApiMetrics } from './metrics.ts';
+import { publishedCa } from './published-ca.ts';
 import { ReadApi } from './read-api.ts';
 
 /** Plugs the read API into a replica, if `--read-port` is set. Its metrics are registered either way. */
 export function addReadApi(replica: Replica): void {
-  const { context, store, recent, webhookWatch } = replica;
+  const { context, store, recent } = replica;
   const { config, memories, clock, logger } = context;
   const { readPort, bindAddress, replicaName } = config;
   const metrics = new ReadApiMetrics(context.metrics.registry);
@@ -33,7 +34,7 @@ export function addReadApi(replica: Replica): void {
     connectionMetrics: context.metrics.webhook,
   });
   replica.serveTls(api);
-  replica.lead(new CaPublisher({ ...context, webhookWatch }));
+  replica.lead(new LeaderConfigMap(context, publishedCa(replica)));
   replica.add('ports', {
     start: async () =>
       logger.info({ readPort: await api.listen(readPort, bindAddress) }, 'read API listening'),

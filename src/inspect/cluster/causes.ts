@@ -31,6 +31,7 @@ import { isBinding } from '../../webhook/registration/admission-paths.ts';
 import { foundOrNull } from './installation.ts';
 import { theftEntryOf } from '../../webhook/registration/webhook-configuration.ts';
 import { podsGuessedMessage } from './lock-loader.ts';
+import { doubtWords, unreadWords } from './doubt-words.ts';
 import { downRemedy, podsRemedy, recoveryRemedy } from './down-remedy.ts';
 import { stepForFailedCall } from './failed-call.ts';
 import type { LockedOutLock } from './lockouts.ts';
@@ -194,7 +195,7 @@ function wordsFor(
   kind: NotCalledReason['kind'],
   { snapshot, survey: { locks } }: ProblemInputs,
 ): NonNullable<Found> {
-  const { ownNamespace, objects, own } = snapshot;
+  const { ownNamespace, objects } = snapshot;
   const pods = `kubectl -n ${ownNamespace} get pods; ${logCommand(snapshot)}`;
   const no = (clause: string, remedy: string) => ({ ...limiting('no', clause), remedy });
   if (kind === 'Starting' && objects.podFailure !== undefined && objects.noPods === undefined)
@@ -225,7 +226,7 @@ function wordsFor(
           `Wait with \`lockwarden status --wait\`, or look at its pods: ${pods}`,
       );
     case 'Unread':
-      return unreadWords({ isDenied: own.doubt?.kind === 'Denied' });
+      return doubtWords(snapshot.own, logCommand(snapshot));
     case 'Down': {
       const rejects = locks.StandInOnly + locks.FailingClosed > 0;
       const rest = rejects ? 'The API server itself rejects some thefts' : 'Thefts pass';
@@ -243,20 +244,6 @@ function wordsFor(
 
 function firstFailure([first]: readonly ReplicaTaskFailure[]): string {
   return first === undefined ? '' : ` (${printable(first.replica)} ${describeFailure(first)})`;
-}
-
-export const readDeniedMessage = 'you may not read everything that it depends on';
-
-function unreadWords({ isDenied }: { readonly isDenied: boolean }): NonNullable<Found> {
-  return isDenied
-    ? {
-        ...limiting('not known', readDeniedMessage),
-        remedy: 'To know more, ask an administrator to run this command.',
-      }
-    : {
-        ...limiting('not known', 'a request to the API server has failed'),
-        remedy: 'Run the command again.',
-      };
 }
 
 function serverLetsPass({ snapshot }: ProblemInputs): Found {
@@ -308,14 +295,11 @@ function unread({ snapshot }: ProblemInputs): Found {
   const { doubt, obstacle } = snapshot.own;
   if (doubt === null || doubt.kind === 'ReplicaFails' || doubt.kind === 'MilderReplica' || obstacle !== null)
     return null;
-  const words =
-    doubt.kind === 'Unreported'
-      ? {
-          ...limiting('not known', 'no replica has reported lately'),
-          remedy: `Look at the log: ${logCommand(snapshot)}`,
-        }
-      : unreadWords({ isDenied: doubt.kind === 'Denied' });
-  return { ...words, why: `an API server calls lockwarden, but ${doubt.why}`, fails: 'enforcing' };
+  return {
+    ...doubtWords(snapshot.own, logCommand(snapshot)),
+    why: `an API server calls lockwarden, but ${doubt.why}`,
+    fails: 'enforcing',
+  };
 }
 
 /** Reports replicas whose flags are milder than the leader's. A rollout is routine, so only `status --enforcing` fails. */

@@ -22,7 +22,6 @@ import {
 } from '../../webhook/registration/admission-paths.ts';
 import { celString } from '../../webhook/registration/cel.ts';
 import { readFrozenViews, withHeartbeatQuestion } from '../../webhook/heartbeat/frozen-view.ts';
-import { webhookConfigurationPlace } from '../../webhook/registration/webhook-configuration.ts';
 import { dryRunReplicaName, type ReplicaTaskFailure } from '../../webhook/replica/tasks.ts';
 import {
   bypassesConfigMapName,
@@ -64,6 +63,7 @@ import {
   type InstallationRemains,
 } from './own-namespace.ts';
 import { nullOnKubeError, resultOrKubeError } from './read.ts';
+import { readWebhookConfiguration } from './read-webhook.ts';
 import type { ClusterReader } from './reading.ts';
 import { readRoleFor } from './removed-permissions.ts';
 import { readReplicaPods, type ReplicaPods } from './replica-pods.ts';
@@ -151,7 +151,9 @@ export async function readHealthObjects(
     namespaceObject: resultOrKubeError(get(client, { ...namespaces, name: namespace })).then((read) =>
       toObjectRead(read),
     ),
-    configuration: reading.object('whether lockwarden is registered is not known', webhookConfigurationPlace),
+    configuration: reading
+      .settle('whether lockwarden is registered is not known', readWebhookConfiguration(client, namespace))
+      .then((read) => toObjectRead(read)),
     suspension: reading.object('whether lockwarden is suspended is not known', suspensionPlace(namespace)),
     standIn: Promise.all(noOpStandInObjects.map(readStandIn)),
     roster: reading.object('the reports of the replicas are not known', own(replicasConfigMapName)),

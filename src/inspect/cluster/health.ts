@@ -28,7 +28,7 @@ import {
 import { installedStandInScope } from '../../features/stand-in/installed.ts';
 import { objectsValidateNothing } from '../../features/stand-in/policies.ts';
 import { isHeartbeatLive, heartbeatLeaseName } from '../../webhook/heartbeat/heartbeat-record.ts';
-import { standInPolicyNames } from '../../webhook/replica/names.ts';
+import { standInPolicyNames, webhookCopyConfigMapName } from '../../webhook/replica/names.ts';
 import {
   annotatedClockSkewMs,
   readServerReport,
@@ -43,6 +43,7 @@ import {
   livingReplicas,
   replicasConfigMapName,
   readReplicaReports,
+  webhookVersionsIn,
   type ReplicaReport,
 } from '../../webhook/replica/presence.ts';
 import { formatRfc3339Seconds } from '../../text/print/words.ts';
@@ -101,9 +102,17 @@ export type StandInState =
   | 'Stuck'
   | 'Unknown';
 
-/** Why the derived protection may be wrong. `Unreported`: no replica has reported lately. `MilderReplica`: not all have the same flags. */
+/**
+ * Why the derived protection may be wrong.
+ * - `Unreported`: no replica has reported lately.
+ * - `CopyBehind`: the user depends on the copy of the webhook configuration, which is not the version that all replicas report.
+ * - `MilderReplica`: not all have the same flags.
+ */
 type Doubt =
-  | { readonly kind: 'Denied' | 'ReadFailed' | 'Unreported' | 'ReplicaFails'; readonly why: string }
+  | {
+      readonly kind: 'Denied' | 'ReadFailed' | 'Unreported' | 'CopyBehind' | 'ReplicaFails';
+      readonly why: string;
+    }
   | ({ readonly kind: 'MilderReplica' } & MilderReplicas);
 
 /** The state of an installation, as a command derives it from lockwarden's own objects. */
@@ -134,8 +143,8 @@ export function healthOf(objects: HealthObjects, policies: LoadedPolicies): Lock
   const { webhook } = installationStateOf({ ...facts, servers: null });
   const isCalled = webhook === 'called';
   const failures = failuresOf(objects, isCalled);
-  const lastProof = proofOf(facts.heartbeat, nowMs);
-  const obstacle = isCalled ? null : obstacleOf(objects, webhook, failures, lastProof);
+  const renewal = proofOf(facts.heartbeat, nowMs);
+  const obstacle = isCalled ? null : obstacleOf(objects, webhook, failures, renewal);
   const suspension = facts.isSuspended ? readSuspension(foundOrNull(objects.suspension) ?? {}) : null;
   // Under RBAC, the webhook that fails closed selects nothing once the namespace is gone.
   const leftOver = objects.namespaceObject.kind === 'missing' &&
@@ -144,7 +153,8 @@ export function healthOf(objects: HealthObjects, policies: LoadedPolicies): Lock
     state: suspension === null ? (obstacle?.kind ?? 'Running') : 'Suspended',
     installation: { ...installationStateOf(facts), failures, ...leftOver },
     obstacle,
-    lastProof,
+    // Replicas also renew the heartbeat while there is no webhook configuration.
+    lastProof: isCalled || objects.configuration.kind === 'found' ? renewal : null,
     servers: isCalled ? (facts.servers ?? null) : null,
     suspension,
     standIn: standInState(objects, isHeartbeatLive(facts.heartbeat, nowMs)),
@@ -305,12 +315,22 @@ function doubtIfUnread(question: string, read: ObjectRead<unknown>): Doubt | nul
  * The doubt if the heartbeat, the suspension or the webhook configuration could not be read. A fresh heartbeat alone proves little, because
  * replicas also renew it while the webhook configuration is deleted.
  */
-function doubtOfObjects({ heartbeat, suspension, configuration }: HealthObjects): Doubt | null {
+function doubtOfObjects(objects: HealthObjects): Doubt | null {
   return (
-    doubtIfUnread('whether lockwarden is called', heartbeat) ??
-    doubtIfUnread('whether lockwarden is suspended', suspension) ??
-    doubtIfUnread('whether lockwarden is registered', configuration)
+    doubtIfUnread('whether lockwarden is called', objects.heartbeat) ??
+    doubtIfUnread('whether lockwarden is suspended', objects.suspension) ??
+    doubtOfConfiguration(objects)
   );
+}
+
+function doubtOfConfiguration(objects: HealthObjects): Doubt | null {
+  const doubt = doubtIfUnread('whether lockwarden is registered', objects.configuration);
+  const isCopyKept = webhookVersionsIn(liveReplicaReports(objects)).length > 0;
+  if (doubt?.kind !== 'Denied' || !isCopyKept) return doubt;
+  return {
+    kind: 'CopyBehind',
+    why: `whether lockwarden is registered is not known: \`configmap/${webhookCopyConfigMapName}\` has no current copy of the webhook configuration`,
+  };
 }
 
 function doubtOfReplicas(
@@ -378,10 +398,19 @@ function obstacleOf(
     const why = `${name} has no entries yet: the leader fills it in once it can serve`;
     return { kind: 'Starting', awaited: `the leader to fill in ${name}`, why };
   }
-  return withdrawalIn(objects) ?? missingProofIn(objects, failures, proof);
+  return withdrawalIn(objects) ?? unreadConfigurationIn(objects) ?? missingProofIn(objects, failures, proof);
 }
 
 const awaitedProof = 'proof that an API server calls lockwarden';
+
+/** Without the webhook configuration, a live heartbeat may mean that lockwarden is called, or that it is turned off. */
+function unreadConfigurationIn(objects: HealthObjects): NotCalledReason | null {
+  const heartbeat = foundOrNull(objects.heartbeat);
+  const isLive = isHeartbeatLive(heartbeat && leaseRecordFromSpec(heartbeat.spec), objects.nowMs);
+  const doubt = doubtOfConfiguration(objects);
+  if (doubt === null || !isLive || failedCallIn(objects) !== null) return null;
+  return { kind: 'Unread', awaited: awaitedProof, why: doubt.why };
+}
 
 function withdrawalIn(objects: HealthObjects): NotCalledReason | null {
   if (!hasWithdrawnEntries(foundOrNull(objects.configuration))) return null;

@@ -17,6 +17,9 @@ export const summaryConfigMapName = 'lockwarden-summary';
 /** The ConfigMap with the CA bundle for the readers of the read API. */
 export const caConfigMapName = 'lockwarden-ca';
 
+/** The ConfigMap with the webhook configuration, without its key. */
+export const webhookCopyConfigMapName = 'lockwarden-webhook';
+
 /** All lockwarden manifests put these labels on the replicas' pods. */
 export const replicaSelector = 'app.kubernetes.io/name=lockwarden,app.kubernetes.io/component=webhook';
 

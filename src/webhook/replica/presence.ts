@@ -56,6 +56,8 @@ const lineSchema = z.object({
     .catch(undefined),
   /** Set if the replica answers a path with a key (`without-key.ts`). */
   takesKey: z.literal(true).optional().catch(undefined),
+  /** The resource version of the webhook configuration that the replica sees, or null if there is none. Absent if that is not known. */
+  webhookVersion: text.nullable().optional().catch(undefined),
   /** Set if the replica is shutting down, and only answers the requests that still reach it. */
   leaves: z.literal(true).optional().catch(undefined),
 });
@@ -83,6 +85,12 @@ export function readReplicaReports(configMap: ConfigMap | null): readonly Replic
 /** The replicas whose report is so recent that they may still be serving. `nowMs` is the API server's time. */
 export function livingReplicas(replicas: readonly ReplicaReport[], nowMs: number): readonly ReplicaReport[] {
   return replicas.filter(({ saidAtMs }) => nowMs - saidAtMs < livesMs);
+}
+
+/** The different versions of the webhook configuration that these replicas report. */
+export function webhookVersionsIn(replicas: readonly ReplicaReport[]): readonly (string | null)[] {
+  const versions = replicas.map(({ webhookVersion }) => webhookVersion);
+  return [...new Set(versions)].filter((each) => each !== undefined);
 }
 
 /** When this replica last stored its report, by the API server's clock. */

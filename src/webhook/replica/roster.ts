@@ -43,6 +43,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
   readonly #name: string;
   readonly #observed: SingleObjectWatch<ConfigMap>;
   #state: ReplicaState | null = null;
+  #webhookVersion: ReplicaReport['webhookVersion'];
   #parsed: { readonly object: ConfigMap | null; readonly replicas: readonly ReplicaReport[] } | null = null;
   /**
    * The replicas that were listed before somebody deleted the roster, and not since. One that is cut off from the API server may still be
@@ -100,6 +101,13 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     this.#state = state;
     if (this.options.isStandalone) this.options.leadership.wakeTasks();
     else this.wake();
+  }
+
+  /** Sets the version of the webhook configuration that this replica reports. A change is written at once. */
+  reportWebhook(version: string | null): void {
+    if (version === this.#webhookVersion) return;
+    this.#webhookVersion = version;
+    this.wake();
   }
 
   /** All reports in the roster. They are cached, because they are read more often than they change. */
@@ -201,6 +209,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
       brought: describeExternal(certificates),
       flags: { enforcement, leasesOnly },
       takesKey: true,
+      webhookVersion: this.#webhookVersion,
       saidAtMs,
       saved: this.saved,
       ...(this.#isLeaving && { leaves: true }),

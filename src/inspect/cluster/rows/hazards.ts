@@ -37,7 +37,7 @@ export async function readElectionRisks(
     ({ lock, record }) => record !== null && mayBeElectionLock(lock, reading.ownNamespace),
   );
   if (elections.length === 0) return { hazards: [], blindSpots: [] };
-  const webhooks = await reading.attempt('other webhooks were not checked', readWebhooks(reading));
+  const webhooks = await readWebhooks(reading);
   const events = await reading.attempt(
     'earlier near misses were not checked',
     readLockEvents(reading, loader.now().min),
@@ -45,7 +45,7 @@ export async function readElectionRisks(
   const acquisitions = evidence.acquisitions.concat(events?.formerTerms ?? []);
   const ofCandidates = await readCandidateRisks(reading, loader, elections, { ...evidence, acquisitions });
   const ofWebhooks = elections.flatMap((history): LockProblem[] => {
-    const message = webhooks && hazardOfWebhooks(history, webhooks, policies);
+    const message = hazardOfWebhooks(history, webhooks, policies);
     return message === null ? [] : [{ lock: describeLock(history.lock), code: 'webhook', message }];
   });
   const keys = new Set(elections.map(({ lock }) => describeLock(lock)));
@@ -63,15 +63,17 @@ async function readBlindSpots({ client }: ClusterReader): Promise<readonly strin
   return isOlder ? [] : ['webhooks that the API server loads from files, because the API does not list them'];
 }
 
-async function readWebhooks({ client }: ClusterReader): Promise<readonly ThirdPartyWebhook[]> {
+/** Reads the webhooks that the user may list. Usually only administrators may list the validating ones. */
+async function readWebhooks(reading: ClusterReader): Promise<readonly ThirdPartyWebhook[]> {
   const webhooks: ThirdPartyWebhook[] = [];
   const resources = { validating: webhookConfigurations, mutating: mutatingWebhookConfigurations };
   for (const [type, resource] of Object.entries(resources)) {
-    await forEachListed(client, resource, ({ name, object }) => {
+    const listing = forEachListed(reading.client, resource, ({ name, object }) => {
       if (type === 'validating' && name === webhookConfigurationName) return;
       const configuration = `${type}webhookconfiguration/${name}`;
       for (const entry of object.webhooks ?? []) webhooks.push({ configuration, entry });
     });
+    await reading.attempt(`other ${type} webhooks were not checked`, listing);
   }
   return webhooks;
 }

@@ -1,13 +1,11 @@
 /** Reads Events, pods and other webhooks, to find the problems of locks that the lock objects alone do not show. */
 import { KubeError } from '../../../kube-client/errors.ts';
-import { get } from '../../../kube-client/requests.ts';
-import { webhookConfigurations } from '../../../kube-client/resources.ts';
-import { webhookConfigurationName } from '../../../webhook/registration/webhook-configuration.ts';
 import { mayBeElectionLock } from '../../../features/diagnosis/elections.ts';
 import type { LockLoader } from '../lock-loader.ts';
 import { currentHolderOf } from '../pods/holder.ts';
 import type { LoadedPolicies } from '../policies.ts';
 import { resultOrKubeError, type ReadScope } from '../read.ts';
+import { readWebhookConfiguration } from '../read-webhook.ts';
 import type { ClusterReader } from '../reading.ts';
 import { noFindingEvidence, type FindingEvidence } from '../snapshot.ts';
 import { diagnoseBriefly, type RecentLosses } from './brief-diagnosis.ts';
@@ -55,9 +53,7 @@ export function hasLeaderlessLock({ ownNamespace }: ReadScope, loader: LockLoade
 }
 
 /** Whether lockwarden's webhook configuration exists. Null if it cannot be read. */
-export async function readIsRegistered({ client }: ClusterReader): Promise<boolean | null> {
-  const configuration = await resultOrKubeError(
-    get(client, { ...webhookConfigurations, name: webhookConfigurationName }),
-  );
+export async function readIsRegistered({ client, ownNamespace }: ClusterReader): Promise<boolean | null> {
+  const configuration = await resultOrKubeError(readWebhookConfiguration(client, ownNamespace));
   return configuration instanceof KubeError ? null : configuration !== null;
 }

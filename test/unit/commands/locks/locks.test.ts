@@ -213,7 +213,7 @@ describe('lockwarden locks', () => {
     expect(JSON.parse((await run({ output: 'json' })).text)).toMatchObject({
       limits: [
         expect.stringMatching(/^whether pods run is not known: `eve` may not list pods/),
-        expect.stringMatching(/^other webhooks were not checked: `eve` may not list mutating/),
+        expect.stringMatching(/^other mutating webhooks were not checked: `eve` may not list/),
         expect.stringMatching(/^earlier near misses were not checked: `eve` may not list events/),
         expect.stringMatching(
           /^stuck rollouts and missing candidates were not checked: `eve` may not list pods/,

@@ -15,6 +15,7 @@ import { runStatusCommand, type StatusOptions } from '../../../../src/commands/s
 import type { ClusterStatus } from '../../../../src/commands/status/report.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { withServerReport, type ApiServerReport } from '../../../../src/webhook/heartbeat/server-report.ts';
+import { webhookCopyOf } from '../../../../src/webhook/registration/webhook-copy.ts';
 import { ManualTime } from '../../../support/kube-client/manual-time.ts';
 import { failure } from '../../../support/kube-client/fake-api-server.ts';
 import { t0 } from '../../../support/inspect/leases.ts';
@@ -111,6 +112,40 @@ it('leaves out the policies of a test', async () => {
   expect((await run()).text).not.toContain(name);
   markUntil('0');
   expect((await run()).text).toContain(name);
+});
+
+describe('a user who may not read the webhook configuration', () => {
+  /** Stores a copy of version 7, and a report for each of these versions. */
+  function publish(versions: readonly (string | null | undefined)[], agoMs = 0): void {
+    cluster.forbidden.add(configuration);
+    const copy = webhookCopyOf({ ...objects.get(configuration), metadata: { resourceVersion: '7' } });
+    objects.set(`${own}/configmaps/lockwarden-webhook`, { data: copy });
+    const lines = versions.map((webhookVersion) => JSON.stringify({ saidAtMs: t0 - agoMs, webhookVersion }));
+    objects.set(`${own}/configmaps/lockwarden-replicas`, { data: Object.fromEntries(lines.entries()) });
+  }
+
+  it.each([
+    ['the replicas report the version of the copy', ['7', '7'], 0, 'yes'],
+    ['they report that it is deleted', [null], 0, 'no'],
+    ['they report a later version', ['8'], 0, 'not known'],
+    ['one has missed the deletion', ['7', null], 0, 'not known'],
+    ['their reports are old', ['7'], 20_000, 'not known'],
+    ['they are of a release that keeps no copy', [undefined], 0, 'not known'],
+  ])(
+    'takes a live heartbeat for a proof only with a current copy: %s',
+    async (_, versions, agoMs, answer) => {
+      publish(versions, agoMs);
+      const { protection, called, lastProof } = await data();
+      const isProven = answer === 'yes';
+      expect([protection.answer, called, lastProof !== null]).toEqual([answer, isProven, isProven]);
+      expect((await run({ wait: true })).exitCode).toBe(isProven ? 0 : 1);
+    },
+  );
+
+  it('waits for the copy to catch up', async () => {
+    publish(['7', '6']);
+    expect((await run({ wait: true, enforcing: true }, () => publish(['7']))).exitCode).toBe(0);
+  });
 });
 
 describe('a task that fails at a replica', () => {
