@@ -53,9 +53,10 @@ test.for([
     await scenario.wait(20_000);
     expect(await forgeCalls(scenario.cluster, workload)).toBe(false);
     await scenario.wait(15_000);
-    const requesters = scenario.logged(writeRejectedLogMessage).map(({ fields }) => fields['requester']);
-    expect(requesters).toHaveLength(1);
-    expect(requesters).not.toContain(forgedUser);
+    const records = scenario.logged(writeRejectedLogMessage).map(({ fields }) => fields);
+    // An honest standby may also be rejected, if it tries while the lock is deleted.
+    expect(records.filter((each) => JSON.stringify(each).includes('thief'))).toHaveLength(1);
+    expect(records.map(({ requester }) => requester)).not.toContain(forgedUser);
     expect([...failingTasks(scenario), ...gapCauses(scenario)]).toEqual([]);
   }, setting),
 );
