@@ -66,11 +66,10 @@ spec:
                   nullable: true
                   properties:
                     holder:
-                      default: Any
                       description:
                         'How the holder identity must match the pod that the requester’s token is bound to
                         (HolderMismatch). Any: no check. PodName: it equals the pod name. PodNamePrefix: it
-                        starts with the pod name.'
+                        starts with the pod name. Default: Any.'
                       enum:
                         - Any
                         - PodName
@@ -140,12 +139,11 @@ spec:
                   nullable: true
                   properties:
                     action:
-                      default: Wait
                       description:
-                        Wait lets the lease expire. Record also reports when the lock could have been released. Release
+                        'Wait lets the lease expire. Record also reports when the lock could have been released. Release
                         releases it once the kubelet reports that the holder’s process has ended.
                         ReleaseSilent also releases it without proof after two missed renewals, if a LockFence
-                        rejects late writes of the old leader.
+                        rejects late writes of the old leader. Default: Wait.'
                       enum:
                         - Wait
                         - Record
@@ -222,10 +220,11 @@ spec:
                   nullable: true
                   properties:
                     enforcement:
-                      default: Audit
                       description:
                         'The weakest enforcement that a LockPolicy may set. A write that the ClusterLockPolicies reject
-                        gets at least this enforcement, whichever fields a LockPolicy sets. Default: Audit.'
+                        gets at least this enforcement, whichever fields a LockPolicy sets. Default: the
+                        strictest that this policy sets in `enforcement` or `rules`, and Deny if it has no
+                        `enforcement`.'
                       enum:
                         - Deny
                         - Warn
@@ -233,7 +232,6 @@ spec:
                       nullable: true
                       type: string
                     exemptions:
-                      default: Forbidden
                       description: 'Whether a LockPolicy may exempt users and groups. Default: Forbidden.'
                       enum:
                         - Allowed

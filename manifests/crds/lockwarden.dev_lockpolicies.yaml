@@ -64,11 +64,10 @@ spec:
                   nullable: true
                   properties:
                     holder:
-                      default: Any
                       description:
                         'How the holder identity must match the pod that the requester’s token is bound to
                         (HolderMismatch). Any: no check. PodName: it equals the pod name. PodNamePrefix: it
-                        starts with the pod name.'
+                        starts with the pod name. Default: Any.'
                       enum:
                         - Any
                         - PodName
@@ -138,12 +137,11 @@ spec:
                   nullable: true
                   properties:
                     action:
-                      default: Wait
                       description:
-                        Wait lets the lease expire. Record also reports when the lock could have been released. Release
+                        'Wait lets the lease expire. Record also reports when the lock could have been released. Release
                         releases it once the kubelet reports that the holder’s process has ended.
                         ReleaseSilent also releases it without proof after two missed renewals, if a LockFence
-                        rejects late writes of the old leader.
+                        rejects late writes of the old leader. Default: Wait.'
                       enum:
                         - Wait
                         - Record

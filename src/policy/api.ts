@@ -3,9 +3,9 @@
  * validation, the CRDs' OpenAPI schemas (tools/schemas/crd.ts) and the JSON Schemas for editors. `kubectl explain` shows the
  * descriptions.
  *
- * An absent field inherits from a less specific policy, and finally from the built-in defaults. So a field has a schema default only if it
- * is inherited together with its parent object. Only the API server applies the defaults and the `x-kubernetes-` keys, so code that reads a
- * policy must not rely on them.
+ * An absent field inherits from a less specific policy, and finally from the built-in defaults. So no field has a schema default: the API
+ * server would store it as if the author had written it. Only the API server applies the `x-kubernetes-` keys, so code that reads a policy
+ * must not rely on them.
  */
 import { z } from 'zod';
 import { lockKinds } from '../core/lock.ts';
@@ -163,9 +163,8 @@ const candidates = z
     holder: z
       .enum(['Any', 'PodName', 'PodNamePrefix'])
       .optional()
-      .meta({ default: 'Any' })
       .describe(
-        'How the holder identity must match the pod that the requester’s token is bound to (HolderMismatch). Any: no check. PodName: it equals the pod name. PodNamePrefix: it starts with the pod name.',
+        'How the holder identity must match the pod that the requester’s token is bound to (HolderMismatch). Any: no check. PodName: it equals the pod name. PodNamePrefix: it starts with the pod name. Default: Any.',
       ),
     holderExpression: expression(
       'A CEL expression that must be true when the lock is taken (HolderMismatch). It has the same variables as `conditions`.',
@@ -190,9 +189,8 @@ const deadHolder = z
     action: z
       .enum(deadHolderActions)
       .optional()
-      .meta({ default: 'Wait' })
       .describe(
-        'Wait lets the lease expire. Record also reports when the lock could have been released. Release releases it once the kubelet reports that the holder’s process has ended. ReleaseSilent also releases it without proof after two missed renewals, if a LockFence rejects late writes of the old leader.',
+        'Wait lets the lease expire. Record also reports when the lock could have been released. Release releases it once the kubelet reports that the holder’s process has ended. ReleaseSilent also releases it without proof after two missed renewals, if a LockFence rejects late writes of the old leader. Default: Wait.',
       ),
     container: z
       .string()
@@ -279,9 +277,8 @@ const floor = z
   .object({
     enforcement: enforcement
       .optional()
-      .meta({ default: 'Audit' })
       .describe(
-        'The weakest enforcement that a LockPolicy may set. A write that the ClusterLockPolicies reject gets at least this enforcement, whichever fields a LockPolicy sets. Default: Audit.',
+        'The weakest enforcement that a LockPolicy may set. A write that the ClusterLockPolicies reject gets at least this enforcement, whichever fields a LockPolicy sets. Default: the strictest that this policy sets in `enforcement` or `rules`, and Deny if it has no `enforcement`.',
       ),
     rules: ruleEnforcements.describe('The weakest enforcement that a LockPolicy may set, per rule.'),
     toleranceMax: duration(
@@ -290,7 +287,6 @@ const floor = z
     exemptions: z
       .enum(['Allowed', 'Forbidden'])
       .optional()
-      .meta({ default: 'Forbidden' })
       .describe('Whether a LockPolicy may exempt users and groups. Default: Forbidden.'),
   })
   .describe('Minimum requirements that a LockPolicy cannot weaken.');

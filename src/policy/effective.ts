@@ -11,8 +11,16 @@ import {
 import type { PolicyFloorSettings, Settings, TightenedSettings } from '../core/settings.ts';
 import { isObject } from '../core/locks/json.ts';
 import { enforcementLabel } from './built-in.ts';
-import { fieldNames, fields, type DeadHolderSettings, type FieldName, type FieldValues } from './fields.ts';
 import {
+  fieldNames,
+  fields,
+  type DeadHolderSettings,
+  type FieldName,
+  type FieldValues,
+  type FloorSpec,
+} from './fields.ts';
+import {
+  floorOf,
   floorSettingsOf,
   keptEnforcement,
   floorEnforcementOf,
@@ -159,7 +167,7 @@ export class EffectivePolicyBuilder {
     const wanted = this.#snapshot();
     const { origins, floors } = this.#applyFloors(wanted);
     const values = this.#merged();
-    const floorSpecs = this.#policies.flatMap(({ spec }) => spec.floor ?? []);
+    const floorSpecs = this.#floors().map(({ floor }) => floor);
     const sparesHolder = rulesSparingHolder(floorSpecs, wanted.values, values, isKeptInspected);
     const tightened = this.#tightened(values);
     const withConditions = this.#policies.filter(({ conditions }) => conditions.length > 0);
@@ -189,8 +197,8 @@ export class EffectivePolicyBuilder {
    */
   deniesDuplicates(): boolean {
     const field = 'rules[DuplicateIdentity]';
-    const isKept = this.#policies.some(
-      ({ spec: { floor } }) => floor && floorEnforcementOf(floor, 'DuplicateIdentity') === 'Deny',
+    const isKept = this.#floors().some(
+      ({ floor }) => floorEnforcementOf(floor, 'DuplicateIdentity') === 'Deny',
     );
     const isSetToDeny = this.#setters.get(field)?.layer[field] === 'Deny';
     return isSetToDeny || (isKept && this.#ofCluster?.[field] === 'Deny');
@@ -270,9 +278,7 @@ export class EffectivePolicyBuilder {
     readonly floors: readonly PolicyFloorSettings[];
   } {
     const { values: cluster, origins: inherited } = this.#cluster ?? wanted;
-    const floors = this.#policies.flatMap(({ ref, spec: { floor } }) =>
-      floor === undefined ? [] : { floor, name: describePolicy(ref) },
-    );
+    const floors = this.#floors();
     for (const { floor, name } of floors) this.#raiseRules({ floor, cluster, team: this.#merged() }, name);
     const team = this.#merged();
     for (const { floor, name } of floors) this.#limitValues({ floor, cluster, team: this.#merged() }, name);
@@ -300,6 +306,14 @@ export class EffectivePolicyBuilder {
     if (setter !== undefined)
       for (const reason of aboutTolerance) origins[reason] = describePolicy(setter.ref);
     return { origins, floors: checks };
+  }
+
+  /** The floors, each with the name of its policy. */
+  #floors(): readonly { readonly floor: FloorSpec; readonly name: string }[] {
+    return this.#policies.flatMap((policy) => {
+      const floor = floorOf(policy);
+      return floor === undefined ? [] : { floor, name: describePolicy(policy.ref) };
+    });
   }
 
   #raiseRules(under: UnderFloor, name: string): void {

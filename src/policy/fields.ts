@@ -72,9 +72,12 @@ export interface FieldReader {
   ) => CompiledPolicyCondition;
 }
 
+/** A floor, with the enforcement that it holds if it names none (`floorOf` in floor.ts). */
+export type FloorSpec = NonNullable<ClusterLockPolicySpec['floor']> & { readonly enforcement: Enforcement };
+
 /** What one floor demands for one lock. `floorEnforcementOf`, `keptEnforcement` and `capOf` in floor.ts explain its three enforcements. */
 export interface FloorDemands {
-  readonly spec: NonNullable<ClusterLockPolicySpec['floor']>;
+  readonly spec: FloorSpec;
   readonly stated: (reason: ViolationReason) => Enforcement;
   readonly kept: (reason: ViolationReason) => Enforcement;
   readonly cap: (reason: ViolationReason) => Enforcement;
@@ -82,7 +85,8 @@ export interface FloorDemands {
 
 /** How one field of a policy is read, shown, merged and limited by a floor. */
 interface Field<Spec, Value> {
-  readonly read: (spec: Spec, reader: FieldReader) => Value;
+  /** Undefined if the field sets nothing, and so inherits. */
+  readonly read: (spec: Spec, reader: FieldReader) => Value | undefined;
   readonly show: (value: Value) => string;
   /** Ranks a value. Among equally specific policies, the highest wins, and then the first. */
   readonly priority: (value: Value) => number;
@@ -133,6 +137,16 @@ const noNewChecks = (): null => null;
 const seconds = (ms: number): string => `${ms / 1_000}s`;
 const listed = (items: readonly string[]): string => items.join(', ') || 'none';
 const rankOf = (action: DeadHolderSettings['action']): number => deadHolderActions.indexOf(action);
+
+/**
+ * Lets an empty object inherit, as a tool may leave one when the last line in it is deleted. `exempt: {}` and `leaseDuration: {}` do not:
+ * stored policies use them to mean "nobody" and "any duration".
+ */
+function unlessEmpty<Spec extends object, Value>(
+  read: (spec: Spec, reader: FieldReader) => Value,
+): Field<Spec, Value>['read'] {
+  return (spec, reader) => (Object.keys(spec).length === 0 ? undefined : read(spec, reader));
+}
 
 /** Describes a field whose value `Deny` rejects writes that a rule otherwise only reports. `checked` names those writes. */
 function denyingField<Value extends string>(reason: ViolationReason, checked: string) {
@@ -200,7 +214,7 @@ const described = {
     },
   },
   candidates: {
-    read: readCandidates,
+    read: unlessEmpty(readCandidates),
     show: ({ usernames, holder, holderCondition }) =>
       [
         usernames === null ? 'anybody' : showAccounts(usernames),
@@ -218,7 +232,7 @@ const described = {
       holderCondition: inherited.holderCondition,
     }),
     isImpossible: ({ usernames }) => usernames?.length === 0,
-    // `holder: Any` counts as unset, because it is the CRD's default.
+    // `holder: Any` counts as unset, because it checks nothing.
     dropped: (inherited, own) =>
       (['serviceAccounts', 'holder', 'holderExpression'] as const)
         .filter((key) => (inherited[key] ?? 'Any') !== 'Any' && (own[key] ?? 'Any') === 'Any')
@@ -324,7 +338,7 @@ const described = {
     requires: null,
   },
   deadHolder: {
-    read: ({ action = 'Wait', container = null }) => ({ action, container }),
+    read: unlessEmpty(({ action = 'Wait', container = null }) => ({ action, container })),
     show: ({ action, container }) => (container === null ? action : `${action}, container ${container}`),
     // A conflict must not release a lock early.
     priority: ({ action }) => -rankOf(action),

@@ -189,12 +189,9 @@ describe('a policy', () => {
     expect(objectAt(await dryRun('ClusterLockPolicy', {}), 'spec')).toEqual({});
   });
 
-  test('gets the defaults of nested fields', async () => {
-    const spec = objectAt(await dryRun('ClusterLockPolicy', { candidates: {}, floor: {} }), 'spec');
-    expect(spec).toEqual({
-      candidates: { holder: 'Any' },
-      floor: { enforcement: 'Audit', exemptions: 'Forbidden' },
-    });
+  test('gets no defaults in nested fields', async () => {
+    const spec = { candidates: {}, deadHolder: {}, floor: {} };
+    expect(objectAt(await dryRun('ClusterLockPolicy', spec), 'spec')).toEqual(spec);
   });
 
   test.each(rejections)('$kind: $name is rejected', async ({ kind, spec, field, message }) => {

@@ -1,6 +1,6 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
 {{- $namespace := include "lockwarden.namespace" . }}
-{{- if $form := include "lockwarden.crdForm" (list . "clusterlockpolicies.lockwarden.dev" "72ad2a641f93cbc3") }}
+{{- if $form := include "lockwarden.crdForm" (list . "clusterlockpolicies.lockwarden.dev" "e59b210c3b2e3e19") }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -78,8 +78,7 @@ spec:
                   nullable: true
                   properties:
                     holder:
-                      default: Any
-                      description: "How the holder identity must match the pod that the requester’s token is bound to (HolderMismatch). Any: no check. PodName: it equals the pod name. PodNamePrefix: it starts with the pod name."
+                      description: "How the holder identity must match the pod that the requester’s token is bound to (HolderMismatch). Any: no check. PodName: it equals the pod name. PodNamePrefix: it starts with the pod name. Default: Any."
                       enum:
                         - Any
                         - PodName
@@ -138,8 +137,7 @@ spec:
                   nullable: true
                   properties:
                     action:
-                      default: Wait
-                      description: Wait lets the lease expire. Record also reports when the lock could have been released. Release releases it once the kubelet reports that the holder’s process has ended. ReleaseSilent also releases it without proof after two missed renewals, if a LockFence rejects late writes of the old leader.
+                      description: "Wait lets the lease expire. Record also reports when the lock could have been released. Release releases it once the kubelet reports that the holder’s process has ended. ReleaseSilent also releases it without proof after two missed renewals, if a LockFence rejects late writes of the old leader. Default: Wait."
                       enum:
                         - Wait
                         - Record
@@ -206,8 +204,7 @@ spec:
                   nullable: true
                   properties:
                     enforcement:
-                      default: Audit
-                      description: "The weakest enforcement that a LockPolicy may set. A write that the ClusterLockPolicies reject gets at least this enforcement, whichever fields a LockPolicy sets. Default: Audit."
+                      description: "The weakest enforcement that a LockPolicy may set. A write that the ClusterLockPolicies reject gets at least this enforcement, whichever fields a LockPolicy sets. Default: the strictest that this policy sets in `enforcement` or `rules`, and Deny if it has no `enforcement`."
                       enum:
                         - Deny
                         - Warn
@@ -215,7 +212,6 @@ spec:
                       nullable: true
                       type: string
                     exemptions:
-                      default: Forbidden
                       description: "Whether a LockPolicy may exempt users and groups. Default: Forbidden."
                       enum:
                         - Allowed
@@ -623,7 +619,7 @@ spec:
         status: {}
 {{- end }}
 {{- end }}
-{{- if $form := include "lockwarden.crdForm" (list . "lockpolicies.lockwarden.dev" "72ad2a641f93cbc3") }}
+{{- if $form := include "lockwarden.crdForm" (list . "lockpolicies.lockwarden.dev" "e59b210c3b2e3e19") }}
 {{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -701,8 +697,7 @@ spec:
                   nullable: true
                   properties:
                     holder:
-                      default: Any
-                      description: "How the holder identity must match the pod that the requester’s token is bound to (HolderMismatch). Any: no check. PodName: it equals the pod name. PodNamePrefix: it starts with the pod name."
+                      description: "How the holder identity must match the pod that the requester’s token is bound to (HolderMismatch). Any: no check. PodName: it equals the pod name. PodNamePrefix: it starts with the pod name. Default: Any."
                       enum:
                         - Any
                         - PodName
@@ -761,8 +756,7 @@ spec:
                   nullable: true
                   properties:
                     action:
-                      default: Wait
-                      description: Wait lets the lease expire. Record also reports when the lock could have been released. Release releases it once the kubelet reports that the holder’s process has ended. ReleaseSilent also releases it without proof after two missed renewals, if a LockFence rejects late writes of the old leader.
+                      description: "Wait lets the lease expire. Record also reports when the lock could have been released. Release releases it once the kubelet reports that the holder’s process has ended. ReleaseSilent also releases it without proof after two missed renewals, if a LockFence rejects late writes of the old leader. Default: Wait."
                       enum:
                         - Wait
                         - Record

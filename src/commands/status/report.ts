@@ -27,6 +27,7 @@ import type { InstallationConflict } from '../../inspect/cluster/own-namespace.t
 import {
   invalidPoliciesIn,
   lockoutPoliciesIn,
+  openFloorsIn,
   type InvalidPolicy,
   type LockoutPolicy,
 } from '../../inspect/cluster/policies.ts';
@@ -95,6 +96,8 @@ export interface ClusterStatus {
   readonly riskyPolicies: readonly LockoutPolicy[];
   /** The policies that match no existing lock, which often means a typo; absent if none is known. */
   readonly unmatchedPolicies?: readonly UnmatchedPolicy[];
+  /** The policies whose floor lets teams turn their protection off; absent if none is known. */
+  readonly openFloors?: readonly string[];
   /** The namespaces on which the label `lockwarden.dev/enforcement` has no effect; absent if none is known. */
   readonly ignoredLabels?: readonly IgnoredLabel[];
   readonly locks: {
@@ -150,6 +153,7 @@ export function clusterStatusOf(
   const limits = unreadDataOf(snapshot);
   const { invalidFences = [] } = context;
   const unmatchedPolicies = unmatchedPoliciesIn(snapshot, rows, null);
+  const openFloors = openFloorsIn(context.policies);
   const ignoredLabels = ignoredLabelsIn(snapshot, null);
   return {
     namespace: objects.namespace,
@@ -180,6 +184,7 @@ export function clusterStatusOf(
     ...(invalidFences.length > 0 && { invalidFences }),
     riskyPolicies: lockoutPoliciesIn(context.policies),
     ...(unmatchedPolicies.length > 0 && { unmatchedPolicies }),
+    ...(openFloors.length > 0 && { openFloors }),
     ...(ignoredLabels.length > 0 && { ignoredLabels }),
     locks: {
       count: rows.length,

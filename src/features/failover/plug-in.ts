@@ -17,7 +17,7 @@ export function addFailover({ context, store, lockEvents, lead, onShown }: Repli
   });
   // Each renewal asks, so the lock's own settings are looked up only where a policy has the field.
   const isOn = ({ namespace }: LockRef): boolean =>
-    store.policiesFor(namespace).some(({ spec }) => spec.deadHolder !== undefined) &&
+    store.policiesFor(namespace).some(({ layer }) => layer.deadHolder !== undefined) &&
     !controls.isTurnedOff &&
     controls.suspension === null;
   const failover = new FailoverController({

@@ -5,7 +5,7 @@
  * policy get their namespace excluded. In both cases the team's patterns are ignored, and each of its policies is applied to all of its
  * locks, as far as the floor allows. That is less exact, but rejects nothing that the webhook would allow.
  */
-import { floorEnforcementOf } from '../../policy/floor.ts';
+import { floorEnforcementOf, floorOf } from '../../policy/floor.ts';
 import { dropSubsumedPatterns, withOverlaps } from '../../policy/overlaps.ts';
 import { isPatternSubsetOf, placeholderNameFor } from '../../policy/pattern.ts';
 import type { Policy } from '../../policy/policy.ts';
@@ -17,7 +17,8 @@ import { settingsForName, sortedUnion, type StandInCoverage, type StandInSetting
 export const isClusterPolicy = ({ ref }: Policy): boolean => ref.kind === 'ClusterLockPolicy';
 
 /** Whether the policy has a floor that rejects early takeovers. The stand-in can only reject, so milder floors do not concern it. */
-function hasRejectingFloor({ spec: { floor } }: Policy): boolean {
+function hasRejectingFloor(policy: Policy): boolean {
+  const floor = floorOf(policy);
   return floor !== undefined && floorEnforcementOf(floor, 'PrematureTakeover') === 'Deny';
 }
 

@@ -8,7 +8,6 @@ import { editorSchemaOf } from '../../../src/policy/json-schema.ts';
 import { parsePolicy } from '../../../src/policy/policy.ts';
 import { generated } from '../../../tools/generate.ts';
 import { files, read } from '../style/tree.ts';
-import { cluster, lock, storeWith, team } from '../../support/policy/policies.ts';
 import { rejections } from '../../support/policy/rejections.ts';
 import { structuralSchemaOf } from '../../../tools/schemas/structural.ts';
 
@@ -92,15 +91,9 @@ describe.each(kinds)('the schema of $kind', (policyKind) => {
     expect(boundless.map(([path]) => path)).toEqual([]);
   });
 
-  it('has defaults only in nested objects, and for the status', () => {
+  it('has no default in `spec`, where it would override what is inherited', () => {
     const withDefaults = schemas.filter(([, schema]) => schema['default'] !== undefined);
-    const candidates = ['.spec.candidates.holder', '.spec.deadHolder.action'];
-    const floors = ['.spec.floor.enforcement', '.spec.floor.exemptions'];
-    expect(withDefaults.map(([path]) => path)).toEqual([
-      ...candidates,
-      ...(policyKind.kind === 'LockPolicy' ? [] : floors),
-      '.status',
-    ]);
+    expect(withDefaults.map(([path]) => path)).toEqual(['.status']);
   });
 
   it('uses only existing fields in CEL', () => {
@@ -109,21 +102,6 @@ describe.each(kinds)('the schema of $kind', (policyKind) => {
       for (const [, field = ''] of rule.matchAll(/\bself((?:\.(?!exists|all|contains)\w+)+)/gu))
         expect(paths, rule).toContain(`${path}${field}`);
   });
-});
-
-it('the defaults of the CRD do not change the meaning of a policy', () => {
-  const tenant = team({ enforcement: 'Audit', exempt: { users: ['jane'] } });
-  const meaning = (spec: object) => {
-    const effective = storeWith(cluster('p', spec), tenant).effectiveFor(lock);
-    // A parsed policy has functions, which are never equal to those of another store.
-    const overruled = effective?.overruled?.map((each) => ({ ...each, policy: each.policy.ref }));
-    return { ...effective, overruled };
-  };
-  for (const [path, { default: value }] of walk(structuralSchemaOf(clusterPolicyDefinition), '')) {
-    const [parent = '', child = ''] = path.split('.').slice(-2);
-    if (value !== undefined)
-      expect(meaning({ [parent]: { [child]: value } })).toEqual(meaning({ [parent]: {} }));
-  }
 });
 
 describe('a rule in CEL', () => {

@@ -14,7 +14,6 @@ import {
 } from '../../../src/policy/api.ts';
 import { classifyNamespaces } from '../../../src/policy/classes.ts';
 import { parseDurationMs } from '../../../src/policy/duration.ts';
-import type { FloorSpec } from '../../../src/policy/floor.ts';
 import type { Policy } from '../../../src/policy/policy.ts';
 import { standInScopeOf } from '../../../src/features/stand-in/scope-of-policies.ts';
 import { standInSettingsFor } from '../../../src/features/stand-in/scope.ts';
@@ -37,6 +36,8 @@ import {
 import { lintAgainstCluster } from '../../../src/features/lint/combinations.ts';
 import { generated } from './generated.ts';
 import { cluster, lock, ownNamespace, storeWith, team } from '../../support/policy/policies.ts';
+
+type FloorSpec = NonNullable<ClusterLockPolicySpec['floor']>;
 
 const ci = { ...pod('b'), username: 'system:serviceaccount:team:ci' };
 const honest = {
@@ -72,8 +73,8 @@ function caseOf(changes: Partial<Write>) {
 }
 
 const effectiveOf = (...policies: Policy[]) => storeWith(...policies).effectiveFor(lock)!;
-const levelOf = ({ rules, enforcement = 'Audit' }: FloorSpec, reason: ViolationReason) =>
-  rules?.findLast((rule) => rule.reason === reason)?.enforcement ?? enforcement;
+const levelOf = ({ rules, enforcement }: FloorSpec, own: ClusterLockPolicySpec, reason: ViolationReason) =>
+  rules?.findLast((rule) => rule.reason === reason)?.enforcement ?? enforcement ?? own.enforcement ?? 'Deny';
 const severityOf = ({ violations: [first] }: Decision) =>
   first === undefined ? -1 : enforcementSeverity[first.enforcement];
 
@@ -127,7 +128,7 @@ describe('for generated policies', () => {
             // These rules decide together what an early takeover is, so the floor's entry for any of them can allow it.
             const early: ViolationReason[] = ['PrematureTakeover', 'DeadHolderTakeover', 'HandedOn'];
             const least = (early.includes(reason) ? early : [reason])
-              .map((each) => levelOf(floor, each))
+              .map((each) => levelOf(floor, ofCluster[0]!, each))
               .reduce(milderEnforcement, isSpared ? milderEnforcement(enforcement, 'Warn') : enforcement);
             if (least === 'Deny') rejectedFor.add(reason);
             if (got < enforcementSeverity[least]) throw new Error(`${reason} is milder than ${least}`);

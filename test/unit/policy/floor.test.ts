@@ -14,6 +14,7 @@ import { standInSettingsFor } from '../../../src/features/stand-in/scope.ts';
 import {
   clusterPolicyDefinition,
   lockPolicyDefinition,
+  type ClusterLockPolicySpec,
   type LockPolicySpec,
 } from '../../../src/policy/api.ts';
 import type { Policy } from '../../../src/policy/policy.ts';
@@ -55,11 +56,44 @@ it('no rule and no tolerance is stricter than both the cluster and the team ask,
   fc.assert(property, { numRuns: cases(300) });
 });
 
-describe.each<[string, Enforcement, Policy[]]>([
-  ['its installation', 'Audit', []],
-  ['a policy', 'Deny', [cluster('audit', { enforcement: 'Audit' })]],
-])('under a floor of Deny, in a cluster that is audit-only by %s,', (_, installed, others) => {
-  const floor = cluster('floor', { floor: { enforcement: 'Deny' } });
+describe('a floor without `enforcement`', () => {
+  const off = team({ enforcement: 'Audit' });
+  const takeovers = [{ reason: 'PrematureTakeover', enforcement: 'Deny' }] as const;
+
+  it.each<[Enforcement, ClusterLockPolicySpec, Enforcement]>([
+    ['Deny', {}, 'Deny'],
+    ['Warn', {}, 'Warn'],
+    ['Audit', {}, 'Audit'],
+    ['Audit', { enforcement: 'Deny' }, 'Deny'],
+    ['Deny', { enforcement: 'Warn' }, 'Warn'],
+    ['Deny', { enforcement: 'Audit' }, 'Audit'],
+    ['Deny', { enforcement: 'Audit', rules: [...takeovers] }, 'Deny'],
+  ])('in a cluster with the default %s and %j keeps a team at %s', (installed, spec, expected) => {
+    const store = storeOf(installed, cluster('c', { ...spec, floor: { toleranceMax: '2s' } }), off);
+    expect(settingsIn(store).enforcement.PrematureTakeover).toBe(expected);
+    expect(standInOf(store) !== null).toBe(expected === 'Deny');
+  });
+
+  it('holds no more than its own policy asks for, whatever a narrower one does', () => {
+    const narrower = cluster('n', { match: { namespaces: ['team'] }, enforcement: 'Deny' });
+    const store = storeOf('Deny', cluster('c', { enforcement: 'Warn', floor: {} }), narrower, off);
+    expect(settingsIn(store).enforcement.PrematureTakeover).toBe('Warn');
+  });
+
+  it('differs from a stored one, in which the CRD has written `Audit`', () => {
+    const floor = { enforcement: 'Audit', exemptions: 'Forbidden', toleranceMax: '2s' } as const;
+    const store = storeOf('Deny', cluster('c', { enforcement: 'Deny', floor }), off);
+    expect(settingsIn(store).enforcement.PrematureTakeover).toBe('Audit');
+  });
+});
+
+describe.each<[string, Enforcement, Policy[], { enforcement?: Enforcement }]>([
+  ['its installation', 'Audit', [], { enforcement: 'Deny' }],
+  ['its installation, and the floor names none', 'Audit', [], {}],
+  ['a policy', 'Deny', [cluster('audit', { enforcement: 'Audit' })], { enforcement: 'Deny' }],
+  ['a policy, and the floor names none', 'Deny', [cluster('audit', { enforcement: 'Audit' })], {}],
+])('under a floor of Deny, in a cluster that is audit-only by %s,', (_, installed, others, spec) => {
+  const floor = cluster('floor', { floor: spec });
 
   it.each<[LockPolicySpec, Enforcement]>([
     [{ enforcement: 'Audit' }, 'Audit'],

@@ -9,8 +9,10 @@ import {
   type Enforcement,
 } from '../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
+import type { LockPolicySpec } from '../../../src/policy/api.ts';
 import type { Policy } from '../../../src/policy/policy.ts';
 import { resolveEffectivePolicy } from '../../../src/policy/resolve.ts';
+import { fieldValuesOf } from '../../../src/policy/values.ts';
 import { cluster, local, lock, ownNamespace, team } from '../../support/policy/policies.ts';
 
 const effectiveFor = (other: Partial<LockRef>, ...policies: Policy[]) =>
@@ -261,4 +263,30 @@ describe('a floor', () => {
       }),
     );
   });
+});
+
+describe('an empty object', () => {
+  const platform = cluster('c', {
+    candidates: { serviceAccounts: ['team/app'] },
+    deadHolder: { action: 'Record' },
+    exempt: { users: ['sam'] },
+    leaseDuration: { max: '60s' },
+  });
+  const valuesUnder = (spec: LockPolicySpec) => fieldValuesOf(effectiveFor({}, platform, team(spec))!);
+
+  it.each(['candidates', 'deadHolder'] as const)('inherits `%s`', (field) =>
+    expect(valuesUnder({ [field]: {} })[field]).toBe(platform.layer[field]),
+  );
+
+  it('differs from the defaults that older CRDs have stored', () =>
+    expect(valuesUnder({ candidates: { holder: 'Any' }, deadHolder: { action: 'Wait' } })).toMatchObject({
+      candidates: { usernames: null },
+      deadHolder: { action: 'Wait' },
+    }));
+
+  it('clears `exempt` and `leaseDuration`', () =>
+    expect(valuesUnder({ exempt: {}, leaseDuration: {} })).toMatchObject({
+      exempt: { usernames: [] },
+      leaseDuration: { max: null },
+    }));
 });

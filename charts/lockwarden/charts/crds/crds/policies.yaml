@@ -7,7 +7,7 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
     kustomize.toolkit.fluxcd.io/prune: disabled
-    lockwarden.dev/digest: 72ad2a641f93cbc3
+    lockwarden.dev/digest: e59b210c3b2e3e19
     meta.helm.sh/release-name: lockwarden
     meta.helm.sh/release-namespace: lockwarden-system
   labels:
@@ -71,8 +71,7 @@ spec:
                   nullable: true
                   properties:
                     holder:
-                      default: Any
-                      description: "How the holder identity must match the pod that the requester’s token is bound to (HolderMismatch). Any: no check. PodName: it equals the pod name. PodNamePrefix: it starts with the pod name."
+                      description: "How the holder identity must match the pod that the requester’s token is bound to (HolderMismatch). Any: no check. PodName: it equals the pod name. PodNamePrefix: it starts with the pod name. Default: Any."
                       enum:
                         - Any
                         - PodName
@@ -131,8 +130,7 @@ spec:
                   nullable: true
                   properties:
                     action:
-                      default: Wait
-                      description: Wait lets the lease expire. Record also reports when the lock could have been released. Release releases it once the kubelet reports that the holder’s process has ended. ReleaseSilent also releases it without proof after two missed renewals, if a LockFence rejects late writes of the old leader.
+                      description: "Wait lets the lease expire. Record also reports when the lock could have been released. Release releases it once the kubelet reports that the holder’s process has ended. ReleaseSilent also releases it without proof after two missed renewals, if a LockFence rejects late writes of the old leader. Default: Wait."
                       enum:
                         - Wait
                         - Record
@@ -199,8 +197,7 @@ spec:
                   nullable: true
                   properties:
                     enforcement:
-                      default: Audit
-                      description: "The weakest enforcement that a LockPolicy may set. A write that the ClusterLockPolicies reject gets at least this enforcement, whichever fields a LockPolicy sets. Default: Audit."
+                      description: "The weakest enforcement that a LockPolicy may set. A write that the ClusterLockPolicies reject gets at least this enforcement, whichever fields a LockPolicy sets. Default: the strictest that this policy sets in `enforcement` or `rules`, and Deny if it has no `enforcement`."
                       enum:
                         - Deny
                         - Warn
@@ -208,7 +205,6 @@ spec:
                       nullable: true
                       type: string
                     exemptions:
-                      default: Forbidden
                       description: "Whether a LockPolicy may exempt users and groups. Default: Forbidden."
                       enum:
                         - Allowed
@@ -622,7 +618,7 @@ metadata:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
     kustomize.toolkit.fluxcd.io/prune: disabled
-    lockwarden.dev/digest: 72ad2a641f93cbc3
+    lockwarden.dev/digest: e59b210c3b2e3e19
     meta.helm.sh/release-name: lockwarden
     meta.helm.sh/release-namespace: lockwarden-system
   labels:
@@ -686,8 +682,7 @@ spec:
                   nullable: true
                   properties:
                     holder:
-                      default: Any
-                      description: "How the holder identity must match the pod that the requester’s token is bound to (HolderMismatch). Any: no check. PodName: it equals the pod name. PodNamePrefix: it starts with the pod name."
+                      description: "How the holder identity must match the pod that the requester’s token is bound to (HolderMismatch). Any: no check. PodName: it equals the pod name. PodNamePrefix: it starts with the pod name. Default: Any."
                       enum:
                         - Any
                         - PodName
@@ -746,8 +741,7 @@ spec:
                   nullable: true
                   properties:
                     action:
-                      default: Wait
-                      description: Wait lets the lease expire. Record also reports when the lock could have been released. Release releases it once the kubelet reports that the holder’s process has ended. ReleaseSilent also releases it without proof after two missed renewals, if a LockFence rejects late writes of the old leader.
+                      description: "Wait lets the lease expire. Record also reports when the lock could have been released. Release releases it once the kubelet reports that the holder’s process has ended. ReleaseSilent also releases it without proof after two missed renewals, if a LockFence rejects late writes of the old leader. Default: Wait."
                       enum:
                         - Wait
                         - Record

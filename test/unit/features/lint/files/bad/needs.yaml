@@ -27,6 +27,7 @@ spec:
   deletion: Deny
   inspectRenewals: true # ! NoEffect never inspected
   floor:
+    enforcement: Audit
     toleranceMax: 1m # ! NoEffect above 10s
 ---
 apiVersion: lockwarden.dev/v1alpha1
