@@ -102,8 +102,12 @@ export function lintAgainstCluster(
     added === undefined
       ? stored
       : [added, ...stored.filter(({ ref }) => ref.namespace !== '' || ref.name !== added.ref.name)];
+  return lintAgainstOthers(policy, all, lintContextOf(store, ownNamespace));
+}
+
+export function lintContextOf(store: PolicyStore, ownNamespace: string): LintContext {
   const namespaces = { get: (name: string) => (store.hasNamespace(name) ? store.labelsOf(name) : undefined) };
-  return lintAgainstOthers(policy, all, { ownNamespace, namespaces, enforcement: store.enforcement });
+  return { ownNamespace, namespaces, enforcement: store.enforcement };
 }
 
 function isFloorFor({ ref }: Policy, other: Policy): boolean {

@@ -34,12 +34,9 @@ const overlapLimits = { overlaps: examplesMax, steps: 20_000 };
 /** The effective settings of made-up locks that both policies cover. */
 export function* resolveExampleLocks(a: Policy, b: Policy, context: LintContext): Generator<Example> {
   if (!policiesMayOverlap(a, b)) return;
+  const { ownNamespace, enforcement = 'Deny' } = context;
   for (const example of exampleLocksOf([a, b], context)) {
-    const effective = resolveEffectivePolicy({
-      ...example,
-      policies: [a, b],
-      ownNamespace: context.ownNamespace,
-    });
+    const effective = resolveEffectivePolicy({ ...example, policies: [a, b], ownNamespace, enforcement });
     if (effective?.policies.length === 2) yield { ...effective, lock: example.lock };
   }
 }
@@ -110,12 +107,12 @@ function sharedPatterns(a: readonly string[], b: readonly string[]): readonly st
   return withOverlaps(lists, overlapLimits).patterns.filter(isShared).slice(0, examplesMax);
 }
 
-const namesOf = ({ spec }: Policy): readonly string[] => spec.match?.names ?? ['*'];
+export const namesOf = ({ spec }: Policy): readonly string[] => spec.match?.names ?? ['*'];
 
 /**
  * The patterns of the namespaces that a policy may cover. Names that the selector lists for `kubernetes.io/metadata.name` take precedence.
  */
-function namespacesOf({ ref, spec: { match = {} } }: Policy): readonly string[] {
+export function namespacesOf({ ref, spec: { match = {} } }: Policy): readonly string[] {
   if (ref.kind === 'LockPolicy') return [ref.namespace];
   const { namespaces = ['*'], namespaceSelector } = match;
   if (namespaceSelector === undefined) return namespaces;

@@ -48,6 +48,8 @@ export const lintRules = {
   CostlyFences: 'warning',
   NoPolicy: 'warning',
   BelowFloor: 'warning',
+  /** A ClusterLockPolicy sets `Audit` or `Warn` for a namespace, where a LockPolicy goes on rejecting. */
+  StillRejected: 'warning',
   /** `exempt`, `leaseDuration` or `candidates` drops the inherited parts that it does not repeat. */
   DropsInherited: 'warning',
   /** A name in `exempt` has a wildcard or the wrong form, or a ServiceAccount in `candidates` seems to be misspelt. */
@@ -73,7 +75,7 @@ export const lintRules = {
   NeverReleased: 'warning',
   /** A value needs another setting, as `CandidateNotAllowed` needs `candidates`. */
   NeedsSetting: 'warning',
-  /** A value has no effect, such as `deadHolder.container` with the action `Wait`. */
+  /** A value has no effect, such as `deadHolder.container` with the action `Wait`, or an exclusion in a policy that sets nothing. */
   NoEffect: 'warning',
   /** `failurePolicy: Fail` everywhere, so no lock could change its holder while lockwarden is down. */
   FailEverywhere: 'warning',

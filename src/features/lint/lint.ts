@@ -25,6 +25,7 @@ import { lintRequiredSettings } from './needs.ts';
 import { lintRegularExpressions } from './patterns.ts';
 import { lintSinglePolicy } from './policy-remarks.ts';
 import { isPolicy, lintDroppedNamespace, readPolicy, type PolicyFromFile } from './read-policy.ts';
+import { lintStillRejected, namedNamespacesOf } from './still-rejected.ts';
 import { candidateAccountsOf, lintAccountsAsUsers, lintMisspeltCandidates } from './subjects.ts';
 
 interface LintResult {
@@ -94,9 +95,12 @@ function lintTogether(
   });
   const all = [...policies.values()];
   const knownAccounts = [...accounts, ...all.flatMap(candidateAccountsOf)];
+  const teamsNamedBy = (policy: PolicyFromFile) =>
+    namedNamespacesOf(policy).flatMap((name) => byNamespace.get(name) ?? []);
   const unmet = all.flatMap((policy) =>
     locateRemarks(policy.manifest, [
       ...lintRequiredSettings(policy, all),
+      ...[...lintStillRejected(policy, teamsNamedBy(policy), context)].flat(),
       ...lintMisspeltCandidates(policy, accounts),
       ...lintAccountsAsUsers(policy, (name) => knownAccounts.filter((each) => each.endsWith(`/${name}`))),
     ]),

@@ -9,10 +9,11 @@ import {
   type ViolationReason,
 } from '../../core/reasons.ts';
 import type { FieldPath } from '../../text/input/yaml.ts';
-import { isExcludedNamespace } from '../../policy/built-in.ts';
+import { isExcludedNamespace, nonElectionLeases } from '../../policy/built-in.ts';
 import { parseDurationMs } from '../../policy/duration.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
 import { toleranceMsMax } from '../../policy/fields.ts';
+import { matchesEveryName, matchesPattern } from '../../policy/pattern.ts';
 import type { Policy } from '../../policy/policy.ts';
 import { fieldValuesOf, requirements } from '../../policy/values.ts';
 import { policiesMayOverlap } from './example-locks.ts';
@@ -144,6 +145,34 @@ export function* lintNoEffect({ spec }: Policy): Generator<LintRemark> {
       `no policy may have a tolerance above ${toleranceMsMax / 1_000}s anyway`,
       'give a shorter one',
     );
+}
+
+/** Reports an exclusion that is written as an exemption: in a policy that sets nothing, and so has nothing to exclude locks from. */
+export function* lintIdleExclusion(policy: Policy): Generator<LintRemark> {
+  const field = (['excludeNamespaces', 'excludeNames'] as const).find((each) => policy.spec.match?.[each]);
+  if (field === undefined || setsAnything(policy) || namesExceptedLocks(policy)) return;
+  yield {
+    rule: 'NoEffect',
+    path: ['spec', 'match', field],
+    message: `the policy sets nothing, and \`${field}\` only narrows this policy, so it exempts no lock`,
+    suggestion: `to stop rejections, list the same in \`${field === 'excludeNames' ? 'names' : 'namespaces'}\`, and set \`enforcement: Audit\``,
+  };
+}
+
+function setsAnything({ spec, layer, conditions }: Policy): boolean {
+  return (
+    spec.floor !== undefined ||
+    conditions.length > 0 ||
+    Object.values(layer).some((value) => value !== undefined)
+  );
+}
+
+/** Whether a policy may select locks that the defaults leave out. It protects them even if it sets nothing. */
+function namesExceptedLocks({ spec: { match = {} } }: Policy): boolean {
+  const { namespaces = [], names = [] } = match;
+  const isExcepted = (name: string): boolean =>
+    !matchesEveryName(name) && nonElectionLeases.some((lease) => matchesPattern(name, lease.name));
+  return namespaces.some(isExcludedNamespace) || names.some(isExcepted);
 }
 
 export function describeRequiredSetting(

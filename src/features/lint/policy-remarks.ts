@@ -3,7 +3,7 @@ import { formatFieldPath, type Policy } from '../../policy/policy.ts';
 import { lintComparisons } from './comparisons.ts';
 import { lintRules, lintRemarksMax, type LintRule, type LintRemark } from './finding.ts';
 import { lintSelectorLabels } from './labels.ts';
-import { lintNoEffect } from './needs.ts';
+import { lintIdleExclusion, lintNoEffect } from './needs.ts';
 import { lintOwnWrites } from './own-writes.ts';
 import { lintNamePatterns } from './patterns.ts';
 import {
@@ -27,6 +27,7 @@ export function lintSinglePolicy(policy: Policy, ownNamespace: string): readonly
     lintComparisons(policy),
     lintOwnWrites(policy),
     lintNoEffect(policy),
+    lintIdleExclusion(policy),
   ].map((remarks) => [...remarks].slice(0, lintRemarksMax));
 }
 

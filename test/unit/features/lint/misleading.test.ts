@@ -103,12 +103,14 @@ describe('a `match`', () => {
     '{ excludeNamespaces: [a] }',
     '{ namespaces: [a], namespaceSelector: {} }',
     '{ namespaceSelector: { matchLabels: { a: "" } } }',
-  ])('%s says what it selects', (match) => expect(said(clusterPolicy(`match: ${match}`))).toBe(''));
+  ])('%s says what it selects', (match) =>
+    expect(said(clusterPolicy(`match: ${match}\ndeletion: Deny`))).toBe(''),
+  );
 });
 
 describe.each(['names', 'excludeNames'])('a pattern in `%s`', (field) => {
   const about = (...patterns: string[]): string =>
-    said(policy(`match: { ${field}: ${JSON.stringify(patterns)} }`));
+    said(policy(`match: { ${field}: ${JSON.stringify(patterns)} }\ndeletion: Deny`));
 
   it.each(['orders.*', 'orders.*lock', 'a.*b.*'])(
     '%s reads like a regular expression, until a suggestion is followed',

@@ -25,6 +25,7 @@ import { patience } from '../../../support/patience.ts';
 import { reviewFence } from '../../../../src/features/fences/review.ts';
 import { checkedFenceKind } from '../../../../src/features/fences/slips.ts';
 import { record as recordOf, stored, t0 } from '../../../support/locks.ts';
+import type { Policy } from '../../../../src/policy/policy.ts';
 import { PolicyDescriber } from '../../../../src/features/policy-conditions/conditions.ts';
 
 beforeEach(renewFixture);
@@ -165,6 +166,39 @@ describe('with a holder that the replica has checked', () => {
 
   it('a ClusterLockPolicy is checked in all namespaces', () =>
     expect(apply({ leaseDuration: { max: '10s' } }, 'ClusterLockPolicy', '')).toContain('lease/team/orders'));
+});
+
+describe('a ClusterLockPolicy that sets Audit while a team says Deny', () => {
+  const told = /lockpolicy\/team\/p overrides this, and still rejects PrematureTakeover .*\[StillRejected\]/;
+  const statusOf = async (policy: Policy): Promise<string> =>
+    (await checks.warningsAbout(policy, new TimeSlicer(context, new AbortController().signal))).join('\n');
+
+  it.each<[object, boolean, boolean]>([
+    [{ namespaces: ['team'] }, true, true],
+    [{ namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': 'team' } } }, true, true],
+    [{ namespaces: ['te*'] }, true, false],
+    [{ namespaceSelector: { matchLabels: { stage: 'lab' } } }, true, false],
+    [{ names: ['orders'] }, true, false],
+    [{ namespaceSelector: { matchLabels: { stage: 'prod' } } }, false, false],
+    [{ namespaces: ['other'] }, false, false],
+    [{ namespaces: ['*'] }, false, false],
+  ])('for %j: its writer is told (%s), and its status says so (%s)', async (match, isTold, isKept) => {
+    policies.store.putNamespace('team', { 'kubernetes.io/metadata.name': 'team', stage: 'lab' });
+    policies.store.put(team({ enforcement: 'Deny' }));
+    const spec = { match, enforcement: 'Audit' } as const;
+    expect(told.test(apply(spec, 'ClusterLockPolicy', ''))).toBe(isTold);
+    expect(told.test(await statusOf(cluster('c', spec)))).toBe(isKept);
+  });
+
+  it('has a status that follows the team’s policy', async () => {
+    const policy = cluster('c', { match: { namespaces: ['team'] }, enforcement: 'Audit' });
+    policies.store.put(policy);
+    expect(await statusOf(policy)).toBe('');
+    policies.store.put(team({ enforcement: 'Deny' }));
+    expect(await statusOf(policy)).toMatch(told);
+    policies.store.put(team({ enforcement: 'Warn' }));
+    expect(await statusOf(policy)).toBe('');
+  });
 });
 
 describe('with a holder that the replica has not checked', () => {

@@ -5,6 +5,7 @@ metadata:
   name: names
   namespace: team
 spec:
+  deletion: Deny
   match:
     names:
       - orders
@@ -22,6 +23,7 @@ metadata:
   name: all-but-all
   namespace: team
 spec:
+  deletion: Deny
   match:
     excludeNames: ['*'] # ! MatchesNothing `*` leaves out every lock
 ---
@@ -30,6 +32,7 @@ kind: ClusterLockPolicy
 metadata:
   name: namespaces
 spec:
+  deletion: Deny
   match:
     namespaces:
       - team.a # ! MatchesNothing names of namespaces have at most 63 characters, none of them a `.`
