@@ -26,6 +26,7 @@ import { reviewFence } from '../../../../src/features/fences/review.ts';
 import { checkedFenceKind } from '../../../../src/features/fences/slips.ts';
 import { record as recordOf, stored, t0 } from '../../../support/locks.ts';
 import type { Policy } from '../../../../src/policy/policy.ts';
+import { PolicyStore } from '../../../../src/policy/store.ts';
 import { PolicyDescriber } from '../../../../src/features/policy-conditions/conditions.ts';
 
 beforeEach(renewFixture);
@@ -368,6 +369,15 @@ it('a namespace whose policies take long to check gets only its share of the tim
   expect(apply({}, 'LockPolicy', 'other')).toBe('');
   time.advance(20_000);
   expect(apply({})).toBe('');
+});
+
+it('a correct policy gets no warning if a busy replica cannot compare it with all others', () => {
+  for (const name of ['a', 'b', 'c']) policies.store.put(cluster(name, { match: { names: [name] } }));
+  vi.spyOn(policies.store, 'inForceIn').mockImplementation(function (this: PolicyStore, namespace) {
+    time.advance(60);
+    return PolicyStore.prototype.inForceIn.call(this, namespace);
+  });
+  expect(apply({ match: { namespaces: ['lab'] }, deletion: 'Deny' }, 'ClusterLockPolicy', '')).toBe('');
 });
 
 it('warns of an impossible label in a selector, and still uses the policy', () => {
