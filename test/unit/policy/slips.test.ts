@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import { lastAppliedKey } from '../../../src/core/last-applied.ts';
-import { asUnchecked } from '../../../src/core/locks/json.ts';
 import { whyNotInForce } from '../../../src/features/policy-conditions/status.ts';
 import type { LockPolicyObject } from '../../../src/policy/api.ts';
 import { checkedPolicyKinds, slipsIn } from '../../../src/policy/slips.ts';
@@ -70,7 +69,7 @@ describe('a replica that starts, or a command', () => {
     };
     const object = { kind, metadata: { name: ref.name, generation: 2, annotations }, spec, status };
     const store = new PolicyStore('lockwarden');
-    const why = whyNotInForce(store.put(readPolicyObject(ref, asUnchecked<LockPolicyObject>(object))));
+    const why = whyNotInForce(store.put(readPolicyObject(ref, object as unknown as LockPolicyObject)));
     const auditOnlyIn = ['batch', 'shop'].filter((namespace) => {
       const effective = store.effectiveFor({ kind: 'Lease', namespace, name: 'a' });
       return effective?.settings.enforcement.PrematureTakeover === 'Audit';
