@@ -46,6 +46,8 @@ export const valuesSchema = {
   $comment: 'Generated from tools/chart-schema.ts by `npm run generate`. Do not edit.',
   type: 'object',
   additionalProperties: false,
+  // Helm removes a blank value, and the installation would then enforce.
+  required: ['auditOnly'],
   properties: {
     image: fields({
       repository: matching('^((.*/)?[^/:]+)?$'),

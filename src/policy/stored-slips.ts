@@ -31,7 +31,7 @@ function fieldsDroppedFrom(object: unknown, kind: CheckedKind): readonly PolicyV
 }
 
 /** Whether the status says that the present generation is invalid. A policy has a condition for that, and a fence a reason. */
-function isCalledInvalid(object: unknown): boolean {
+export function isCalledInvalid(object: unknown): boolean {
   const generation = jsonValueAt(object, 'metadata', 'generation');
   if (jsonValueAt(object, 'status', 'observedGeneration') !== generation) return false;
   const reasons = listAt(object, 'status', 'conditions').map((each) => textAt(each, 'reason'));

@@ -1,5 +1,5 @@
 /**
- * Refuses an edit that removes a policy's limit on namespaces, or leaves its `match` empty. In a patch, a field without a value means
+ * Refuses an edit that removes a policy's limit on namespaces, or leaves its `match` or its selector empty. In a patch, a field without a value means
  * "remove it", so a blank line would otherwise widen the policy without leaving a trace.
  */
 import { clusterPolicyDefinition, type ClusterLockPolicySpec } from './api.ts';
@@ -9,7 +9,7 @@ import { selectorAsRequirements } from './selector.ts';
 const noLimitOnNamespaces: PolicyValidationError = {
   path: ['spec', 'match', 'namespaces'],
   field: 'spec.match.namespaces',
-  why: "the edit removes the limit on namespaces (to mean all, write `['*']`, or create a new policy without `match`)",
+  why: "the edit removes the limit on namespaces (to mean all but the excluded ones, write `['*']`, or create a new policy without `match`)",
 };
 
 const emptyMatch: PolicyValidationError = {
@@ -18,20 +18,35 @@ const emptyMatch: PolicyValidationError = {
   why: "the edit leaves it empty (to mean all locks, write `match.names: ['*']`, or delete `match`)",
 };
 
+const emptySelector: PolicyValidationError = {
+  path: ['spec', 'match', 'namespaceSelector'],
+  field: 'spec.match.namespaceSelector',
+  why: "the edit leaves it empty (to mean all, delete it and write `match.namespaces: ['*']`)",
+};
+
 /** @param lastValidSpec null if no version has been valid */
 export function faultsOfEdit(
   lastValidSpec: unknown,
   after: ClusterLockPolicySpec,
 ): readonly PolicyValidationError[] {
-  if (lastValidSpec === null || after.match?.namespaces !== undefined || hasSelector(after)) return [];
+  const { namespaces, namespaceSelector } = after.match ?? {};
+  const isExplicit = namespaceSelector === undefined ? namespaces !== undefined : hasSelector(after);
+  if (lastValidSpec === null || isExplicit) return [];
   const before = clusterPolicyDefinition.spec.safeParse(lastValidSpec).data ?? {};
-  if (limitsNamespaces(before)) return [noLimitOnNamespaces];
+  if (namespaces === undefined && losesLimit(before, after)) return [noLimitOnNamespaces];
+  if (namespaceSelector !== undefined && hasSelector(before)) return [emptySelector];
   const isEmptied = after.match !== undefined && !hasMatchFields(after) && hasMatchFields(before);
   return isEmptied ? [emptyMatch] : [];
 }
 
-function limitsNamespaces(spec: ClusterLockPolicySpec): boolean {
-  return hasSelector(spec) || spec.match?.namespaces?.includes('*') === false;
+/** @param after neither names nor selects namespaces */
+function losesLimit(before: ClusterLockPolicySpec, after: ClusterLockPolicySpec): boolean {
+  if (hasSelector(before) || before.match?.namespaces?.includes('*') === false) return true;
+  return hasExclusion(before) && !hasExclusion(after);
+}
+
+function hasExclusion({ match }: ClusterLockPolicySpec): boolean {
+  return (match?.excludeNamespaces ?? []).length > 0;
 }
 
 function hasSelector({ match }: ClusterLockPolicySpec): boolean {

@@ -130,6 +130,8 @@ describe('a list or map without entries', { timeout }, () => {
 describe('the mode', { timeout }, () => {
   const env = (value: string) => ({ env: { LOCKWARDEN_ENFORCEMENT: value } });
 
+  it('may not be blank', () => expect(install({ auditOnly: null })).rejects.toThrow('auditOnly'));
+
   it.each([
     [{ extraArgs: ['--enforcement=Deny'] }, 'platform', '--enforcement=Deny in extraArgs'],
     [

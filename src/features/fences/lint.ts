@@ -1,5 +1,6 @@
 /** Lints the fences in manifest files for mistakes, conflicts with each other, and slowing down the same writes. Pure. */
 import { blankField } from '../lint/fields.ts';
+import { lintInvalidExport } from '../lint/invalid-export.ts';
 import { checkedFenceKind } from './slips.ts';
 import { manifestsIn, valueAtFieldPath, type Manifest, type SourceFile } from '../../text/input/manifests.ts';
 import type { FieldFault } from '../../text/input/yaml.ts';
@@ -50,6 +51,7 @@ export function lintFenceManifests(manifests: readonly Manifest[]): FenceLintRes
       faults.push(
         ...locateRemarks(manifest, [...lintSingleFence(fence), ...hostNameRemarks(fence, hostNameFields)]),
       );
+      faults.push(...locateRemarks(manifest, lintInvalidExport(manifest.value)));
       conflicts.push(...locateRemarks(manifest, [...overlapping, ...limits]));
     }
   }

@@ -14,6 +14,8 @@ export const lintRules = {
   UnknownField: 'error',
   /** A field has no value, as a template leaves it. */
   BlankField: 'error',
+  /** The status of an export says that the object was invalid. */
+  InvalidExport: 'error',
   /** Many clients drop labels when they renew, so locks cannot be selected by them. */
   LabelSelection: 'error',
   InvalidValue: 'error',

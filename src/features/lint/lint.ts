@@ -12,6 +12,7 @@ import { namespaceNameLabel, type Labels } from '../../policy/selector.ts';
 import { PolicyStore } from '../../policy/store.ts';
 import { checkedPolicyKinds, slipsIn } from '../../policy/slips.ts';
 import { lintEmptyMatch } from './empty-match.ts';
+import { lintInvalidExport } from './invalid-export.ts';
 import { lintAgainstFiles } from './combinations.ts';
 import { lintConflicts } from './conflicts.ts';
 import {
@@ -210,6 +211,7 @@ function addPolicy(
   contents.policies.set(describePolicy(policy.ref), policy);
   if (earlier !== undefined) report([duplicateRemark(describePolicy(policy.ref), earlier.manifest)]);
   report(lintDroppedNamespace(policy, ownNamespace));
+  report(lintInvalidExport(manifest.value));
   // Without its blank or unknown fields a `match` may seem empty, and those have their own errors.
   if (slipsIn(manifest.value, checkedPolicyKinds[policy.ref.kind]).length === 0)
     report(lintEmptyMatch(policy));

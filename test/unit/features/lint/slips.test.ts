@@ -41,8 +41,8 @@ function errorsOf(object: { kind: string }, oldObject: { spec: object } | null =
   return linter.review({ ...ref, kind: { kind }, object, oldObject } as AdmissionRequest).errors;
 }
 
-function findingsOf(kind: string, spec: object) {
-  const files = [{ name: 'a.yaml', text: JSON.stringify(manifestOf(kind, spec)) }];
+function findingsOf(kind: string, spec: object, rest: object = {}) {
+  const files = [{ name: 'a.yaml', text: JSON.stringify({ ...manifestOf(kind, spec), ...rest }) }];
   return (kind === 'LockFence' ? lintFences(files) : lint(files, 'own')).findings;
 }
 
@@ -91,6 +91,19 @@ it.each([
   expect(findingsOf('LockFence', spec)[0]?.message).toContain(`${field}\``),
 );
 
+it.each([
+  ['LockPolicy', { enforcement: 'Audit' }],
+  ['LockFence', fence],
+])('`lint` refuses the export of an invalid %s', (kind, spec) => {
+  const metadata = { namespace: 'team', name: 'a', generation: 2 };
+  const exported = (reason: string) => ({
+    metadata,
+    status: { observedGeneration: 2, conditions: [{ reason }] },
+  });
+  expect(findingsOf(kind, spec, exported('InForce'))).toEqual([]);
+  expect(findingsOf(kind, spec, exported('Invalid'))).toMatchObject([{ rule: 'InvalidExport' }]);
+});
+
 describe('a write passes', () => {
   const kind = 'ClusterLockPolicy';
   const blank = { match: { namespaces: null } };
@@ -134,6 +147,8 @@ describe('an edit', () => {
     [{ namespaces: ['lab'] }, undefined, 'removes the limit on namespaces'],
     [{ namespaces: ['lab'], names: ['a'] }, { names: ['a'] }, 'removes the limit on namespaces'],
     [selected, { namespaceSelector: { matchLabels: {} } }, 'removes the limit on namespaces'],
+    [{ excludeNamespaces: ['prod'], names: ['a'] }, { names: ['a'] }, 'removes the limit on namespaces'],
+    [{ namespaces: ['*'], ...selected }, { namespaces: ['*'], namespaceSelector: {} }, 'leaves it empty'],
     [{ names: ['a'] }, {}, 'leaves it empty'],
   ])('from %j to %j is rejected', (before, after, why) =>
     expect(errorsOfEdit(before, after)).toEqual([expect.stringMatching(`${why}.*\\['\\*']`)]),
@@ -143,6 +158,8 @@ describe('an edit', () => {
     [{ namespaces: ['lab'] }, { namespaces: ['*'] }],
     [{ namespaces: ['lab'] }, selected],
     [{ namespaces: ['*'] }, undefined],
+    [{ excludeNamespaces: ['prod'] }, { excludeNamespaces: ['shop'] }],
+    [{ excludeNamespaces: ['prod'] }, { namespaces: ['*'] }],
     [{ names: ['a'] }, undefined],
     [{}, {}],
   ])('from %j to %j passes', (before, after) => expect(errorsOfEdit(before, after)).toEqual([]));
