@@ -53,7 +53,11 @@ describe(`after an upgrade from ${lastRelease.name}`, { tags: 'trial' }, () => {
     cluster = await KindCluster.open();
     await loadLastRelease(cluster);
     await uninstall(cluster);
-    for (const object of candidates(lock.namespace, lock.name, images.elector, { replicas: 2 }))
+    // A leader that was there first keeps a deleted lock from another workload only under an identity of the form `HOST_UUID`.
+    for (const object of candidates(lock.namespace, lock.name, images.elector, {
+      replicas: 2,
+      isUnique: true,
+    }))
       await new Applier(cluster.client).apply(object);
   }, timeout);
 
@@ -71,7 +75,8 @@ describe(`after an upgrade from ${lastRelease.name}`, { tags: 'trial' }, () => {
     await install(last);
     await install(present);
     await lockwarden('status', '--wait', '--enforcing');
-    await startForger(holder);
+    const [pod = ''] = holder.split('_');
+    await startForger(pod);
 
     await cluster.kubectl('-n', lock.namespace, 'wait', '--for=condition=Ready', '--timeout=2m', 'pod/rogue');
     const log = await vi.waitUntil(() => cluster.log(lock.namespace, 'rogue'), polling);
@@ -79,7 +84,7 @@ describe(`after an upgrade from ${lastRelease.name}`, { tags: 'trial' }, () => {
     expect(JSON.parse(log)).toEqual({ fake, take: 403, release: 403, recreate: 403 });
     expect(await holderAfterRenewal(cluster, lock)).toBe(holder);
     const restarts = '-o=jsonpath={.status.containerStatuses[0].restartCount}';
-    expect(await cluster.kubectl('-n', lock.namespace, 'get', 'pod', holder, restarts)).toBe('0');
+    expect(await cluster.kubectl('-n', lock.namespace, 'get', 'pod', pod, restarts)).toBe('0');
 
     const report = await lockwarden('review', '--cluster', '--since=30m', '-n', lock.namespace);
     const records = listAt(report, 'rejections').map(
