@@ -121,8 +121,10 @@ export class ObjectReconciler<T extends KubeObject> {
     const stored = await this.read(conditions.signal);
     const wanted = stored === null ? desired : yieldingLabels(stored, desired);
     const changed = stored === null ? ['the whole object'] : drift(stored, wanted);
+    // Somebody else has deleted the object, even if what is desired has changed with that.
+    const isRepair = isApplied || (stored === null && this.#applied !== null);
     if (changed.length > 0) {
-      const waitMs = isApplied ? this.#nextRepairAt - this.#options.clock.monotonicMs() : 0;
+      const waitMs = isRepair ? this.#nextRepairAt - this.#options.clock.monotonicMs() : 0;
       if (waitMs > 0) {
         this.#mayHaveChanged = true;
         return { kind: 'contested', waitMs };
@@ -132,11 +134,11 @@ export class ObjectReconciler<T extends KubeObject> {
         this.#mayHaveChanged ||= missing !== null;
         if (missing !== null) return missing;
       } else await this.#replace(stored, wanted, conditions);
-      if (isApplied) this.#delayNextRepair();
+      if (isRepair) this.#delayNextRepair();
     }
     this.#rejected = null;
     this.#applied = desired;
-    return { kind: 'kept', changed, wasEdited: isApplied && changed.length > 0 };
+    return { kind: 'kept', changed, wasEdited: isRepair && changed.length > 0 };
   }
 
   /** Reads the object from the API server. Null if the object does not exist. @throws KubeError */

@@ -11,6 +11,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { systemClock, type Clock } from '../../src/runtime/clock.ts';
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { callKeyIn, withoutCallKey } from '../../src/core/names/call-path.ts';
 import { writeRejectedLogMessage } from '../../src/webhook/log/record.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { failureOf } from '../support/kube-client/cluster.ts';
@@ -317,7 +318,11 @@ describe('with minimal permissions', () => {
         configuration: 'lockwarden',
         changed: [path],
       });
-      expect(listAt(await registered(), 'webhooks')).toEqual(listAt(object, 'webhooks'));
+      const [was = '', is = ''] = [object, await registered()].map((each) =>
+        JSON.stringify(listAt(each, 'webhooks')),
+      );
+      expect(withoutCallKey(is)).toBe(withoutCallKey(was));
+      expect(callKeyIn(is) === callKeyIn(was)).toBe(edit !== 'object');
       expect((await lockwarden.get('/readyz')).status).toBe(200);
     },
   );
