@@ -72,7 +72,7 @@ export function defaultAdmissionObjects(): readonly JsonObject[] {
   const username = `system:serviceaccount:${ownNamespace}:lockwarden`;
   const configuration = desiredWebhookConfiguration({
     ...webhookOptionsFor(store, ownNamespace),
-    callKey: 'KEY',
+    callKey: 'random-key',
     certainThefts: certainTheftsOf(scope, store, { ownNamespace, username, clockSkewMs: 0 }),
   });
   const filled = standInObjects({ scope, ownNamespace, username }).filter(isAdmissionPolicy);

@@ -24,7 +24,7 @@ webhooks:
         namespace: lockwarden-system
         name: lockwarden
         port: 443
-        path: /validate/KEY
+        path: /validate/random-key
       caBundle: ''
     failurePolicy: Ignore
     matchPolicy: Equivalent
@@ -329,7 +329,7 @@ webhooks:
         namespace: lockwarden-system
         name: lockwarden
         port: 443
-        path: /validate/KEY
+        path: /validate/random-key
       caBundle: ''
     failurePolicy: Ignore
     matchPolicy: Equivalent
@@ -564,7 +564,7 @@ webhooks:
         namespace: lockwarden-system
         name: lockwarden
         port: 443
-        path: /validate/KEY
+        path: /validate/random-key
       caBundle: ''
     failurePolicy: Ignore
     matchPolicy: Equivalent

@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import type { KubeClient } from '../../src/kube-client/client.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { callKeyIn, withoutCallKey } from '../../src/core/names/call-path.ts';
 import { secondsLeftIn } from '../../src/core/message.ts';
 import { writeRejectedLogMessage } from '../../src/webhook/log/record.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
@@ -175,7 +176,8 @@ describe('serving', () => {
     ]);
     for (const entry of entries) {
       const { url, caBundle } = objectAt(entry, 'clientConfig');
-      expect(url).toBe(`https://127.0.0.1:${String(port)}/validate`);
+      expect(withoutCallKey(String(url))).toBe(`https://127.0.0.1:${String(port)}/validate`);
+      expect(callKeyIn(String(url)) === null).toBe(entry['failurePolicy'] === 'Fail');
       expect(entry).toMatchObject({ timeoutSeconds: 2 });
       const ca = Buffer.from(String(caBundle), 'base64').toString();
       expect(new X509Certificate(ca).ca).toBe(true);
@@ -372,7 +374,7 @@ describe('environment variables', () => {
     expect(await lockwarden.untilLine('health port listening')).toMatchObject({ healthPort });
     expect(await lockwarden.untilLine('webhook listening')).toMatchObject({ port });
     const leases = await leasesEntry();
-    expect(objectAt(leases, 'clientConfig')['url']).toBe(`https://127.0.0.1:${port}/validate`);
+    expect(withoutCallKey(textAt(leases, 'clientConfig', 'url'))).toBe(`https://127.0.0.1:${port}/validate`);
     expect(JSON.stringify(leases['namespaceSelector'])).toContain('"guards"');
     expect(skipsRenewals(leases)).toBe(false);
     for (const message of ['switch written', 'switch asleep']) await lockwarden.untilLine(message);

@@ -304,7 +304,7 @@ describe('lockwarden start', () => {
         /no --webhook-url was given, so https:\/\/127\.0\.0\.1:0 is registered/,
       );
       const { body } = await client.request({ method: 'GET', path: configurationPath });
-      expect(JSON.stringify(body)).toMatch(/"url":"https:\/\/127\.0\.0\.1:[1-9]\d+\/validate"/);
+      expect(JSON.stringify(body)).toMatch(/"url":"https:\/\/127\.0\.0\.1:[1-9]\d+\/validate\/[0-9a-f]{32}"/);
       lockwarden.signal('SIGINT');
       expect(await lockwarden.exit).toEqual({ code: 0, signal: null });
       await expect(client.request({ method: 'GET', path: configurationPath })).rejects.toMatchObject({

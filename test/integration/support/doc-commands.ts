@@ -69,10 +69,11 @@ interface Ran {
   readonly code: number | null;
 }
 
-/** Masks what differs between runs: times, durations, UIDs, the version, and the width of columns. */
+/** Masks what differs between runs: times, durations, UIDs, the version, the width of columns, and which of two webhooks answered first. */
 function comparable(output: string): string {
   return output
     .replaceAll(/ +/g, ' ')
+    .replaceAll('"not-expired.leases.', '"leases.')
     .replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, 'TIME')
     .replaceAll(/\b[\da-f]{8}(-[\da-f]{4,12})+/g, 'UID')
     .replaceAll(/\(\d+\.\d+\.\d[\w.-]*,/g, '(VERSION,')
