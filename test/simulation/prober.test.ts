@@ -98,7 +98,8 @@ describe('healthy API servers', () => {
           const { answers } = servers.cluster.service;
           await servers.wait(10_000);
           answers.clear();
-          expect(await servers.rate(180)).toBeLessThan(1.55 + count);
+          // Besides, the leader writes its copy of the webhook configuration once a minute.
+          expect(await servers.rate(180, /^(?!.*\/lockwarden-webhook\b)/)).toBeLessThan(1.55 + count);
           expect(new Set(answers.values())).toEqual(new Set([true]));
           expect(servers.report).toMatchObject({ count, proven: count, uncalled: [], clockSkewMs: null });
           expect(await servers.gauge('api_servers', 'proven')).toBe(count);

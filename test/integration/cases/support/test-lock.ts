@@ -132,7 +132,7 @@ export class TestLock implements Place {
     expect(others).toEqual([]);
     if (line !== undefined) {
       expect(line).toMatchObject(expected);
-      expect(messageOf(answer)).toContain(line.detail);
+      expect(withoutSpans(messageOf(answer))).toContain(withoutSpans(String(line.detail)));
     }
   }
 
@@ -220,4 +220,9 @@ export function rulesIn({ warnings }: Answer): readonly string[] {
 
 function versionOf(object: JsonObject | null): string {
   return textAt(objectAt(object, 'metadata'), 'resourceVersion');
+}
+
+/** The API server may show the answer of the entry that fails closed, whose call has measured its own times. */
+function withoutSpans(message: string): string {
+  return message.replaceAll(/(last renewed|expires in) [^;]*/gu, '$1');
 }
