@@ -90,7 +90,9 @@ describe(`after an upgrade from ${lastRelease.name}`, { tags: 'trial' }, () => {
     const records = listAt(report, 'rejections').map(
       (each) => `${textAt(each, 'pod')} ${textAt(each, 'reason')}`,
     );
-    expect(records.toSorted()).toEqual(
+    // The honest standby may also try while the lock is deleted.
+    const ofOthers = records.filter((each) => !/^orders-\S+ PrematureRecreation$/.test(each));
+    expect(ofOthers.toSorted()).toEqual(
       ['ForeignRelease', 'LiveLockDeleted', 'PrematureRecreation', 'PrematureTakeover'].map(
         (each) => `rogue ${each}`,
       ),
