@@ -76,7 +76,7 @@ export interface FieldReader {
 export type FloorSpec = NonNullable<ClusterLockPolicySpec['floor']> & { readonly enforcement: Enforcement };
 
 /** What one floor demands for one lock. `floorEnforcementOf`, `keptEnforcement` and `capOf` in floor.ts explain its three enforcements. */
-export interface FloorDemands {
+interface FloorDemands {
   readonly spec: FloorSpec;
   readonly stated: (reason: ViolationReason) => Enforcement;
   readonly kept: (reason: ViolationReason) => Enforcement;

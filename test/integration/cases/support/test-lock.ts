@@ -132,7 +132,7 @@ export class TestLock implements Place {
     expect(others).toEqual([]);
     if (line !== undefined) {
       expect(line).toMatchObject(expected);
-      expect(withoutSpans(messageOf(answer))).toContain(withoutSpans(String(line.detail)));
+      expect(withoutSpans(messageOf(answer))).toContain(withoutSpans(line.detail));
     }
   }
 
