@@ -57,6 +57,10 @@ export interface PolicyValidationError {
   readonly isMisformed?: true;
 }
 
+export function describeFault({ field, why }: PolicyValidationError): string {
+  return `${field}: ${why}`;
+}
+
 export type ParsedPolicy =
   | { readonly ok: true; readonly policy: Policy }
   | {

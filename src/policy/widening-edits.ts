@@ -1,5 +1,5 @@
 /**
- * Refuses an edit that removes a policy's limit on namespaces, or leaves its `match` or its selector empty. In a patch, a field without a value means
+ * Rejects an edit that removes a policy's limit on namespaces, or leaves its `match` or its selector empty. In a patch, a field without a value means
  * "remove it", so a blank line would otherwise widen the policy without leaving a trace.
  */
 import { clusterPolicyDefinition, type ClusterLockPolicySpec } from './api.ts';

@@ -24,14 +24,18 @@ async function kubeconfigOfGroup(adminKubeconfig: string, group: string): Promis
   return path;
 }
 
+async function applyOnCallRoles({ cluster }: Installation): Promise<void> {
+  for (const object of objectsIn(read('manifests/examples/on-call.yaml')))
+    await new Applier(cluster.client).apply(object);
+}
+
 test(
   'the group on-call can suspend and resume without reading the key, and another cannot',
   { timeout: 200_000 },
   async () => {
     await using installation = await Installation.start();
-    const { client, controlPlane } = installation.cluster;
-    for (const object of objectsIn(read('manifests/examples/on-call.yaml')))
-      await new Applier(client).apply(object);
+    const { controlPlane } = installation.cluster;
+    await applyOnCallRoles(installation);
     const lock = await installation.hold('default');
     await installation.untilRejected('default', lock, 'denied the request');
     const runAs = async (group: string, ...args: readonly string[]) =>
@@ -70,8 +74,7 @@ test(
   async () => {
     await using installation = await Installation.start();
     const { client, controlPlane } = installation.cluster;
-    for (const object of objectsIn(read('manifests/examples/on-call.yaml')))
-      await new Applier(client).apply(object);
+    await applyOnCallRoles(installation);
     const lock = await installation.hold('default');
     const env = { KUBECONFIG: await kubeconfigOfGroup(controlPlane.kubeconfig, 'on-call') };
     const run = (...args: readonly string[]) => runLockwarden(args, env);

@@ -25,6 +25,7 @@ import {
 import { parseFence } from './parse.ts';
 import { checkedFenceKind } from './slips.ts';
 import { notReadyCondition, overQuotaCondition, unwrittenReasons, type ReadyCondition } from './status.ts';
+import { describeFault } from '../../policy/policy.ts';
 
 export interface ListedFence {
   readonly namespace: string;
@@ -88,7 +89,7 @@ function versionOf(watched: WatchedObject<LockFenceObject>, isLimited: boolean):
   const slips = storedSlipsOf(watched.object, checkedFenceKind, lastValid?.spec ?? null);
   const current =
     slips.length > 0
-      ? notReadyCondition('Invalid', slips.map(({ field, why }) => `${field}: ${why}`).join('; '))
+      ? notReadyCondition('Invalid', slips.map(describeFault).join('; '))
       : contentOf(watched, watched.object.spec, isLimited);
   if ('lock' in current || current.reason !== 'Invalid') return { content: current };
   if (lastValid === null) return { content: current };

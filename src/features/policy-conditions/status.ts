@@ -5,6 +5,7 @@ import type { PolicyFieldConflict } from '../../policy/effective.ts';
 import { needsReload, type StoredPolicy } from '../../policy/group.ts';
 import { hasRecordInAnnotation } from '../../core/lock.ts';
 import { leasesOnlyReason } from '../../policy/leases-only.ts';
+import { describeFault } from '../../policy/policy.ts';
 
 export interface PolicyStatusInputs {
   readonly policy: StoredPolicy;
@@ -122,7 +123,7 @@ function ready(policy: StoredPolicy): Condition {
 function invalid({ inForce, faults }: StoredPolicy): Condition {
   if (inForce === null && faults.length === 0) return ['Unknown', 'OverLimit', 'it has not been checked'];
   if (faults.length === 0) return ['False', 'Valid', 'nothing is wrong with it'];
-  return ['True', 'FieldInvalid', faults.map(({ field, why }) => `${field}: ${why}`).join('; ')];
+  return ['True', 'FieldInvalid', faults.map(describeFault).join('; ')];
 }
 
 function conflicted({ policy, conflicts }: PolicyStatusInputs): Condition {
